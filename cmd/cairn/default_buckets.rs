@@ -46,8 +46,8 @@ impl DefaultBuckets {
     }
 
     /// Adds a bucket for each folder that somebody has made in a data directory. After the first start, only empty
-    /// folders count. A folder with files is never removed, so it would otherwise create its bucket again after a user
-    /// has deleted that bucket.
+    /// folders count. The reason is that a folder with files is never removed. If it counted, each start would create
+    /// its bucket again, even after a user has deleted that bucket.
     pub(crate) fn add_folders(&mut self, directory: &Path) -> Result<()> {
         // Ignore an unreadable directory here. The server reports it when it starts.
         let Ok(entries) = std::fs::read_dir(directory) else { return Ok(()) };

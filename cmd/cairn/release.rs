@@ -1,4 +1,4 @@
-//! The release of this binary, and the checks that keep it away from formats that it must not use.
+//! The release of this binary, and the checks that stop it from using data in an incompatible format.
 //!
 //! Each data directory has a file `format` with one line: a format number and a release that knows it, such as
 //! `1 0.1.0`. A process reads this file before it opens anything else in the directory. The line never changes its
@@ -24,7 +24,7 @@ use crate::{credentials, directories};
 const FINISHING_FILE: &str = "finishing";
 
 /// Returns the release that this process acts as. Tests can make a debug build act as the next release. An optimised
-/// build ignores their variable.
+/// build ignores the environment variable that the tests set for this.
 pub(crate) fn own() -> Release {
     #[cfg(debug_assertions)]
     match std::env::var("TEST_CAIRN_RELEASE").as_deref() {

@@ -92,14 +92,15 @@ pub const SET_ASIDE_PER_COMMAND_MAX: usize = 1_024;
 /// Longest failure reason in a set-aside row, in bytes. A longer reason is shortened.
 pub const FAILURE_REASON_BYTES_MAX: usize = 256;
 
-/// Longest place from which a comparison goes on, in bytes. The place holds an object key and a few numbers.
+/// Maximum size of the saved position at which a comparison continues, in bytes. The position holds an object key and a
+/// few numbers.
 pub const COMPARISON_RESUME_BYTES_MAX: usize = 8_192;
 
 /// Maximum number of readers in one answer. Each may cost [`LAG_ROWS_MAX`] reads.
 pub const READERS_PER_ANSWER_MAX: usize = 256;
 
 /// Number of feed rows that are searched for a reader's oldest undelivered change. If that change comes later, the time
-/// of the last searched row stands in for its time.
+/// of the last searched row is reported instead.
 pub const LAG_ROWS_MAX: usize = 32;
 
 /// Maximum number of running replicators. Each one rewrites the roster once a second.
@@ -151,7 +152,8 @@ pub const STRETCHES_PER_ANSWER_MAX: usize = 16;
 /// Maximum number of blobs in one [`CheckBlobs`](crate::query::CheckBlobs).
 pub const BLOBS_PER_CHECK_MAX: usize = 1_024;
 
-/// A version or change from another bucket may be this many milliseconds ahead of the shard's clock. A later one waits.
+/// A version or change from another bucket may be this many milliseconds ahead of the shard's clock. If it is further
+/// ahead, it is refused, and the sender tries again later.
 pub const ARRIVAL_AHEAD_MAX_MS: u64 = 60_000;
 
 /// An arrival is refused if its sender read the version more than this many milliseconds ago. This bounds the time for

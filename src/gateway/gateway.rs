@@ -168,8 +168,8 @@ impl Gateway {
         self.0.leaving.begin(delay);
     }
 
-    /// Replicates with this gateway's keys, link and data path until `tasks` is shut down. The gateway need not serve a
-    /// listener.
+    /// Runs a replicator with this gateway's keys, link and data path until `tasks` is shut down. The gateway need not
+    /// serve a listener.
     pub async fn run_replicator(&self, tasks: &Tasks) {
         Replicator::new(self.replication().clone(), Some(Arc::new(self.clone()))).run(tasks).await;
     }

@@ -118,8 +118,9 @@ pub const KEY_STALE_MAX: Duration = Duration::from_secs(60);
 pub const KEY_SHARES_MAX: usize = 1_000;
 /// Allowed numbers of days between the request to delete a KMS key and its deletion; the same bounds as in AWS.
 pub const KEY_DELETION_DAYS: std::ops::RangeInclusive<u32> = 7..=30;
-/// Shortest wait before a KMS key is deleted at the request of another region. It is an hour less than an administrator
-/// can choose, so that a date which arrives promptly is the same in both regions.
+/// Shortest wait before a KMS key is deleted at the request of another region. It is one hour less than the shortest
+/// wait that an administrator can choose. So a deletion date that is copied within an hour need not be postponed, and
+/// stays the same in both regions.
 pub const COPIED_KEY_DELETION_WAIT_MIN: Duration =
     Duration::from_secs((*KEY_DELETION_DAYS.start() as u64 * 24 - 1) * 3_600);
 /// Page size when the gateway searches for KMS keys that are due for deletion.
@@ -177,26 +178,29 @@ pub const HOME_ANSWER_BYTES_MAX: usize = 8 * MIB as usize;
 pub const HOME_STEPS_AT_ONCE: usize = 16;
 /// Maximum number of users, access keys or policies in one page from the catalog.
 pub const IDENTITIES_PER_QUERY: u32 = 1_000;
-/// How far the term of another region's move may be ahead of the clock. The bound keeps room for a higher term, and so
-/// for a takeover. A day is far more than two working clocks differ.
+/// How far the term of another region's move may be ahead of this region's clock. Without a bound, a region could send
+/// the largest possible term, and no takeover could exceed it. Two working clocks differ by far less than a day.
 pub const MOVE_TERM_AHEAD_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// Longest wait for the answer to "have you taken over?". The first write to a paired bucket may wait this long.
+/// Longest wait when a gateway asks another region whether that region has taken over. The first write to a paired
+/// bucket may wait this long.
 pub const MOVE_ASK_WAIT_MAX: Duration = Duration::from_secs(3);
-/// Pause before a gateway asks a region that question again.
+/// Pause before a gateway asks a region again whether it has taken over.
 pub const MOVE_ASK_PAUSE: Duration = Duration::from_secs(2);
-/// If no attempt to ask has ended within this time, the process was paused, and a write waits for a new attempt.
+/// Maximum age of the last attempt to ask a region about a takeover. An older attempt means that this process was
+/// paused, so a write waits for a new attempt.
 pub const MOVE_HEARD_AGE_MAX: Duration = Duration::from_secs(10);
-/// The value of `Retry-After` where another region takes the writes. A handover of small buckets is over by then.
+/// The value of `Retry-After` when a write is refused because another region takes the bucket's writes. A handover of
+/// small buckets is over by then.
 pub const WRITER_RETRY_AFTER_SECONDS: u32 = 5;
-/// Longest work on paired buckets within one call over the link, which fails after 20 s of silence.
+/// Longest time spent on paired buckets during one call over the link. The call would fail after 20 s of silence.
 pub const SETTLE_CALL_MAX: Duration = Duration::from_secs(10);
-/// Pause between two looks at the progress of a handover. It adds to the time in which no region takes writes.
+/// Pause between two checks of the progress of a handover. It adds to the time in which no region takes writes.
 pub const HANDOVER_LOOK_PAUSE: Duration = Duration::from_millis(100);
-/// Longest wait for the other region to open or close its buckets after a move.
+/// Longest wait for the other region to start or stop taking writes to its buckets after a move.
 pub const HANDOVER_OPEN_WAIT_MAX: Duration = Duration::from_secs(120);
 /// Number of versions in one step of the search for stranded versions. An answer holds fewer than twice as many.
 pub const STRANDED_PAGE_VERSIONS: u32 = 1_000;
-/// Time after which the search for stranded versions answers with its position.
+/// Time after which the search for stranded versions returns, with the position at which the next call continues.
 pub const STRANDED_SCAN_MAX: Duration = Duration::from_secs(2);
 
 /// Maximum number of log lines about refused requests within [`REFUSALS_LOGGED_EVERY`]. Failed requests have a separate
@@ -210,11 +214,11 @@ const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_mill
 const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);
 
 /// Bytes that are read from a new connection to a plain port, to see whether it begins with TLS. Enough for a usual
-/// request head. Later reads are larger and pass this buffer by.
+/// request head. Later reads are larger and bypass this buffer.
 pub const FIRST_READ_BYTES: usize = 2 * KIB as usize;
 /// Longest time to connect to one endpoint of a region, with the TLS handshake. Enough for one lost packet or two.
 pub const LINK_CONNECT_MAX: Duration = Duration::from_secs(4);
-/// How long one endpoint of a region may take to connect before the next one is tried beside it.
+/// How long one endpoint of a region may take to connect before the next one is tried in parallel.
 pub const LINK_NEXT_ENDPOINT_WAIT: Duration = Duration::from_millis(500);
 /// Most endpoints of one region. Larger clusters name a load balancer.
 pub const LINK_ENDPOINTS_MAX: usize = 8;
@@ -222,8 +226,8 @@ pub const LINK_ENDPOINTS_MAX: usize = 8;
 pub const LINK_CONTACT_BYTES_MAX: usize = 16 * KIB as usize;
 /// Most idle connections to one region. Enough for all calls that a replicator has in flight.
 pub const LINK_IDLE_CONNECTIONS_MAX: usize = 128;
-/// How long an idle connection to a region is used again. Below [`IDLE_MAX`], and below the 60 s after which many load
-/// balancers close a connection.
+/// How long a connection to a region may be idle and still be reused. Below [`IDLE_MAX`], and below the 60 s after
+/// which many load balancers close a connection.
 pub const LINK_IDLE_MAX: Duration = Duration::from_secs(30);
 /// Longest wait for an idle connection to finish its last call. After that, another connection is taken.
 pub const LINK_REUSE_WAIT_MAX: Duration = Duration::from_millis(100);
@@ -234,7 +238,8 @@ pub const LINK_MESSAGE_CHARS_MAX: usize = 1_000;
 /// Pause between two checks whether the caller of a long call is still linked. A revoked key must be refused within
 /// 5 s.
 pub const LINK_REMOVAL_CHECK_PAUSE: Duration = Duration::from_secs(1);
-/// Longest wait for the answer of a joining region to the call back. The join itself times out after 20 s.
+/// Longest wait when the inviting region calls a joining region back, to check that it is reachable. The join itself
+/// times out after 20 s.
 pub const LINK_CALL_BACK_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for a region's answer in `cairn admin region list`.
 pub const LINK_PROBE_MAX: Duration = Duration::from_secs(5);
@@ -249,10 +254,11 @@ const _: () = assert!(MOVE_ASK_PAUSE.as_millis() + MOVE_ASK_WAIT_MAX.as_millis()
 /// Most buckets on one bucket's list of accepted sources.
 pub const ACCEPTED_BUCKETS_MAX: usize = 256;
 
-/// Most buckets that one linked region may have created for root without the agreement of an administrator.
+/// Most buckets that one linked region may create here for the account `root`, without the agreement of an
+/// administrator.
 pub const CREATED_BUCKETS_MAX: usize = 256;
-/// How long a bucket counts towards [`CREATED_BUCKETS_MAX`] even if it does not exist: the deadline of its creation,
-/// and a margin for clocks that differ.
+/// How long a bucket whose creation has begun counts towards [`CREATED_BUCKETS_MAX`], even if the bucket does not exist
+/// yet. This is the deadline of the creation, plus a margin for clocks that differ.
 pub const CREATION_COUNTED_MIN: Duration = Duration::from_secs(CATALOG_WAIT_MAX.as_secs() + 10);
 
 /// Most attempts of an administrative operation on a bucket whose configuration keeps changing.
@@ -261,5 +267,6 @@ pub const BUCKET_CHANGE_ATTEMPTS_MAX: usize = 8;
 /// Longest answer of another region to an administrative request. Enough for all differences that a comparison names.
 pub const PEER_ANSWER_BYTES_MAX: usize = 16 << 20;
 
-/// While such an answer is being worked out, one byte is sent this often, so that the call does not time out.
+/// While a region works on another region's administrative request, it sends one byte at this interval, so that the
+/// call does not time out.
 pub const PEER_SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(2);

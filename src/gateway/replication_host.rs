@@ -42,10 +42,11 @@ pub(crate) struct GatewayHost {
     accounts: AccountNames,
 }
 
-/// The values of condition keys for an arrival. No client is involved, so all other keys are absent.
+/// The values of condition keys for a version or change that arrives by replication. No client is involved, so all
+/// other keys are absent.
 struct ArrivalContext(UnixMillis);
 
-/// The failure reasons for the keys of one side.
+/// The failure reasons to report for a KMS key. The source and the destination have different ones.
 struct KeyReasons {
     missing: &'static str,
     unusable: &'static str,
@@ -143,7 +144,8 @@ impl SiteHost for GatewayHost {
             Decision::Deny(Denied::BucketPolicy { .. }) if denies_trusted_source(&asked) => PolicyAnswer::Deny,
             Decision::Deny(Denied::BucketPolicy { .. }) => PolicyAnswer::DenyUnlessTrusted,
             Decision::Allow(Allowed::BucketPolicy { .. }) => PolicyAnswer::Allow,
-            // An ACL lets an account write objects of its own. It says nothing about replication.
+            // A grant in an ACL does not count: it lets an account write its own objects, but does not permit
+            // replication.
             _ => PolicyAnswer::Silent,
         })
     }

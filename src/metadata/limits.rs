@@ -46,9 +46,10 @@ pub const ENTRIES_KEPT: u64 = 1_000;
 /// over, so that entries can be purged.
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
-/// A copy of the rows is given up when the log entries that are kept for copies take more than this many times their
-/// memory budget. That budget is separate from the log's, and has the same size: by default [`LOG_BYTES_BEFORE_FLUSH`].
-/// Once it is exceeded, a shard that is being copied accepts only commands that add no data.
+/// While a shard's rows are copied to another member, the leader keeps the log entries that this member will need.
+/// These entries have their own memory budget, of the same size as the log's: by default [`LOG_BYTES_BEFORE_FLUSH`].
+/// Above that budget, a shard that is being copied accepts only commands that add no data. Above this many times the
+/// budget, the copy is given up.
 pub const COPY_BUDGETS_MAX: u64 = 2;
 
 /// Bytes of one shard's entries that stay in memory while the log is opened. Older entries are read from disk when they
@@ -300,5 +301,6 @@ pub(crate) const FEED_SHARE_OF_DISK: u64 = 10;
 /// Time between two checks of the space that feeds take. At 50,000 writes a second, they grow by about 15 MB a second.
 pub(crate) const FEED_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The least space that an operator may give the feeds of a node, in bytes. It holds about 200 changes.
+/// Smallest size limit that an operator may set for the feeds of a node, in bytes. This is enough for about 200
+/// changes.
 pub const FEED_BYTES_MIN: u64 = 64 * 1_024;

@@ -1,9 +1,11 @@
-//! Stores versions, changes and removals that come from another bucket.
+//! Stores what replication delivers from another bucket: new versions, changes to versions, and removals of versions.
+//! Each of these is called an *arrival*.
 //!
 //! # Invariants
-//! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. The bytes of
-//! an unencrypted body or part are checked against the CRC-64 that the source computed when its client sent them.
-//! The pieces of a body without parts are checked together, before they become a version.
+//! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. An
+//! unencrypted body or part is checked against the CRC-64 that the source computed during the original upload. A large
+//! body without parts is sent in several pieces. The source has a CRC-64 only for the whole body, so the pieces are
+//! checked together, before they become a version.
 //! # Crash
 //! Every call can be repeated. Staged bytes that an arrival does not use are orphans, and will be collected.
 //! # Cancel safety
@@ -28,12 +30,13 @@ use crate::error::{ObjectError, StageError};
 use crate::objects::Objects;
 use crate::stage::{StageTarget, Staged};
 
-/// The key at which something arrives, and its sender.
+/// The object key that an arrival writes to, and the sender of the arrival.
 #[derive(Clone, Debug)]
 pub struct Arrival {
     pub key: ObjectKey,
     pub sender: ArrivalSender,
-    /// The versions that the sender may write. Never take this value from the sender.
+    /// Which versions the sender may write. The receiving cluster must decide this itself, and never take the value
+    /// from the sender's message.
     pub access: SenderAccess,
 }
 
@@ -44,12 +47,12 @@ pub struct ArrivingVersion {
     pub replacements: Replacements,
 }
 
-/// The stored bytes of an arriving version. They are used only if the version is not here yet.
+/// The stored bytes of an arriving version. They are used only if this bucket does not have the version yet.
 #[derive(Clone, Copy)]
 pub enum ArrivingBytes<'a> {
-    /// No bytes. This creates a delete marker, but no other kind of version.
+    /// No bytes were sent. If this bucket lacks the version, the version is created only if it is a delete marker.
     Absent,
-    /// No bytes, and not even a delete marker is created.
+    /// No bytes were sent, and only an existing version may be changed. Nothing is created, not even a delete marker.
     ChangeOnly,
     /// All bytes of a version without parts, from [`Objects::stage_stored`].
     Staged(&'a Staged),
@@ -61,7 +64,7 @@ pub enum ArrivingBytes<'a> {
 #[derive(Clone, Debug)]
 pub struct ArrivingUpload {
     pub upload: UploadId,
-    /// The parts that are already here, ascending by number.
+    /// The parts that have already arrived, in ascending order of their numbers.
     pub parts: Vec<PartState>,
 }
 
@@ -75,7 +78,8 @@ pub struct ArrivingPart {
 }
 
 impl Objects {
-    /// Makes `length` bytes durable exactly as they come, for an arrival at `key`.
+    /// Stages `length` bytes for a version that arrives at `key`. The bytes are stored unchanged: they are neither
+    /// encrypted nor decrypted.
     pub fn stage_stored<S, E>(
         &self,
         bucket: &BucketView,
@@ -92,8 +96,8 @@ impl Objects {
         self.stage(target, bytes)
     }
 
-    /// Creates a version, or merges its tags, ACL and lock if it exists. Unless the result is [`Arrived::Missing`], the
-    /// version's arriving upload ends too.
+    /// Creates the arriving version. If the bucket already has the version, merges the arriving tags, ACL and lock into
+    /// it instead. Also ends the upload that collected the version's parts, unless the result is [`Arrived::Missing`].
     pub async fn arrive(
         &self,
         bucket: &BucketView,
@@ -119,12 +123,14 @@ impl Objects {
         Ok(self.0.submit(scope, command, held).await?)
     }
 
-    /// Compares the pieces of a body without parts with the source's CRC-64. The shard refuses an incomplete upload.
+    /// Checks a body that was sent in pieces: combines the CRC-64 values of the pieces, and compares the result with
+    /// the source's CRC-64 of the whole body. An incomplete upload passes this check, because the shard refuses it
+    /// afterwards.
     async fn check_pieces(&self, scope: &KeyScope, state: &VersionState, upload: UploadId) -> Result<(), ArrivalError> {
         let (None, Some(expected)) = (&state.parts, state.facts.crc64_xz) else { return Ok(()) };
         let pieces = self.all_parts(scope, upload, None).await?;
         let is_complete = pieces.iter().map(|piece| piece.length).sum::<u64>() == state.stored_length;
-        // The CRC-64 of no bytes is 0.
+        // Start with 0, which is the CRC-64 of an empty body.
         let measured = pieces.iter().try_fold(0, |whole, piece| {
             Some(checksum_combine(CrcAlgorithm::Crc64Xz, whole, piece.facts.crc64_xz?, piece.length))
         });
@@ -192,8 +198,9 @@ impl Objects {
         Ok(())
     }
 
-    /// Says that no other bucket holds a removed version any more. Returns whether the removal row is gone. The first
-    /// call only marks the row, and a call at least an hour later deletes it.
+    /// Asks the shard to delete the removal row of a version. Call this once no other bucket holds the version, so that
+    /// the version cannot arrive again. The first call only marks the row, and a call at least an hour later deletes
+    /// it. Returns whether the row is gone.
     pub async fn forget_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<bool, ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, ..ForgetRemoval::default() };
@@ -201,7 +208,7 @@ impl Objects {
         Ok(!stepped.more)
     }
 
-    /// Takes back an earlier [`Objects::forget_removal`] that has only marked the row.
+    /// Clears the mark that [`Objects::forget_removal`] has put on a removal row, so that the row is kept.
     pub async fn keep_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<(), ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, cancel: true, ..Default::default() };
@@ -223,8 +230,8 @@ impl Arrival {
     }
 }
 
-/// Compares staged bytes with the source's CRC-64. An encrypted body has none; its segments are authenticated when a
-/// client reads them.
+/// Compares staged bytes with the source's CRC-64. An encrypted body has no CRC-64 and is not checked here. Its
+/// segments are authenticated when a client reads them.
 fn check_bytes(facts: &BodyFacts, staged: &Staged) -> Result<(), ArrivalError> {
     match facts.crc64_xz {
         Some(expected) if expected != staged.measured().crc64_xz => Err(ArrivalError::BodyDamaged),
@@ -259,7 +266,7 @@ pub enum ArrivalError {
     Invalid,
     #[error("the bytes do not match the checksum of the version")]
     BodyDamaged,
-    /// An error that a client's write can meet too.
+    /// An error that is not specific to replication: an ordinary write by a client can fail in the same way.
     #[error(transparent)]
     Object(ObjectError),
 }

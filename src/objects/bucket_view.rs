@@ -17,7 +17,8 @@ pub struct BucketView {
     pub versioning: VersioningMode,
     pub exclusions: Option<Arc<VersioningExclusions>>,
     pub object_lock: bool,
-    /// The request, for the rows of the bucket's feed. Set only if the bucket has a feed.
+    /// Who sent the request, and which operation it is. The rows of the bucket's feed store these facts. Set only if
+    /// the bucket has a feed.
     pub requester: Option<Box<Requester>>,
 }
 

@@ -1,7 +1,7 @@
 //! Errors of the data path.
 //!
-//! A call that asks or changes the catalog fails with [`ObjectError`]. Bytes on their way in fail with [`StageError`],
-//! and bytes on their way out with [`StreamError`].
+//! A call that reads or changes the catalog fails with [`ObjectError`]. Storing a body fails with [`StageError`], and
+//! reading a body fails with [`StreamError`].
 
 use std::error::Error;
 

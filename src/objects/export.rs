@@ -1,6 +1,8 @@
-//! Reads versions for replication: their states, their stored bytes, and digests of ranges of them.
+//! Reads versions for replication: the state and the stored bytes of a version, and digests of whole ranges of
+//! versions. The digests are used to compare two buckets.
 //!
-//! A bucket may lie in several shards. A method either asks all the shards that it needs, or says where to go on.
+//! A bucket may lie in several shards. Some methods ask all the shards that they need. The others ask one shard, and
+//! return the position at which the caller must continue.
 
 use std::ops::Range;
 
@@ -21,15 +23,16 @@ use crate::objects::{Objects, unexpected_answer};
 use crate::read::{OpenVersion, ReadRequest};
 
 impl Objects {
-    /// Returns the present state of each version, in the order of `versions`. Inline bodies are included while their
-    /// total length is at most `inline_bytes`.
+    /// Returns the present state of each version, in the order of `versions`. The result also includes inline bodies,
+    /// up to a total of `inline_bytes` bytes.
     pub async fn export(
         &self,
         bucket: &BucketView,
         versions: &[VersionName],
         mut inline_bytes: u64,
     ) -> Result<Vec<Exported>, ObjectError> {
-        // A shard answers up to the first key of another shard. With sorted keys, each shard is asked once.
+        // A shard stops answering at the first key that belongs to another shard. So sort the keys: then the keys of
+        // each shard are next to each other, and can share a query.
         let mut positions: Vec<usize> = (0..versions.len()).collect();
         positions.sort_by_key(|position| &versions[*position].key);
         let mut exported = vec![Exported::default(); versions.len()];
@@ -62,7 +65,7 @@ impl Objects {
         self.open(bucket, ReadRequest { key: version.key.clone(), target, body: BodyRange::From(offset) }).await
     }
 
-    /// Returns the parts of a version in order, or nothing if clients see its body as one piece.
+    /// Returns the parts of a multipart version in order. Returns an empty list for any other version.
     ///
     /// # Errors
     /// [`ObjectError::NoSuchVersion`] if the version was removed and some of its parts are gone.
@@ -81,8 +84,9 @@ impl Objects {
         index.iter().map(|part| rows.find(|row| row.number == part.number).ok_or(ObjectError::NoSuchVersion)).collect()
     }
 
-    /// Divides the versions after `from` into ranges of `chunk_versions` versions, and returns the digests of the first
-    /// ranges. The last range may be shorter. The caller goes on at its end, unless that is the end of the bucket.
+    /// Divides the versions after `from` into ranges of `chunk_versions` versions, and returns the digests of as many
+    /// ranges as one query yields. The last returned range may be shorter. To get more, call again with `from` set to
+    /// the end of that range, until the end of the bucket is reached.
     pub async fn digest_chunks(
         &self,
         bucket: &BucketView,
@@ -97,8 +101,8 @@ impl Objects {
         self.digests(bucket, DigestVersions { range_versions: chunk_versions, ..query }).await
     }
 
-    /// Returns one digest for each of the consecutive ranges that begin at `from` and end at `ends`. The ends must be
-    /// ascending and above `from`. Takes one query for every 10,000 rows in the ranges.
+    /// Returns one digest for each range of versions: `from` to `ends[0]`, `ends[0]` to `ends[1]`, and so on. The ends
+    /// must be ascending and above `from`. Takes one query for every 10,000 rows in the ranges.
     pub async fn digest_ranges(
         &self,
         bucket: &BucketView,
@@ -121,7 +125,7 @@ impl Objects {
         Ok(done)
     }
 
-    /// Lists the first versions of a range with their fingerprints.
+    /// Returns the first page of the versions in `range`, each with its fingerprint.
     pub async fn list_fingerprints(
         &self,
         bucket: &BucketView,
@@ -134,13 +138,13 @@ impl Objects {
         Ok(self.ask_at(bucket, &from, query).await?)
     }
 
-    /// Lists the first removal rows after `from`.
+    /// Returns one page of removal rows, beginning after `from`.
     pub async fn list_removals(&self, bucket: &BucketView, from: &VersionCursor) -> Result<RemovalPage, ObjectError> {
         let query = ListRemovals(cursor_range(bucket, from.clone()..VersionCursor::end()));
         Ok(self.ask_at(bucket, &from.raw, query).await?)
     }
 
-    /// Lists the first arriving uploads after `from`.
+    /// Returns one page of arriving uploads, beginning after `from`.
     pub async fn list_arriving_uploads(
         &self,
         bucket: &BucketView,
@@ -150,7 +154,8 @@ impl Objects {
         Ok(self.ask_at(bucket, &from.raw, query).await?)
     }
 
-    /// Reads all part rows of an upload. `home` is the key under which they are stored, if that is another key.
+    /// Reads all part rows of an upload. If the object was renamed, `home` is the old key, under which the rows are
+    /// still stored.
     pub(crate) async fn all_parts(
         &self,
         scope: &KeyScope,

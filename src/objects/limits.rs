@@ -57,11 +57,13 @@ pub const BODIES_PER_HASHER: usize = 2 * cairn_md5::LANES;
 /// Largest number of hashing tasks. When all are full, a further body joins the task with the fewest bodies.
 pub const HASHERS_MAX: usize = 16;
 
-/// Bytes of each body that a hashing task processes in one turn. A turn over all of its bodies takes about 0.2 ms.
+/// Bytes of each body that a hashing task processes before it lets other tasks run. One such step, for all of the
+/// task's bodies together, takes about 0.2 ms.
 pub const HASHER_TURN_BYTES: usize = 32 * KIB as usize;
 
-/// How long a new body waits for its first memory; then the answer is `Busy`. Long enough to write the first blobs of
-/// 256 bodies to slow disks, and shorter than the time that clients wait for an answer (60 s in the AWS SDKs).
+/// How long a new upload waits for the memory to begin its first blob. After this time it fails with `Busy`. Long
+/// enough to write the first blobs of 256 bodies to slow disks, and shorter than the time that clients wait for an
+/// answer (60 s in the AWS SDKs).
 pub const ADMISSION_WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// How long to wait for memory for the rest of a blob, once its beginning has arrived. If no memory becomes free in
@@ -138,8 +140,8 @@ pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
 /// cost more than they save.
 pub const HEDGE_MIN: Duration = Duration::from_millis(10);
 
-/// Time for which a read may go on after a hedge has made it unnecessary. Long enough for a busy disk to answer, and
-/// short enough that a hanging disk does not collect many such reads.
+/// How long a slow read may continue after other disks have already supplied the data. Long enough for a busy disk to
+/// answer, and short enough that a hanging disk does not collect many such reads.
 pub const SURPLUS_READ_MAX: Duration = Duration::from_millis(250);
 
 /// Maximum delay before a slow read is hedged.
@@ -148,8 +150,8 @@ pub const HEDGE_MAX: Duration = Duration::from_secs(1);
 /// Latencies remembered for each disk, to decide when a read is late.
 pub const LATENCIES_KEPT: usize = 256;
 
-/// How long fragments may still be written after their blob was staged without them. The wait is short, because these
-/// writes hold memory, and the blob is already durable.
+/// How long the remaining fragment writes of a blob may continue after the upload has stopped waiting for them. The
+/// wait is short, because these writes hold memory, and the blob is already durable.
 pub const LATE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Length of the queue of suspect fragments that wait to be verified. A disk that lost many fragments fills the queue;
@@ -159,8 +161,8 @@ pub const LOST_QUEUED_MAX: usize = 1_024;
 /// Number of suspect fragments remembered as verified.
 pub const LOST_SEEN_MAX: usize = 8_192;
 
-/// Time for which a suspect fragment is not verified again. After this time, every read that began with the old
-/// manifest has ended. So a new suspicion may mean that the fragment was lost again.
+/// Minimum time between two verifications of the same suspect fragment. After this time, every read that began with the
+/// old manifest has ended. So a new suspicion may mean that the fragment was lost again.
 pub const LOST_SEEN_FOR: Duration = Duration::from_secs(600);
 
 /// Time limit for a disk to read back one whole fragment.

@@ -131,8 +131,9 @@ impl Objects {
     }
 }
 
-/// Returns the groups whose blobs cannot wait for the end of a restore. In a two-node cluster, a node that has returned
-/// stays unready until it has a fragment of the blobs that were written without it.
+/// Returns the groups whose blobs must be re-encoded even during an unfinished restore. Only a two-node cluster has
+/// such groups. There, a node that was down does not become ready until it has a fragment of each blob that was written
+/// in its absence.
 fn urgent_groups(map: &ClusterMap) -> BTreeSet<GroupId> {
     let urgent = map.groups.iter().filter(|group| map.target.needs_both_nodes() && map.could_be_safer(group));
     urgent.map(|group| group.id).collect()

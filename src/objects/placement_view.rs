@@ -122,7 +122,7 @@ impl PlacementView {
         self.known().ok_or(MetadataError::Unavailable { shard: ShardId::ROOT })
     }
 
-    /// Looks up the map and keeps it if it is newer than ours. An unchanged map costs nothing but its transfer.
+    /// Looks up the map and keeps it if it is newer than ours. If the map is unchanged, the table is not built again.
     async fn look_up(&self, context: &Context) -> Result<(), MetadataError> {
         let found = self.client.maps(context.clock.now() + MAP_CALL_MAX).await?;
         let row = found.groups.ok_or(MetadataError::Unavailable { shard: ShardId::ROOT })?;

@@ -25,8 +25,8 @@ record! {
 }
 
 record_enum! {
-    /// The state that the cluster wants a disk to be in. It follows the catalog's `DiskState`, but is stored with other
-    /// numbers.
+    /// The state that the cluster has assigned to a disk. It mirrors the catalog's `DiskState`, but its variants are
+    /// stored with different numbers.
     pub enum MappedDiskState {
         /// The disk takes fragments.
         1 => Active,

@@ -36,7 +36,7 @@ pub(crate) struct GroupBuilder<'a> {
     topology: &'a Topology,
     geometry: Geometry,
     role: GeometryRole,
-    /// The number of a group's disks in its most crowded zone, if the group is spread as evenly as possible (see
+    /// The most disks of a group that one zone has to hold, even with the best possible spread (see
     /// [`Topology::crowding`]). `loads`, `data_loads` and `shared` count only groups with this best spread, because the
     /// other groups get blobs only while zones are down.
     crowding_min: usize,

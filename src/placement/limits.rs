@@ -9,9 +9,9 @@ pub const GROUPS_PER_DISK: u64 = 64;
 /// while domains are down.
 pub const SMALLER_GROUPS_PER_DISK: u64 = 4;
 
-/// Minimum number of groups for each smaller geometry, if the failure domains can be combined in more ways than this.
-/// Otherwise, every combination of domains gets one group of each smaller geometry. Then there is a group without a
-/// dead disk whenever enough domains are up.
+/// Minimum number of groups for each smaller geometry. A small cluster may have no more combinations of failure domains
+/// than this number. In that case, every combination gets one group instead. Then, whenever enough domains are up, some
+/// group has all of its disks up.
 pub const SMALLER_GROUPS_MIN: u64 = 256;
 
 /// Maximum number of groups that are built for one geometry. A group takes about 60 bytes in the map, which every

@@ -191,7 +191,8 @@ impl ConditionKey {
 }
 
 impl Fact {
-    /// Returns whether the condition key is absent for an arriving replica only because no client makes a request.
+    /// Returns whether the condition key describes a client's request, as `aws:SourceIp` does. Replication writes a
+    /// replica without such a request, so the condition key has no value then.
     pub(crate) fn needs_client(self) -> bool {
         let is_of_principal = matches!(
             self,

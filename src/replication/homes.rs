@@ -40,7 +40,8 @@ record! {
 }
 
 record! {
-    /// Names the region that held an account or a bucket while the last move had this term.
+    /// Names the region that held an account or a bucket at a given term. A move with a higher term overrules the
+    /// claim.
     pub struct HomeClaim {
         1 => pub region: ClusterId,
         2 => pub term: u64,
@@ -54,8 +55,8 @@ record! {
         /// Whether a region has changed its copy while the link was removed. The account is then no longer carried,
         /// because copying it again would undo the change, and could bring a revoked key back.
         3 => pub is_detached: bool,
-        /// Whether the other region has reported the detachment. It is not reported back, because that would detach the
-        /// account there just when it is carried anew.
+        /// Whether this region has learned of the detachment from the other region. If so, this region does not report
+        /// it back. Such a report could arrive just after the account was carried again, and would detach it once more.
         4 => pub is_detached_by_peer: bool,
     }
 }
@@ -79,7 +80,8 @@ record! {
         /// A random id of the handover that this region has begun. Until the handover ends, this region refuses to
         /// change the accounts and buckets that it holds.
         3 => pub handover: Option<u64>,
-        /// Whether a bucket's [`WriterDocument`] may still lack the last change of `last_move` or `handover`.
+        /// Whether the last change of `last_move` or `handover` may still have to be written to some bucket's
+        /// [`WriterDocument`].
         4 => pub is_unsettled: bool,
         5 => pub takeover: Option<Takeover>,
     }
@@ -95,8 +97,8 @@ record! {
         3 => pub is_exclusive: bool,
         /// The id of the handover that has frozen this bucket.
         4 => pub handover: Option<u64>,
-        /// Whether the rule for the way back, which a one-way bucket gets with its first move, includes deletes by
-        /// version id.
+        /// Whether the reverse rule replicates deletes by version id. A one-way bucket gets this rule with its first
+        /// move.
         5 => pub returns_removals: bool,
     }
 }
@@ -199,9 +201,10 @@ impl Partner {
         }
     }
 
-    /// Returns whether the region `here` takes client writes. `heard` is the last move that the other region has named,
-    /// which may be newer than this entry. Such a move closes the bucket at once. It opens the bucket only through
-    /// [`Partner::settled`], because the bucket first needs its rule for the way back.
+    /// Returns whether the region `here` takes client writes. `heard` is the last move that the other region has
+    /// reported, which may be newer than this entry. If that move takes the writes away from `here`, they are refused
+    /// at once. If it gives them to `here`, they are allowed only after [`Partner::settled`], because the bucket first
+    /// needs its reverse rule.
     pub fn allows_writes(&self, here: ClusterId, heard: &Move) -> bool {
         if self.writer.region != here {
             return !self.is_exclusive;

@@ -1,6 +1,7 @@
 //! Limits of replication.
 
-/// Unused time that a throttle saves. After a pause, the traffic of this time may be sent at once.
+/// Longest idle time that a throttle gives credit for. After a pause, this much time's worth of traffic may be sent at
+/// once.
 pub const THROTTLE_BURST: std::time::Duration = std::time::Duration::from_millis(250);
 
 /// Largest head of a call over the link, or of its answer. Enough for the states of a full batch of versions.
@@ -35,9 +36,10 @@ pub const IDLE_LOOK_PAUSE: std::time::Duration = std::time::Duration::from_secs(
 pub const BUSY_LOOK_PAUSE: std::time::Duration = std::time::Duration::from_secs(30);
 /// Longest wait of a replicator for one answer of the metadata.
 pub const REPLICATOR_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(10);
-/// Pause between two questions to a shard for buckets with news. A new version waits half of it on average.
+/// Pause between two queries that ask a shard which buckets have changes to ship (the shard's "news"). On average, a
+/// new version waits for half of this pause.
 pub const NEWS_PAUSE: std::time::Duration = std::time::Duration::from_millis(150);
-/// Time after which the jobs of a bucket with news are woken even though the news are the same.
+/// If a shard keeps listing a bucket with the same news, the bucket's jobs are woken again after this time anyway.
 pub const NEWS_MEMORY_MAX: std::time::Duration = std::time::Duration::from_secs(30);
 /// Pause before a job that has failed is tried again.
 pub const JOB_RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
@@ -45,13 +47,15 @@ pub const JOB_RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(
 pub const MEND_RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
 /// Pause between two searches for readers whose daily comparison is due.
 pub const DUE_SEARCH_PAUSE: std::time::Duration = std::time::Duration::from_secs(600);
-/// Time for which a reader without a rule may wait for its rule. The request that adds the rule ends much earlier.
+/// Time for which a reader without a rule is kept, in case its rule is about to be stored. The request that adds the
+/// reader and the rule takes much less time.
 pub const UNUSED_READER_WAIT: std::time::Duration = std::time::Duration::from_secs(60);
 /// Jobs of one replicator that read their bucket and reader at once. Thousands of jobs may start together.
 pub const JOB_LOADS_MAX: usize = 32;
-/// Feeds that one replicator ships at once to one region. Each region has its own, so a hung one delays no other.
+/// Feeds that one replicator ships at once to one region. The limit is per region, so that a hung region does not delay
+/// the others.
 pub const FEEDS_PER_REGION_MAX: usize = 64;
-/// Time after which a feed gives up its place if other feeds wait.
+/// Time after which the replicator stops shipping a feed, if other feeds are waiting to be shipped.
 pub const FEED_TURN: std::time::Duration = std::time::Duration::from_secs(5);
 /// Changes that one replicator reads from a feed with one query.
 pub const FEED_PAGE_CHANGES: u32 = 512;
@@ -62,14 +66,15 @@ pub const WINDOW_BYTES_MAX: usize = 1 << 20;
 pub const WINDOW_ENTRY_BYTES: usize = 256;
 /// Memory that the state of one version usually takes in a batch, with its copies.
 pub const VERSION_STATE_BYTES: u64 = 4 << 10;
-/// Batches of one feed that travel at once. Failed batches may be cut into twice as many.
+/// Batches of one feed that are sent at once. Splitting failed batches may double this number.
 pub const BATCHES_PER_FEED_MAX: usize = 8;
 /// A batch takes no further version once its bodies have this size.
 pub const BATCH_BYTES_WANTED: u64 = 2 << 20;
 /// The first and the longest pause before a batch that got no answer is sent again.
 pub const BATCH_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
     std::time::Duration::from_millis(100)..std::time::Duration::from_secs(3);
-/// Failures after which a batch is set aside if a later batch has arrived. With their pauses they take 1.5 s.
+/// Number of failures after which a batch is set aside, provided that a later batch has arrived. The pauses between
+/// these failures add up to 1.5 s.
 pub const BATCH_FAILURES_MAX: u32 = 5;
 /// Time after which a batch is set aside if a later batch has arrived.
 pub const BATCH_SLOW_AFTER: std::time::Duration = std::time::Duration::from_secs(5);
@@ -78,7 +83,7 @@ pub const ADVANCE_PAUSE: std::time::Duration = std::time::Duration::from_millis(
 /// The first and the longest pause before a refused version is offered again.
 pub const REFUSED_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
     std::time::Duration::from_secs(1)..std::time::Duration::from_secs(300);
-/// The same for a set-aside version whose transfer broke off.
+/// The first and the longest pause before a set-aside version is sent again after its transfer broke off.
 pub const BROKEN_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
     std::time::Duration::from_secs(1)..std::time::Duration::from_secs(15);
 /// Transfers of set-aside versions that one replicator runs at once to one region.
@@ -97,34 +102,35 @@ pub const ANNOUNCE_WAIT_MAX: std::time::Duration = std::time::Duration::from_sec
 pub const PROBLEM_SHOWN_FOR: std::time::Duration = std::time::Duration::from_secs(30);
 /// Routes in the report of one replicator. Routes with errors come first.
 pub const REPORTED_ROUTES_MAX: usize = 1_024;
-/// Buckets with news in one shard, above which one listing of all readers is cheaper than a query for each bucket.
+/// If more buckets than this have changes to ship in one shard, one listing of all readers is cheaper than a query for
+/// each bucket.
 pub const BACKLOG_QUERIES_MAX: usize = 16;
 /// Set-aside rows of one reader that the status reads to find the oldest change and a failure reason.
 pub const STATUS_ROWS_MAX: u32 = 256;
-/// Silence of all replicators after which the status says that none is running.
+/// If no replicator has reported for this long, the status says that none is running.
 pub const REPLICATOR_SILENCE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// Most changes in one batch. Their commands share the syncs of the destination's log.
 pub const BATCH_CHANGES_MAX: usize = 256;
-/// Longest stored body that travels in a batch. A longer body would delay the other changes of its batch.
+/// Longest stored body that is sent in a batch. A longer body would delay the other changes of its batch.
 pub const BATCHED_BODY_BYTES_MAX: u64 = 2 << 20;
 /// Most bytes of bodies in one call with several items. Both sides hold them in memory.
 pub const BATCH_BYTES_MAX: u64 = 8 << 20;
 /// Memory of a process for the bodies of batches, for each direction and each other cluster. With a round trip of
 /// 100 ms it allows up to 640 MiB/s.
 pub const BATCH_MEMORY_BYTES: u64 = 64 << 20;
-/// A body that takes longer to read leaves its batch, and travels on its own like a large one.
+/// If reading a body takes longer than this, the body is taken out of its batch and sent on its own, like a large one.
 pub const BATCH_READ_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(5);
-/// A longer body without parts travels in pieces of this many bytes, so that a cut loses little. The number is part of
-/// the protocol: a resumed transfer and the digest of a body depend on it.
+/// A body without parts is sent in pieces of at most this many bytes, so that a broken connection loses little work.
+/// The number is part of the protocol: a resumed transfer and the digest of a body depend on it.
 pub const PIECE_BYTES: u64 = 16 << 20;
-/// Parts or pieces of one version that travel at the same time.
+/// Parts or pieces of one version that are sent at the same time.
 pub const PARTS_IN_FLIGHT: usize = 4;
 /// Longest pause of the throttle within a body. It is well below [`LINK_STALL_MAX`].
 pub const PACE_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(5);
 /// Most entries of a list in a call to a site or in its answer: the entries of one query to the catalog.
 pub const CALL_ENTRIES_MAX: usize = cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
-/// A head takes no further state once it has this many bytes.
+/// Once the head of a call or an answer has this many bytes, no further version state is added to it.
 pub const CALL_HEAD_BYTES: usize = 1 << 20;
 /// Largest encoded state of a version, part or removal. The index of 20,000 parts of different lengths has 140 KB.
 pub const ITEM_BYTES_MAX: usize = 256 << 10;
@@ -144,8 +150,8 @@ pub const DIGESTED_BODY_BYTES_MAX: u64 = 100 << 40;
 const _: () = assert!(CALL_HEAD_BYTES + 2 * ITEM_BYTES_MAX < LINK_HEAD_BYTES_MAX);
 const _: () = assert!(BATCHED_BODY_BYTES_MAX <= BATCH_BYTES_MAX && BATCH_CHANGES_MAX <= CALL_ENTRIES_MAX);
 
-/// Pause between two rounds that copy carried accounts. A revoked access key must be refused in both regions within
-/// 10 s, and a gateway's cache takes up to 5 s of them.
+/// Pause between two rounds that copy carried accounts. A revoked access key must be refused in both regions within 10
+/// s, and a gateway's cache may add up to 5 s to the delay.
 pub const HOMES_PAUSE: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Pause before a comparison tries again to fetch lost versions back, after a refusal.
@@ -154,7 +160,8 @@ pub const FETCH_BACK_PAUSE: std::time::Duration = std::time::Duration::from_secs
 pub const STATUS_CALL_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 /// Number of accounts or buckets that one query lists.
 pub const NAMES_PER_QUERY: u32 = 1_000;
-/// Time from the end of one comparison in the background to the next. With four hours to spare, one ends every day.
+/// Time from the end of one comparison in the background to the next. So a comparison that takes up to four hours still
+/// ends once a day.
 pub const COMPARISON_PERIOD: std::time::Duration = std::time::Duration::from_secs(20 * 60 * 60);
 /// Time for which one step of a comparison computes digests. The step may examine differences for as long again.
 pub const COMPARISON_STEP: std::time::Duration = std::time::Duration::from_secs(2);
@@ -166,15 +173,16 @@ pub const DIGEST_CALLS_AT_ONCE: usize = 4;
 pub const UNEQUAL_RANGES_PER_STEP: usize = 16;
 /// Most versions that a comparison examines and repairs together. They must fit in one command that sets changes aside.
 pub const COMPARED_VERSIONS_AT_ONCE: usize = 1_000;
-/// A comparison adds no further version to those that it reads or ships together once they have this size in bytes.
+/// A comparison reads or ships versions in groups. A group is full once its versions have this many bytes.
 pub const COMPARED_BYTES_AT_ONCE: u64 = 256 << 20;
 /// Bodies that a deep comparison reads at once on each side.
 pub const BODIES_COMPARED_AT_ONCE: usize = 8;
 /// Batches or large versions that a comparison has under way at once.
 pub const REPAIRS_AT_ONCE: usize = 4;
-/// Most differences that a comparison names among those that make the buckets unequal. The others are only counted.
+/// Most differences that a comparison lists by name, of those that make the buckets unequal. The rest are only counted.
 pub const UNEQUAL_VERSIONS_NAMED_MAX: u64 = 1_000;
-/// The same for the differences that the rules ask for. A bucket whose deletes stay local can have millions.
+/// Most differences that a comparison lists by name, of those that the rules intend. A bucket whose deletes are not
+/// replicated can have millions of them.
 pub const NOTED_VERSIONS_NAMED_MAX: u64 = 100;
 /// A comparison in the background pauses while new writes have waited this long for their delivery.
 pub const MEND_YIELD_LAG: std::time::Duration = std::time::Duration::from_secs(1);

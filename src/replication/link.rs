@@ -12,8 +12,8 @@ use futures::stream::{self, BoxStream};
 
 use crate::regions::Region;
 
-/// The bytes that follow the head of a call or of an answer. The pieces may be cut anew on their way. If the sender's
-/// stream fails, the receiver's stream fails too, although with another error.
+/// The bytes that follow the head of a call or of an answer. The receiver may get the bytes in pieces of other sizes.
+/// If the sender's stream fails, the receiver's stream fails too, although with another error.
 pub type LinkBody = BoxStream<'static, Result<Bytes, LinkError>>;
 
 pub fn empty_body() -> LinkBody {
@@ -72,7 +72,7 @@ pub enum LinkError {
     /// The text names the endpoint.
     #[error("another cluster answers at {0}: correct the address with `cairn admin region set`")]
     OtherCluster(String),
-    /// The text says which side lacks what.
+    /// The text says which of the two regions lacks which feature.
     #[error("the region runs an incompatible release: {0}. Upgrade the older region")]
     IncompatibleRelease(String),
     /// This cluster could not make the call, for example because its metadata or the body could not be read.

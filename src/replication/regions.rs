@@ -97,7 +97,8 @@ struct Shared {
     context: Context,
     metadata: MetadataClient,
     cached: Mutex<Option<Arc<Snapshot>>>,
-    /// Held during a query. Callers that wait for it share the next query, so strangers cannot flood the root shard.
+    /// Held during a query. Callers that wait for it share the next query, so unauthenticated calls cannot flood the
+    /// root shard with queries.
     reading: tokio::sync::Mutex<()>,
 }
 
@@ -179,7 +180,7 @@ impl Regions {
         Err(MetadataError::Busy { shard: ShardId::ROOT }.into())
     }
 
-    /// Searches the cache, and on a miss the present document.
+    /// Searches the cached document. If that finds nothing, reads the document again and searches the new copy.
     async fn search<T>(&self, find: impl Fn(&Snapshot) -> Option<T>) -> Result<Option<T>, MetadataError> {
         match self.cached().and_then(|snapshot| find(&snapshot)) {
             Some(found) => Ok(Some(found)),

@@ -170,7 +170,7 @@ impl Undelivered {
     }
 }
 
-/// Returns the undelivered work for each cluster that has some. Buckets without news cost nothing.
+/// Returns the undelivered work for each cluster that has some. Buckets whose readers have no work cause no query.
 pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<ClusterId, Undelivered>, MetadataError> {
     let (client, deadline) = (replication.metadata(), deadline(replication));
     let mut found = BTreeMap::<_, Undelivered>::new();
@@ -294,7 +294,7 @@ struct Facts {
     /// One for each replicator that has lately worked on the route.
     reports: Vec<RouteReport>,
     region_problem: Option<String>,
-    /// Only asked for if nothing else speaks against "in step".
+    /// Fetched only if all other facts say that the route is "in step".
     present: Option<Present>,
     wall: UnixMillis,
 }
@@ -326,7 +326,7 @@ impl Facts {
         let bytes_per_second = self.reports.iter().map(|report| report.bytes_per_second).sum::<u64>() as f64;
         let seconds = |amount: u64, rate: f64| if amount == 0 { 0.0 } else { amount as f64 / rate };
         let catch_up = seconds(left.versions, versions_per_second).max(seconds(left.bytes, bytes_per_second));
-        // The whole bucket is only as fresh as the share that was compared first.
+        // The bucket's time is the oldest of its shares' times.
         let earliest = |time: fn(&ListedReader) -> UnixMillis| {
             self.shares.iter().map(|share| time(&share.reader).0).min().filter(|time| *time != 0)
         };

@@ -1,4 +1,5 @@
-//! Spaces out transfers, so that they stay within the bandwidth and request limits of a region.
+//! Spaces out transfers, so that they stay within the bandwidth and request limits of a region. Each request costs
+//! time: for example, 1 MB costs one second at a limit of 1 MB/s. A request is "paid for" once that time has passed.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -80,8 +81,8 @@ impl Throttle {
         state.sharers = sharers.max(1);
     }
 
-    /// Waits until one request with a body of `bytes` may be sent. The wait pays for the earlier requests, so a request
-    /// of any size is admitted in the end.
+    /// Waits until one request with a body of `bytes` may be sent. The wait depends only on the earlier requests and
+    /// not on `bytes`, so a request of any size is admitted in the end.
     ///
     /// # Cancel safety
     /// Cancel-safe.

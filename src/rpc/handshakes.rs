@@ -1,4 +1,5 @@
-//! Bounds the unfinished TLS handshakes of a server, without letting strangers keep other clients out.
+//! Limits the number of a server's unfinished TLS handshakes, in a way that does not let an attacker lock out other
+//! clients.
 //!
 //! A new handshake always begins. At the limit, the server finds the source address with the most unfinished
 //! handshakes, and ends the oldest of them. A real client finishes within milliseconds, so the handshakes that are

@@ -89,8 +89,8 @@ impl Security {
         Self(Some(Arc::new(MutualTls { clock, credentials, rights, handshakes, refused_connections, warnings })))
     }
 
-    /// Returns a number that changes when a peer may no longer be trusted, or this process has a new certificate.
-    /// Connections that were opened under another number must get no new calls.
+    /// Returns a number that changes whenever a peer may have lost its trust, or this process gets a new certificate. A
+    /// connection must not be used for new calls once the number has changed since it was opened.
     pub(crate) fn version(&self) -> u64 {
         self.0.as_ref().map_or(0, |tls| tls.credentials.version())
     }

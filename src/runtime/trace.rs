@@ -4,8 +4,9 @@
 //! future is wrapped by [`inherit`]. So a task that serves many requests, such as a pooled connection, does not become
 //! part of the trace of the request that spawned it.
 //!
-//! # Invariants Outside of a trace, a [`Span`] allocates nothing and reads neither the clock nor randomness. Ending a
-//! span never waits: if the queue of ended spans is full, the span is counted as lost.
+//! # Invariants
+//! Outside of a trace, a [`Span`] allocates nothing and reads neither the clock nor randomness. Ending a span never
+//! waits: if the queue of ended spans is full, the span is counted as lost.
 
 use std::cell::Cell;
 use std::fmt;

@@ -215,8 +215,9 @@ pub(crate) const PARAMETERS_READ: &[&str] = &[
     "x-id",
 ];
 
-/// Parameters that only a GET of an object reads. The router lets unknown parameters pass in such a request, so only
-/// tests need this list. In all other requests these parameters count as unknown: `DELETE /b/k?part` is refused.
+/// Parameters that only a GET of an object reads. Only tests need this list, because the router accepts unknown
+/// parameters in such a GET anyway. In all other requests these parameters count as unknown: `DELETE /b/k?part` is
+/// refused.
 #[cfg(test)]
 pub(crate) const PARAMETERS_OF_OBJECT_READS: &[&str] = &["part"];
 

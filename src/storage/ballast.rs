@@ -5,8 +5,8 @@
 //! space. Removing the ballast makes both possible again.
 //!
 //! # Limits
-//! One file of [`BALLAST_BYTES`] per device. It is created when free space falls below both [`BALLAST_FREE_MAX`] and
-//! half of the device's capacity.
+//! One file of [`BALLAST_BYTES`] per device. It is created when the device is more than half full and has less than
+//! [`BALLAST_FREE_MAX`] free.
 
 use std::io;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //!
 //! 1. Clients have not used the disk for a while. Then any number of transfers run at once.
 //! 2. The disk has nothing else to do. So rebuilding uses the gaps between clients, one transfer at a time.
-//! 3. Rebuilding has had less than its share of the disk, which is a tenth of all transferred bytes.
+//! 3. Rebuilding has used less than its share of the disk, which is a tenth of all transferred bytes.
 
 use cairn_runtime::{Clock, Instant};
 use parking_lot::Mutex;
@@ -18,7 +18,8 @@ use crate::service::Traffic;
 pub(crate) struct Bandwidth {
     clock: Clock,
     state: Mutex<State>,
-    /// The queue of waiting transfers for rebuilding. Only the first one holds this lock and waits for `ended`.
+    /// Transfers for rebuilding queue up on this lock. The first in the queue holds the lock, so it is the only one
+    /// that waits for `ended`.
     line: tokio::sync::Mutex<()>,
     ended: Notify,
 }

@@ -24,8 +24,8 @@ pub struct StorageDirectory {
     transport: Arc<dyn Transport>,
     local: BTreeMap<NodeId, Arc<dyn FragmentService>>,
     routes: RwLock<Routes>,
-    /// The time at which `recheck_down_disks` last began to ask the nodes that seem to be down. The lock is held until
-    /// that check ends.
+    /// The time at which `recheck_down_disks` last began to check the nodes that seem to be down. The lock is held
+    /// until that check ends.
     rechecked: futures::lock::Mutex<Option<Instant>>,
 }
 
@@ -55,7 +55,7 @@ impl Route {
 }
 
 impl StorageDirectory {
-    /// Creates a directory without disks. `local` are the storage nodes of this process.
+    /// Creates a directory without disks. `local` holds the storage nodes that run in this process.
     pub fn new(
         context: Context,
         transport: Arc<dyn Transport>,

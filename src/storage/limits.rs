@@ -50,7 +50,7 @@ pub const BALLAST_INTERVAL: Duration = Duration::from_secs(5);
 /// Delay before retrying a failed compaction. It is long because each attempt may read the whole segment.
 pub const COMPACTION_RETRY: Duration = Duration::from_secs(6 * 3_600);
 
-/// Longest time between two reads of the same byte by the scrub.
+/// The scrub reads every byte of a disk at least once within this time.
 pub const SCRUB_WITHIN: Duration = Duration::from_secs(14 * 24 * 3_600);
 
 /// Time from the start of one scrub round to the start of the next. A scrub round reads the whole disk once.
@@ -70,8 +70,8 @@ pub const SCRUB_RETRY: Duration = Duration::from_secs(3_600);
 /// still read in one go.
 pub const SCRUB_BURST_BYTES: u64 = MIB;
 
-/// If the scrub falls behind its schedule, it leaves out pauses to catch up, but by at most this much time. This is
-/// enough to make up for a single slow read.
+/// If the scrub falls behind its schedule, it skips pauses to catch up. It catches up on at most this much delay. This
+/// is enough to make up for a single slow read.
 pub const SCRUB_CATCH_UP_MAX: Duration = Duration::from_secs(5);
 
 /// Bytes that the scrub reads before it saves its progress. After a restart, the bytes since then are read a second
@@ -97,16 +97,16 @@ pub const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest wait for the answer to a ping.
 pub const PING_WAIT_MAX: Duration = Duration::from_millis(800);
 
-/// Time for which a device may answer reads with errors before its disk counts as missing.
+/// A disk counts as missing when reads from its device have failed for this long.
 pub const READ_ERRORS_MAX: Duration = Duration::from_secs(4);
 
-/// Time for which a device may finish nothing before its disk counts as missing. The cluster's status must show a
-/// missing disk within 10 s. Up to 5 s of those pass until the node has sent its next report and the healer (in the
-/// root shard's leader) has processed it.
+/// A disk counts as missing when its device has finished no read or write for this long, although a read is waiting.
+/// The cluster's status must show a missing disk within 10 s. After this limit is reached, it takes up to 5 s more for
+/// the node to send its next report and for the healer (in the root shard's leader) to process the report.
 pub const DEVICE_SILENCE_MAX: Duration = Duration::from_secs(4);
 
-/// Time for which a device may leave a read unanswered before gateways stop reading from it. The limit is generous: if
-/// all disks of a controller pause together, slow answers serve clients better than errors.
+/// Gateways stop reading from a device when one read has waited this long for an answer. The limit is generous: if all
+/// disks of a controller pause together, slow answers serve clients better than errors.
 pub const READ_STALL_MAX: Duration = Duration::from_secs(30);
 
 /// A disk counts as stalled when writes have waited for this long and none has ended. After the same time, a gateway
@@ -124,7 +124,7 @@ pub const TRANSFER_BYTES_MIN: u64 = 64 * KIB;
 /// is the size of one fragment of a 16 MiB blob with the geometry 4+2.
 pub const REBUILD_CREDIT_BYTES_MAX: u64 = 4 * MIB;
 
-/// Rebuilding has a disk for itself when clients have not used the disk for this long.
+/// Rebuilding may use all of a disk's bandwidth once clients have not used the disk for this long.
 pub const CLIENTS_QUIET_AFTER: Duration = Duration::from_millis(200);
 
 /// Longest time that a read or write for rebuilding waits for a busy disk. It then begins anyway, so that the device

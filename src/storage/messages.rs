@@ -117,7 +117,7 @@ record! {
         2 => pub after: Option<FragmentId>,
         /// Maximum number of fragments in the answer.
         3 => pub limit: u64,
-        /// Only the fragments of this placement group; `None` for those of all groups.
+        /// Lists only the fragments of this placement group. `None` lists the fragments of all groups.
         4 => pub group: Option<GroupId>,
     }
 }
@@ -130,7 +130,8 @@ record! {
 }
 
 record! {
-    /// Tells a disk, for each session, the blob sequence number up to which orphans have been collected.
+    /// Tells a disk the swept floor of each session: the blob sequence number up to which unreferenced fragments have
+    /// been collected.
     pub struct NoteSweptCall {
         1 => pub disk: DiskId,
         /// Each session with its swept floor. From now on, the disk refuses fragments of blobs below that floor.

@@ -105,7 +105,7 @@ mod tests {
             Self { probe: DeviceProbe::default(), start: Instant::now() }
         }
 
-        /// Uses the probe as a status call does.
+        /// Simulates a status call at the given time, and returns the state of the device.
         fn state_at(&mut self, second: u64, result: Option<bool>) -> DeviceState {
             let now = self.start + Duration::from_secs(second);
             drop(self.probe.read(&SimDisk::new("disk", 1).mount(), now));

@@ -65,8 +65,8 @@ pub(crate) struct DiskScrub {
     lost: Arc<dyn LostFragments>,
     bytes_since_pause: u64,
     bytes_since_save: u64,
-    /// The time at which the scrub, at its target rate, would have read all bytes up to the latest pause. Each pause
-    /// lasts until this time.
+    /// Keeps the scrub at its target rate. After each burst of reads, this time advances by as long as the burst should
+    /// have taken at that rate. The scrub then pauses until this time.
     schedule: Instant,
     /// For each segment that could not be read completely, the position at which the next attempt begins.
     failed: BTreeSet<Position>,
@@ -337,7 +337,8 @@ fn until_due(progress: ScrubProgress, now: UnixMillis) -> Duration {
     SCRUB_INTERVAL.saturating_sub(Duration::from_millis(now.0 - progress.began.0))
 }
 
-/// Returns the time for reading `bytes` and pausing afterwards, on a disk that holds `held` bytes.
+/// Returns how long the scrub should take for `bytes`, including the pause after reading them. `held` is the total
+/// number of bytes on the disk.
 fn time_for(bytes: u64, held: u64) -> Duration {
     let per_second = (held / SCRUB_ROUND.as_secs()).max(SCRUB_BYTES_PER_SECOND_MIN);
     Duration::from_millis(bytes.saturating_mul(1_000) / per_second)

@@ -91,8 +91,8 @@ pub struct Reservation {
 
 /// Keeps room reserved. Holds a memory permit for a local disk, or a reservation number for a remote disk.
 pub trait RoomGuard: std::any::Any + Send + Sync {
-    /// Returns whether the disk has already reserved the room. Otherwise the put call asks for room, and the caller
-    /// learns only then that the disk is full, fenced or gone.
+    /// Returns whether the disk has already reserved the room. If not, room is requested by the put call itself. A
+    /// full, fenced or missing disk is then noticed only during the put.
     fn is_promised(&self) -> bool {
         true
     }
@@ -104,7 +104,7 @@ pub trait RoomGuard: std::any::Any + Send + Sync {
 /// The fragments of a disk that are to be listed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ListRange {
-    /// Only the fragments of this placement group; `None` for those of all groups.
+    /// Lists only the fragments of this placement group. `None` lists the fragments of all groups.
     pub group: Option<GroupId>,
     /// Start the listing after this fragment.
     pub after: Option<FragmentId>,
@@ -241,8 +241,8 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// Notes whether a call to the disk worked, so that later choices use or avoid the disk.
     fn note(&self, disk: DiskId, worked: bool);
 
-    /// Asks the nodes of the disks that count as down whether the disks are back. An implementation that
-    /// always knows the present state has nothing to do.
+    /// Checks whether the disks that count as down are back, by asking their nodes. An implementation that always knows
+    /// the present state has nothing to do.
     async fn recheck_down_disks(&self) {}
 
     /// Switches to `map`, unless it is older than the current cluster map.

@@ -77,7 +77,7 @@ impl TestCluster {
         &self.nodes[usize::try_from(disk.0 - 1).expect("there are few disks")]
     }
 
-    /// Returns the faults of the node that has the disk with this number, to be changed.
+    /// Locks the fault settings of the node that has disk number `disk`, so that a test can change them.
     pub fn faults(&self, disk: u64) -> MutexGuard<'_, Faults> {
         self.node(DiskId(disk)).faults.lock()
     }
@@ -101,8 +101,8 @@ pub async fn start_metadata(context: &Context, number: u8) -> (MetadataClient, M
     (client, node)
 }
 
-/// Makes the metadata node 1, which has the given profile, the only member of a new cluster. `number` gives the cluster
-/// its id, its region number and its root account.
+/// Creates a new cluster whose only member is metadata node 1, with the given profile. The cluster's id, region number
+/// and root account are derived from `number`.
 pub async fn found_cluster(client: &MetadataClient, number: u8, profile: NodeProfile) {
     let init = InitCluster {
         cluster: cluster_id(number),

@@ -74,7 +74,7 @@ pub struct CallCounts {
     pub verifies: u64,
 }
 
-/// Passes calls on to a real storage node, except as its `faults` say.
+/// Wraps a real storage node, and injects the failures that are set in `faults`.
 pub struct FaultyNode {
     inner: Arc<dyn FragmentService>,
     clock: Clock,

@@ -69,7 +69,8 @@ pub enum ExpectedName {
 }
 
 impl Credentials {
-    /// Reads the three files in `directory`. Fails unless the certificate is valid now and has this role.
+    /// Reads the certificate, its private key and the trusted authorities from their files in `directory`. Fails unless
+    /// the certificate is valid now and has this role.
     pub fn read(directory: &Path, role: Role) -> Result<Self, TlsError> {
         let paths = [CERTIFICATE_FILE, KEY_FILE, AUTHORITIES_FILE].map(|name| directory.join(name));
         let first_name = OnceLock::new();
@@ -115,8 +116,8 @@ impl Credentials {
         }
     }
 
-    /// Shows in the metrics when the certificates expire, how many authorities are trusted, and how many of at most
-    /// `revoked_max` certificates are revoked.
+    /// Registers metrics for the expiry times of the certificates, the number of trusted authorities, and the number of
+    /// revoked certificates. `revoked_max` is the limit for the last number.
     pub fn register_gauges(&self, revoked_max: u64) {
         let revoked = |shared: &Shared| shared.peers.read().refusals.revoked.len() as u64;
         gauges::limit("revoked_certificates", revoked_max, &self.0, revoked);
@@ -141,7 +142,8 @@ impl Credentials {
         Arc::clone(&self.0.files.current().key)
     }
 
-    /// Returns a configuration that shows this certificate, and accepts every node of the cluster as the server.
+    /// Returns the TLS settings for a client that presents this process's certificate, and accepts any node of the
+    /// cluster as the server.
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.0.files.current().client)
     }
@@ -212,7 +214,7 @@ impl Credentials {
         self.0.peers.read().refusals.removed.contains(identity)
     }
 
-    /// Checks that the certificates of a client are those of an operator, and are valid now.
+    /// Checks that a client's certificate chain is valid now, and belongs to an operator.
     pub fn verify_operator(&self, chain: &[CertificateDer<'_>]) -> Result<Identity, Untrusted> {
         let facts = self.0.files.current().authorities.verify_client(chain)?;
         expect_holder(&facts.identity, Role::Operator, None)?;
@@ -220,7 +222,8 @@ impl Credentials {
         Ok(facts.identity)
     }
 
-    /// Makes the handshake of a client. The server must have this role and this name. Also returns its certificate.
+    /// Performs the TLS handshake as a client. The server must have the given role and name. Returns the connection and
+    /// the server's certificate.
     ///
     /// # Errors
     /// A refused certificate gives an error of the kind `PermissionDenied`.
@@ -249,8 +252,8 @@ impl Credentials {
         Ok((Box::new(stream), facts))
     }
 
-    /// Makes the handshake of a server. A revoked certificate passes the handshake, so that its holder can be told the
-    /// reason for the refusal. Use [`CertifiedPeer::check`] before every call.
+    /// Performs the TLS handshake as a server. A revoked certificate passes the handshake, so that its holder can be
+    /// told the reason for the refusal. Use [`CertifiedPeer::check`] before every call.
     pub async fn accept(&self, socket: BoxStream) -> io::Result<(BoxStream, CertifiedPeer)> {
         let verified_at = AtomicU64::new(self.0.files.changes());
         let handshake = TlsAcceptor::from(Arc::clone(&self.0.files.current().server)).accept(buffered(socket));
@@ -285,7 +288,8 @@ impl CertifiedPeer {
         &self.facts.identity
     }
 
-    /// Checks that the client is still trusted. Verifies signatures only if the files of this process have changed.
+    /// Checks that the client is still trusted. The client's certificate chain is verified again only if this process
+    /// has reloaded its certificate files since the last verification. Removal is checked last, so the error
     /// [`Untrusted::Removed`] means that all other checks have passed.
     pub fn check(&self) -> Result<(), Untrusted> {
         let files = &self.credentials.0.files;
@@ -301,7 +305,7 @@ impl CertifiedPeer {
     }
 }
 
-/// The content of the three files.
+/// The parsed content of the three files: the certificate, its private key and the trusted authorities.
 struct Loaded {
     /// The earliest expiry time among the trusted authorities.
     authority_expires: UnixMillis,

@@ -37,7 +37,7 @@ impl CertificateFiles {
     }
 }
 
-/// Makes the server's side of TLS handshakes. Clones are cheap.
+/// Performs the server's side of TLS handshakes. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct HttpsAcceptor {
     config: Arc<ServerConfig>,
@@ -93,7 +93,7 @@ impl HttpsAcceptor {
         Ok(Some(Self { config: Arc::new(config), certificates }))
     }
 
-    /// Shows in the metrics when the first of the configured certificates expires.
+    /// Registers a metric, labelled with `port`, for the earliest expiry time among the configured certificates.
     #[must_use]
     pub fn shown_as(self, port: &'static str) -> Self {
         gauges::register(&self.certificates, move |all, samples| {
@@ -109,7 +109,7 @@ impl HttpsAcceptor {
         self.finish(Greeted::read(stream).await?).await
     }
 
-    /// As [`HttpsAcceptor::accept`], after the client's first message has been read.
+    /// Like [`HttpsAcceptor::accept`], but for a connection from which the client's first message was already read.
     pub async fn finish(&self, greeted: Greeted) -> io::Result<HttpsConnection> {
         let stream = greeted.into_handshake().into_stream(Arc::clone(&self.config)).await?;
         let (_, session) = stream.get_ref();
@@ -121,7 +121,7 @@ impl HttpsAcceptor {
 }
 
 impl ClientCertificate {
-    /// Checks that the cluster accepts this certificate as an operator's at this moment.
+    /// Checks that this certificate belongs to an operator, and that the cluster still trusts it.
     pub fn verify_operator(&self) -> Result<Identity, Untrusted> {
         self.verifier.verify_operator(&self.chain)
     }
@@ -144,7 +144,8 @@ struct Certificates {
 }
 
 impl ResolvesServerCert for Certificates {
-    /// Chooses the first certificate that is valid for the requested host name, or else the first of all.
+    /// Chooses the first certificate that is valid for the requested host name. If none is valid for that name, chooses
+    /// the first certificate in the list.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if let Some(credentials) = &self.credentials
             && (self.configured.is_empty() || hello.server_name() == Some(ADMIN_HOST_NAME))
@@ -168,7 +169,7 @@ fn is_valid_for(certificate: &CertifiedKey, host: &ServerName<'_>) -> bool {
     parsed.and_then(|parsed| verify_server_name(&parsed, host)).is_ok()
 }
 
-/// Checks only that a client that shows a certificate has the matching private key.
+/// If a client presents a certificate, checks only that the client has the matching private key.
 /// [`ClientCertificate::verify_operator`] checks the rest when the request arrives, so a revocation also applies to
 /// open connections and to resumed TLS sessions.
 #[derive(Debug)]

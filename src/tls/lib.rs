@@ -1,4 +1,4 @@
-//! TLS for the ports of clients and between processes (docs/security.md).
+//! TLS for connections from clients, and for connections between Cairn's processes (docs/security.md).
 //!
 //! An [`Authority`] issues certificates. Each certificate states an [`Identity`]: a name and a role. A process reads
 //! its certificate, its private key and the trusted authorities into [`Credentials`], and makes handshakes with them.

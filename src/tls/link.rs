@@ -1,9 +1,9 @@
 //! TLS for the link between regions.
 //!
-//! Each cluster has a *link CA*, which is separate from the CA of its processes. A caller asks for the server name
-//! [`LINK_HOST_NAME`], whatever address it has dialled, and trusts only the link CA of the region that it wants. So the
-//! link needs no DNS names and no configured certificates. Behind a load balancer that ends TLS, the caller instead
-//! trusts the balancer's CA, and checks the host name as every HTTPS client does.
+//! Each cluster has a *link CA*, which is separate from the CA of its processes. A caller always asks for the server
+//! name [`LINK_HOST_NAME`], whichever address it connects to. It trusts only the link CA of the region that it is
+//! calling. So the link needs no DNS names and no configured certificates. Behind a load balancer that ends TLS, the
+//! caller instead trusts the balancer's CA, and checks the host name as every HTTPS client does.
 
 use std::io;
 use std::sync::Arc;
@@ -51,13 +51,13 @@ impl Greeted {
     }
 }
 
-/// Makes the server's side of the link's handshakes. Clones are cheap.
+/// Performs the server's side of TLS handshakes on the link between regions. Clones are cheap.
 #[derive(Clone)]
 pub struct LinkAcceptor(Arc<ServerConfig>);
 
 impl LinkAcceptor {
-    /// Issues a certificate that never leaves this process. It also names the cluster, so that a caller that has
-    /// reached the wrong cluster can say so.
+    /// Issues a server certificate whose private key exists only in the memory of this process. The certificate also
+    /// contains the cluster's id, so that a caller can report that it has reached the wrong cluster.
     pub fn new(link_ca: &Authority, cluster: ClusterId) -> Result<Self, IssueError> {
         let (certificate, key) =
             link_ca.issue_for_server(vec![LINK_HOST_NAME.to_owned(), format!("{cluster}.{LINK_HOST_NAME}")])?;
@@ -79,7 +79,7 @@ impl LinkAcceptor {
     }
 }
 
-/// Bytes that should be certificates of CAs are something else.
+/// The input was expected to contain CA certificates, but could not be read as such.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected the certificates of one or more CAs")]
 pub struct NotAuthorities;
@@ -102,14 +102,14 @@ pub enum HandshakeError {
     Broken(io::Error),
 }
 
-/// Makes the caller's side of the handshakes with one region.
+/// Performs the caller's side of TLS handshakes with one region.
 pub struct LinkConnector {
     connector: TlsConnector,
     checks_host_name: bool,
 }
 
 impl LinkConnector {
-    /// Returns a connector that trusts only `link_ca`, the link CA of `cluster` in DER.
+    /// Returns a connector that trusts only the link CA of `cluster`. `link_ca` is that CA's DER-encoded certificate.
     pub fn for_link_ca(link_ca: &[u8], cluster: ClusterId) -> Result<Self, NotAuthorities> {
         Ok(Self { connector: connector([link_ca], cluster)?, checks_host_name: false })
     }
@@ -119,7 +119,7 @@ impl LinkConnector {
         Ok(Self { connector: connector(cas.iter().map(AsRef::as_ref), cluster)?, checks_host_name: true })
     }
 
-    /// Makes the handshake on a connection to `host`. There is no timeout here; the caller must set one.
+    /// Performs the handshake on a connection to `host`. There is no timeout here; the caller must set one.
     pub async fn connect(&self, host: &Host, stream: BoxStream) -> Result<BoxStream, HandshakeError> {
         let name = match host {
             _ if !self.checks_host_name => ServerName::try_from(LINK_HOST_NAME),

@@ -56,7 +56,7 @@ impl TrustedAuthorities {
         Ok(Self { roots, client_verifier: verifier.map_err(|error| file.invalid(error))?, algorithms })
     }
 
-    /// Checks that the certificates of a client lead to one of the authorities, and are valid now.
+    /// Checks that a client's certificate chain is valid now, and was signed by one of the trusted authorities.
     pub(crate) fn verify_client(&self, chain: &[CertificateDer<'_>]) -> Result<CertificateFacts, Untrusted> {
         let (own, intermediates) = chain.split_first().ok_or(Untrusted::Missing)?;
         self.client_verifier.verify_client_cert(own, intermediates, UnixTime::now())?;
@@ -117,7 +117,8 @@ pub struct Refusals {
 }
 
 impl Refusals {
-    /// Fails if the certificate is revoked, or else if its holder was removed.
+    /// Fails if the certificate is revoked or its holder was removed. If both are true, the error reports the
+    /// revocation.
     pub fn check(&self, certificate: &CertificateFacts) -> Result<(), Untrusted> {
         let CertificateFacts { identity, serial, .. } = certificate;
         if self.revoked.contains(serial) {

@@ -1,5 +1,5 @@
-//! Our integrity hash: XXH3-128. Its seed depends on where the bytes belong, for example on the id of their blob. So
-//! bytes that were read from a wrong location fail verification.
+//! Our integrity hash: XXH3-128. The hash is seeded with a value that identifies the data, for example one derived from
+//! the id of its blob. So bytes that were read from a wrong location fail verification.
 
 use std::fmt;
 

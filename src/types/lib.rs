@@ -1,4 +1,4 @@
-//! The vocabulary that all crates share: ids, names, sizes, digests, error kinds, S3's nouns and the record
+//! The vocabulary that all crates share: ids, names, sizes, digests, error kinds, S3's basic types and the record
 //! encoding.
 //!
 //! No async, no I/O, no clock, no randomness.

@@ -53,21 +53,24 @@ pub enum Bug {
     LogCutDuringCopy,
     /// A replicator moves its cursor past a change before the destination has acknowledged the change.
     CursorBeforeAck,
-    /// A feed is trimmed up to its fastest reader instead of its slowest.
+    /// A feed drops changes as soon as its fastest reader has read them, although slower readers still need them.
     FeedTrimmedTooFar,
-    /// A version that arrives from another region is stored although it was removed by its id.
+    /// A version that arrives late from another region is stored, although the version has already been deleted by its
+    /// id.
     LatePutAfterDelete,
-    /// A replica is replicated like a version that a client wrote.
+    /// A replica is replicated again as if a client had written it, so it can be sent back to its source.
     ReplicaShippedBack,
     /// A version that arrives from another region becomes the latest, even if a newer version exists.
     ArrivalDecidesLatest,
     /// Tags that arrive from another region replace newer tags.
     OlderTagsWin,
-    /// A shard accepts arrivals from a replicator whose work was given to another one.
+    /// A shard accepts changes from a replicator with an outdated epoch, although another replicator has taken over its
+    /// work.
     OldReplicatorAccepted,
-    /// PutBucketReplication answers before the shards record the bucket's changes.
+    /// PutBucketReplication answers before the shards have begun to record the bucket's changes in their feeds. So a
+    /// write right after the answer can be missed.
     WriteMissedAfterEnable,
-    /// The readers of a feed are not told that it was cut.
+    /// When a feed drops changes that a reader has not read, the reader is not marked as having a gap.
     CutFeedReadOn,
     /// A comparison removes a version that only the destination has, although the source never removed it.
     ResyncRemovesUnsent,

@@ -361,8 +361,8 @@ impl<T: Field> Field for Box<T> {
     }
 }
 
-/// `()` is the empty record: an answer that only says "done", or a row whose key says everything. A reader skips any
-/// fields that it finds.
+/// `()` is the empty record: an answer that only says "done", or a row that has all its information in its key. A
+/// reader skips any fields that it finds.
 impl Record for () {
     fn write_fields(&self, _out: &mut Writer) {}
 

@@ -25,8 +25,8 @@ record! {
 const RESERVED_ID_BIT: u64 = 1 << 63;
 
 impl VersionOrder {
-    /// Returns the version id to reserve for a multipart upload. `self` is the order at which the upload begins. The
-    /// result differs from the `VersionOrder` of every version.
+    /// Returns the version id to reserve for a multipart upload. `self` is the `VersionOrder` at the moment when the
+    /// upload begins. The result differs from the `VersionOrder` of every version.
     pub fn to_reserved_id(self) -> Self {
         Self { index: self.index | RESERVED_ID_BIT, ..self }
     }

@@ -64,8 +64,8 @@ def pytest_report_header(config):
 
 
 def pytest_terminal_summary(terminalreporter):
-    """Shows the printed lines that start with `COUNTS_PREFIX`. pytest hides the output of successful tests. pytest
-    hides their other output."""
+    """Shows the printed lines that start with `COUNTS_PREFIX`. Without this hook they would be lost, because
+    pytest hides the output of successful tests."""
     for report in terminalreporter.getreports("passed"):
         for line in report.capstdout.splitlines():
             if line.startswith(COUNTS_PREFIX):

@@ -62,7 +62,7 @@ QUERY_TAGS = variants("src/catalog/query/mod.rs", "Query")
 
 
 def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
-    # The body of two commands is a number; all others have a record. The type must be right, because a body of the
+    # Two commands have a number as their body; all others have a record. The type must be right, because a body of the
     # wrong type fails before the rights are checked.
     fields = 1 if name in ("RaiseFormat", "SetRegionNumber") else fields
     return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
@@ -215,7 +215,7 @@ def test_a_node_cannot_pose_as_another(cluster):
     huge_epoch = encode({1: 1, 2: {1: 1, 2: 2**30}})
     assert "no right to raise an epoch" in neighbour.call("storage/raise-epochs", huge_epoch).refusal
 
-    # storage-1 takes the address of another storage node, and then that of a metadata node.
+    # storage-1 poses as other nodes: it listens on the address of storage-2, and then on that of metadata-3.
     log, impostor = Path(cluster.process("gateway-1")["log"]), cluster.process("storage-1")
     configure(impostor, "node-advertise", f'"{impostor["address"]}"')
     for name, expected in (("storage-2", "storage-2"), ("metadata-3", "the role metadata")):

@@ -36,7 +36,7 @@ def announce_document(server, bucket):
 def test_clients_that_send_documents_slowly_do_not_block_others(store, s3, bucket):
     connections = [announce_document(store, bucket) for _ in range(100)]
     try:
-        # When this request is answered, the server has read the earlier ones.
+        # Once the server has answered this request, it has also read the earlier ones.
         s3.head_bucket(Bucket=bucket)
         s3.put_object(Bucket=bucket, Key="a", Body=b"a")
         assert "Errors" not in s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a"}]})

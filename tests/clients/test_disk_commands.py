@@ -178,7 +178,7 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
     aside = unmount(server.disks()[3:])
     for directory in aside:
         directory.rmdir()
-        directory.touch()  # a file, so that no new disk is made here
+        directory.touch()  # put a file at the disk's path, so that the server cannot set up a new disk there
     wait_until(lambda: server.admin.heal_status()["unreadable"], "blobs are unreadable", 30)
     assert "there is no disk 44: see `cairn admin disk list`" in server.admin.refusal("disk", "drain", "44")
     for disk in ("4", "5", "6"):

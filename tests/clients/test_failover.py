@@ -1,4 +1,5 @@
-"""Carried accounts, buckets with one writing region, and the runbooks of "Fail over to another region"."""
+"""Failover between regions: accounts that exist in both regions ("carried"), buckets that only one region may write to,
+and the commands in the section "Fail over to another region" of docs/operations.md."""
 
 import itertools
 import json
@@ -25,7 +26,7 @@ PUBLIC_READ = {
 
 
 def follow(store, heading, words=""):
-    """Runs a block of the manual against a region, and returns the output."""
+    """Runs a code block of docs/operations.md against a region, and returns the output."""
     return manual.run(heading, words, environment=admin_environment(store), seconds=120)
 
 
@@ -138,7 +139,8 @@ def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_re
     east.delete_bucket_policy(**PHOTOS)
     wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 404, "the removal is copied", 10)
 
-    # After `kms delete --now` in the home, west keeps its copy of the key until an administrator deletes that too.
+    # `kms delete --now` deletes the key only in east, which manages the account. West keeps its copy until an
+    # administrator deletes that copy too.
     shred = ["kms", "delete", "pictures", "--now", "pictures", "--account", "shop"]
     shop.admin.call(*shred)
     assert any("KMS key 'pictures'" in line for line in own_regions.verify("photos")["identities"])
@@ -208,7 +210,7 @@ def test_a_handover_under_load_and_the_failback_lose_no_write(own_regions):
 def test_a_handover_that_fails_or_is_killed_moves_nothing(own_regions):
     shop = prepare(own_regions)
     east, west = shop.client(own_regions.east), shop.client(own_regions.west)
-    # West refuses this version while it cannot use the key, so no handover can deliver it.
+    # Disable west's default KMS key. West then refuses the encrypted version below, so a handover cannot finish.
     admin_cli(own_regions.west).call("kms", "create", "default")
     admin_cli(own_regions.west).call("kms", "disable", "default")
     own_regions.replicate("logs")
@@ -246,7 +248,7 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     east.put_object(**PHOTOS, Key="delivered", Body=b"x")
     wait_until(lambda: status_of(ann.client(own_regions.west).head_object, **PHOTOS, Key="delivered") == 200, "all", 30)
 
-    # While the bucket is paused, east announces its backlog and delivers nothing.
+    # While replication is paused, east delivers nothing, but still tells west how many versions are waiting.
     administer(own_regions.east, "replication", "pause", "photos")
     stranded = {key: east.put_object(**PHOTOS, Key=key, Body=b"east")["VersionId"] for key in ("alone", "both")}
 
@@ -267,7 +269,7 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     admin_cli(own_regions.west).call("key", "delete", ann.access_key)
     admin_cli(own_regions.west).call("kms", "create", "new-in-west", "--account", "shop")
 
-    # The slow network keeps east's replicator from learning of the takeover before the first write arrives.
+    # Slow the network down, so that the first write reaches east before its replicator learns of the takeover.
     own_regions.restore()
     own_regions.set_round_trip(0.4)
     own_regions.east.start()
@@ -437,7 +439,7 @@ def test_a_move_does_not_bring_back_a_rule_that_the_source_has_deleted(own_regio
     east, s3 = admin_cli(own_regions.link().east), own_regions.east.s3()
     own_regions.replicate("photos", "--prefix", "public/")
     s3.delete_bucket_replication(**PHOTOS)
-    # A hostile region can announce both moves by itself.
+    # A hostile region could announce both of these takeovers by itself, without east's administrator.
     assert administer(own_regions.west, "region", "takeover", "east")["buckets"] == ["photos"]
     east.call("region", "takeover", "west")
     assert east.call("replication", "status", "photos")["routes"] == []
@@ -498,7 +500,7 @@ def test_a_handover_never_opens_a_bucket_that_its_owner_cannot_use(own_regions):
         with pytest.raises(Refused, match=problem):
             admin.call(*command)
 
-    # Half of the remedy is not enough: root's bucket is still in west.
+    # Carrying the account is not enough: the bucket `photos` in west still belongs to root instead of `shop`.
     assert "Both buckets take writes now" in admin.text("replication", "disable", "photos", "--to", "west")
     admin.call(*carry)
     administer(own_regions.west, "replication", "accept", "photos", "--from", "east")

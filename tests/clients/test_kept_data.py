@@ -10,8 +10,8 @@ from harness.waiting import wait_until
 pytestmark = pytest.mark.faults
 
 FORMATS = sorted(int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir())
-# The archived processes were killed. Their sessions name the old release, and prevent the end of an upgrade until they
-# expire, about 30 seconds after the start.
+# The archived processes were killed, so their sessions are still registered with the old release. An upgrade cannot
+# finish until these sessions expire, about 30 seconds after the start.
 OLD_SESSIONS_SECONDS = 90
 
 

@@ -139,7 +139,7 @@ def test_all_roles_roll_without_a_failed_request(lab, cairn, bucket):
         printed = update.result()
         assert not old & cairn.uids(), printed
         load.wait_for_requests(100)
-    # The chart has one replicator. No client waits for it.
+    # The chart has only one replicator, so none is ready while it restarts. Client requests do not depend on it.
     assert fewest_ready == {"metadata": 2, "storage": 2, "gateway": 2, "replicator": 0}
     peaks = {role: max(peak_mib(lab.pid_of(pod)) for pod in cairn.pods(role).values()) for role in ROLES}
     print(f"{COUNTS_PREFIX}Kubernetes, peak memory in MiB: {peaks}")

@@ -28,7 +28,7 @@ SHARED_MEMORY = Path("/dev/shm")
 
 pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
 
-# The cluster stores 4.5 GiB of fragments in each of these tests. One test at a time keeps that within ROOM_BYTES.
+# Each of these tests stores 4.5 GiB of fragments. Run them one at a time, so that the data fits in ROOM_BYTES.
 ONE_AT_A_TIME = pytest.mark.xdist_group("floods")
 ROOM_BYTES = 8 * 1024 * MIB
 

@@ -296,7 +296,7 @@ def test_a_restarted_storage_node_avoids_the_members_that_a_recovery_gave_up(own
     wait_until((Path(storage["data"][0]) / "given-up").exists, "the storage node has noted the recovery", 30)
 
     cluster.kill_processes(cluster.processes())
-    cluster.start_processes(old)  # they elect a leader of their own
+    cluster.start_processes(old)  # the two old members elect a leader among themselves
     cluster.start_processes([storage], ready=False)
     admin = cluster.admin_of(storage)
     wait_until(lambda: admin.serving() or "metadata does not answer" in admin.health("serving")[1], "a verdict", 30)

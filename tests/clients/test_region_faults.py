@@ -19,7 +19,8 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(1500)]
 
 BUCKET = "photos"
 SIZES = (0, 100, 5_000, 16_385, 70_000, 4_000, 300_000)
-# A version that is written less than this many seconds after the end of a cut may wait for the backlog of the cut.
+# After a network cut, replication needs time to catch up. Versions written within this many seconds after the cut may
+# be delayed, so they are left out of the measured lag.
 CATCH_UP_SECONDS = 10
 
 
@@ -35,7 +36,7 @@ class Mischief:
         self.regions, self.loads, self.random, self.cuts = regions, loads, random, []
 
     def let_writes_pass(self, seconds):
-        """Lets the load run for `seconds`, and until both regions have acknowledged a write after that."""
+        """Lets the load run for `seconds`. Then waits until each region has acknowledged one more write."""
         moment = time.monotonic() + seconds
         wait_until(lambda: all(load.acknowledged_after(moment) for load in self.loads), "writes go on", seconds + 60)
 
@@ -58,7 +59,8 @@ class Mischief:
 
 
 def lags_outside(cuts, store, prefix):
-    """Returns the sorted seconds between write and arrival, for the replicas whose way no cut has blocked."""
+    """Returns the seconds between write and arrival of each replica, sorted. Leaves out replicas that a network cut may
+    have delayed."""
     s3, lags = store.s3(retries=3), []
     for key, version, _, written, *_ in versions_of(store, BUCKET):
         if key.startswith(prefix):
@@ -158,7 +160,8 @@ def test_a_region_that_is_restored_from_a_backup_gets_its_lost_versions_back(own
     assert versions_of(east, BUCKET) == versions
     assert read_all(east, BUCKET, list(written)) == written
 
-    # A rule that is set after the restore has lost nothing, and waits for no comparison.
+    # The restore cannot have affected a rule that is set afterwards. So this rule must reach the state `in-step`
+    # without waiting for a comparison of the buckets.
     regions.wait_in_step(regions.replicate("later", "--two-way"), 20)
 
 

@@ -63,7 +63,7 @@ def link_url(store):
 
 
 def link_connection(store):
-    """Returns a connection with the link's TLS. It checks no certificate."""
+    """Returns a connection with the TLS settings of the link between regions. It does not check certificates."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     connection = http.client.HTTPConnection(*store.address)
@@ -80,7 +80,8 @@ def status_of(connection, headers, method="POST", path="/.cairn/link/hello"):
 
 @contextmanager
 def balancer(folder, store, forwarded=(("X-Forwarded-Proto", "https"),)):
-    """Runs a load balancer that ends TLS and speaks plain HTTP to `store`. It keeps the headers of the last request."""
+    """Runs a load balancer that terminates TLS and speaks plain HTTP to `store`. The balancer stores the headers of the
+    last request in `last_headers`."""
 
     class Forward(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
@@ -110,7 +111,8 @@ def balancer(folder, store, forwarded=(("X-Forwarded-Proto", "https"),)):
 
 @pytest.fixture
 def balanced(own_regions, folder):
-    """Linked regions. West is behind a balancer, and `hello` holds the headers of a call from east, with the key."""
+    """Linked regions, with west behind a load balancer. The attribute `hello` holds the headers of a real call from
+    east, including its `authorization` header."""
     both = own_regions
     restart_with(both.west, "--trusted-proxies", BALANCER)
     with balancer(folder, both.west) as front:

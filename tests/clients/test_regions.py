@@ -59,7 +59,7 @@ def two_way(regions, bucket_names):
 
 
 def shown(s3, **request):
-    """Returns everything that HEAD shows of a version and that its replica must show too."""
+    """Returns the fields of a version's HEAD answer that must be the same for its replica."""
     head = s3.head_object(**request, ChecksumMode="ENABLED")
     return {name: value for name, value in head.items() if name not in OWN_FIELDS}
 
@@ -107,7 +107,7 @@ def test_the_five_commands_of_the_manual_link_two_fresh_servers(own_regions):
     assert "in step" in manual.run(heading, "replication status photos", environment=admin_environment(east))
     assert "equal" in manual.run(heading, "replication verify photos\n", environment=admin_environment(east))
 
-    # The runbooks call the other region east.
+    # The commands in docs/operations.md call the other region `east`, so they fail until it is given that name.
     assert b"is linked with us-east-1-2" in admin_cli(west).run("region", "takeover", "east").stderr
     manual.run(heading, "region set us-east-1-2", environment=admin_environment(west))
     assert "east has answered" in manual.run("Take over", environment=admin_environment(west))

@@ -23,7 +23,7 @@ def regions(request, work_directory):
 
 
 class Source:
-    """A new bucket in a store, and the commands about it."""
+    """A new source bucket in a store, with methods that run `cairn admin replication` commands on it."""
 
     def __init__(self, store, name=None):
         self.store, self.s3, self.admin = store, store.s3(), admin_cli(store)
@@ -118,7 +118,7 @@ def test_a_refused_enable_changes_nothing(source, options, message):
         source.call("verify")
 
 
-def test_a_pause_holds_changes_in_flight_and_disable_ends_the_replication(source):
+def test_pause_holds_changes_back_and_disable_ends_the_replication(source):
     source.enable()
     assert source.call("pause")["routes"][0]["state"] == "paused"
     source.put("held")
@@ -246,7 +246,7 @@ def test_a_destination_cannot_widen_the_rule_of_its_source(regions):
     rules = east.s3.get_bucket_replication(Bucket=east.name)["ReplicationConfiguration"]
     east.put("public/new")
     east.wait_for()
-    # The destination can verify the direction that leads to it.
+    # West's administrator can also run `verify` for the replication from east to west.
     assert [one["versions"] for one in west.call("replication", "verify", east.name)["directions"]] == [1]
 
     with pytest.raises(Refused, match="must agree"):
@@ -258,7 +258,7 @@ def test_a_destination_cannot_widen_the_rule_of_its_source(regions):
     assert [version[0] for version in versions_of(regions.west, east.name)] == ["public/new"]
 
 
-def test_root_cannot_mistake_a_bucket_that_a_region_has_created_for_its_own(regions):
+def test_create_bucket_fails_on_a_bucket_made_by_another_region_until_root_accepts_it(regions):
     east, west = Source(regions.east), regions.west.s3()
     for _ in range(2):
         east.call("enable", "--to", "west", "--two-way")
@@ -281,7 +281,8 @@ def test_a_region_creates_a_limited_number_of_buckets_for_root(own_regions):
     east, west = Source(own_regions.link().east), own_regions.west
 
     def create(number):
-        # The source cannot have a second writer, so the command ends right after the bucket was created.
+        # The source already has a `--one-writer` destination, so this command always fails, but only after it has tried
+        # to create the bucket in west. The message shows whether the bucket was created.
         with pytest.raises(Refused) as refusal:
             east.call("enable", "--to", "west", "--bucket", f"made-{number}", "--one-writer")
         return "is ready to receive" in str(refusal.value)

@@ -1,4 +1,5 @@
-"""What the destination of a replication rule takes: its policy, the owner and ACL of replicas, and encryption keys."""
+"""Which versions a destination bucket accepts, depending on its policy and on encryption keys, and which owner and ACL
+the replicas get."""
 
 import json
 import secrets
@@ -61,7 +62,7 @@ def pair(store):
 
 
 def wait_for_failures(store, bucket, **expected):
-    """Waits until exactly these keys are set aside, each with its reason."""
+    """Waits until `replication failures` lists exactly the object keys in `expected`, each with the given reason."""
 
     def reasons():
         failures = administer(store, "replication", "failures", bucket)["failures"]

@@ -40,7 +40,7 @@ def versioned(store, s3):
 
 
 def rule(destination, priority=1, region="", to=None, **elements):
-    """Returns a rule of the second schema. `to` has further elements of the destination."""
+    """Returns a rule in S3's newer schema, which has `Filter` and `Priority`. `to` adds elements to `Destination`."""
     return {
         "ID": f"rule {priority}",
         "Priority": priority,
@@ -221,7 +221,8 @@ def test_not_excludes_prefixes_and_tags(store, s3, versioned):
     excluded = "<Not><Or><Prefix>tmp/</Prefix><Tag><Key>secret</Key><Value>yes</Value></Tag></Or></Not>"
 
     def add_not(params, **_):
-        """Edits the body, because older releases of botocore do not know the element."""
+        """Inserts `<Not>` into the request body by hand, because older releases of botocore do not know this
+        element."""
         params["body"] = params["body"].replace(b"<Prefix>NOT</Prefix>", excluded.encode())
 
     s3.meta.events.register_first("before-call.s3.PutBucketReplication", add_not)
@@ -269,7 +270,8 @@ def test_an_arn_means_a_local_bucket_first_and_otherwise_the_one_in_the_linked_r
         create_versioned(east, name)
     own_regions.replicate("remote")
     create_versioned(west, "archive")
-    # The command has recorded the consent of both sides for `remote`. Its rule is now replaced through S3.
+    # `replicate` has recorded that both regions allow the replication of `remote`. That permission stays when the rule
+    # is deleted and set again through the S3 API.
     east.delete_bucket_replication(Bucket="remote")
     for region in ("", "west", own_regions.west.region):
         set_rules(east, "remote", rule("remote", region=region))

@@ -1,4 +1,4 @@
-"""The replicator as a process. These tests replicate between two buckets of one store; test_regions.py has two."""
+"""The replicator as a process. These tests replicate within one store; test_regions.py uses two stores."""
 
 import re
 import urllib.request
@@ -12,7 +12,7 @@ from harness.regions import administer, versions_of, wait_for_object
 from harness.waiting import wait_until
 
 SOURCE, COPY = "source", "copy"
-LARGE = bytes(range(256)) * 20_000  # too large for a batch
+LARGE = bytes(range(256)) * 20_000  # too large to be sent in a batch with other versions
 
 
 def replicate(store):

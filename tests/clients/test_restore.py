@@ -168,7 +168,7 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
     s3.create_bucket(Bucket="versioned")
     s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
     version_ids = put_versions(cluster)
-    # These objects are stored with the metadata, so that their shard needs several pieces.
+    # These objects are stored inline. They make their shard so large that it is restored in several pieces.
     expected = put_all(cluster, BUCKET, [(f"inline/{number}", 16_000) for number in range(80)])
     with SteadyLoad(cluster, BUCKET, "backup") as load:
         load.wait_for_requests(150)
@@ -188,7 +188,8 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
             cluster.s3(gateway, retries=8).put_object(Bucket=BUCKET, Key="probe", Body=BODY)
         version_ids += put_versions(cluster)
         assert len(set(version_ids)) == len(version_ids)
-        # A disk keeps the first fragment of each name, so a repeated blob id would bring back older bytes.
+        # Blob ids must not repeat after a restore. A disk keeps the first fragment that it gets for an id, so with a
+        # repeated id the reads below would return the bytes of an older object.
         written = fill(cluster, attempt)
         assert_all_read(cluster, BUCKET, expected | written)
         assert "finish-restore" in cluster.admin.refusal("collect")

@@ -26,7 +26,7 @@ def lists():
 
 
 def implemented_operations():
-    """Returns the API names that the operations declare, and those in the table of bucket configurations."""
+    """Returns the names of the S3 operations that Cairn implements, as found in `src/s3/operation/`."""
     folder = SOURCE / "operation"
     declared = re.findall(r'OperationName::Api\("(\w+)"\)', "".join(path.read_text() for path in folder.glob("*.rs")))
     table = (folder / "arguments" / "bucket_configuration.rs").read_text()

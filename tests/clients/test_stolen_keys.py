@@ -74,7 +74,8 @@ def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, r
     cluster.start_processes([gateway])
     assert_all_read(cluster, bucket, expected)
 
-    # A process with a data directory has stored the refusal. It refuses the thief even while all real nodes are down.
+    # A process with a data directory has stored that the thief must be refused. So it refuses the thief even while all
+    # real metadata nodes are down.
     cluster.kill_processes([*real, storage])
     for process in remembering:
         Path(process["log"]).write_text("")
@@ -105,7 +106,8 @@ def test_an_invented_recovery_is_undone_as_the_manual_says(cluster):
     storage, bucket = cluster.process("storage-1"), create_bucket(cluster)
     cluster.stop_processes([deceived])
     expected = put_when_possible(cluster, bucket, [("before", 100_000)])
-    # This leaves the same list of given-up members in the directory as a thief's claim.
+    # `recover` marks the other two members as given up in this node's directory. The node would store the same list if
+    # it believed a thief who claimed a recovery.
     recover(deceived)
     cluster.start_processes([deceived], ready=False)
     for process in (kept, other):
@@ -135,7 +137,8 @@ def test_revocations_outlive_a_recovery_from_a_member_that_lagged(cluster):
     assert unnoted.returncode == 1 and b"no revocation is noted" in unnoted.stderr
     revoke(cluster, "heard", "missed")
     cluster.kill_processes(lost)
-    # The survivor's Raft log has neither revocation. Write one into its file `revoked`, as if the leader had told it.
+    # The survivor's Raft log has neither revocation. Write the first one into the survivor's file `revoked`, as if the
+    # leader had announced that revocation.
     data_file(survivor, "revoked").write_text(serial)
     recover(survivor)
     cluster.start_processes([survivor, storage])

@@ -92,7 +92,8 @@ class Replay:
 
 
 def documents(answers):
-    """Returns what Terraform compares between two plans: status and body, without the request ids."""
+    """Returns the status and body of each answer, which must be equal in two Terraform plans. For an error, returns the
+    error code instead of the body, because the body contains a request id."""
     return [(name, answer.status, answer.error_code() or answer.body) for name, answer in answers]
 
 

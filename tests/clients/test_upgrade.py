@@ -47,7 +47,8 @@ def install(cluster, load, name, release):
 
 
 def shards_that_differ(cluster):
-    """Returns the shards whose members have written different bytes at any time. The load must have stopped."""
+    """Returns the shards whose members have different digests, which means that they wrote different bytes at some
+    time. Stop the load before calling this function."""
 
     def settled():
         shards = upgrade_status(cluster)["shards"]

@@ -60,14 +60,14 @@ fn processor_flag(architecture: Architecture) -> &'static str {
     }
 }
 
-/// Returns the folder of the archive. Each `RECIPE` number has its own folder, because cargo links again when the path
-/// changes, but not when the file at the same path does.
+/// Returns the folder of the archive. Each `RECIPE` number has its own folder, because cargo notices a new path and
+/// links again, but does not notice a changed file at the same path.
 fn folder(places: &Places, architecture: Architecture) -> PathBuf {
     places.cache.join("rocksdb").join(format!("{}-recipe-{RECIPE}", architecture.name()))
 }
 
 /// Returns the folder that the user has set in `ROCKSDB_LIB_DIR`. Returns `None` when compiling for another
-/// architecture, because the user's library is taken to be for this machine.
+/// architecture, because we assume that the user's library was built for this machine.
 fn own_library(architecture: Architecture) -> Option<PathBuf> {
     std::env::var_os(OWN_LIBRARY).filter(|_| architecture == Architecture::HOST).map(PathBuf::from)
 }

@@ -1,4 +1,5 @@
-//! The commands of `cairn admin region` that carry accounts, and that move accounts and buckets between regions.
+//! The commands of `cairn admin region` that make an account exist in two linked regions ("carry" it), and that move
+//! accounts and buckets from one region to the other.
 
 use anyhow::Result;
 use cairn_gateway::admin::{
@@ -105,7 +106,8 @@ fn staying(stays: &[String]) -> String {
     stays.iter().map(|data| format!("Not replicated, stays in this region: {data}\n")).collect()
 }
 
-/// Warns of buckets that take writes in `place`, and do not replicate them.
+/// Returns a warning for each of these buckets: it accepts writes in the region `place`, but has no rule there that
+/// replicates them.
 fn unreplicated(buckets: &[String], place: &str) -> String {
     let warn = |bucket| {
         format!(

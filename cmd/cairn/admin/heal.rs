@@ -39,7 +39,7 @@ pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<()> 
 #[derive(Serialize, Deserialize)]
 struct Verify {}
 
-/// The redundancy of all blobs, according to the disks.
+/// The redundancy of all blobs, computed from the fragments that the disks really hold.
 #[derive(Serialize, Deserialize)]
 struct Verified {
     blobs: u64,

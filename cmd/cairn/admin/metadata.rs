@@ -50,7 +50,7 @@ struct MetadataNodeLine {
     name: String,
     address: String,
     up: bool,
-    /// Number of shards that have a member on the node.
+    /// Number of shards of which this node is a member.
     members: u64,
     /// Number of shards that the node leads.
     leads: u64,

@@ -1,5 +1,5 @@
-//! `cairn admin metadata recover` lets the last metadata member continue alone; `remove` gives up (permanently
-//! excludes) a single member.
+//! `cairn admin metadata recover` lets the last metadata member continue alone. `cairn admin metadata remove` gives up
+//! (permanently excludes) a single member.
 //!
 //! These steps are never automatic. Recovery loses any change that was stored only on the missing members, and only a
 //! person can know that those members will not return. At the next start the remaining member leads all shards, and new
@@ -217,7 +217,7 @@ fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
 }
 
 /// Returns whether several undamaged members together have all shards, while at most one of them has all shards by
-/// itself. Such a complete member must not continue alone, because the others may have newer changes.
+/// itself. Even a member that has all shards must not continue alone, because the others may have newer changes.
 fn should_combine(present: &[&Member]) -> bool {
     let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
     let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();

@@ -210,7 +210,8 @@ fn failures_text(list: &ReplicationFailureList) -> String {
     format!("{table}\n{}\n", Vec::from_iter(explanations).join("\n"))
 }
 
-/// Escapes the control characters of a text that a client or another region has chosen.
+/// Escapes the control characters in `text`. The text comes from a client or another region, so it could otherwise
+/// control the terminal.
 fn printable(text: &str) -> String {
     let escape = |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
     text.chars().map(escape).collect()
@@ -221,7 +222,8 @@ fn printable(text: &str) -> String {
 struct Verified {
     equal: bool,
     directions: Vec<VerifiedDirection>,
-    /// The differences of carried identities.
+    /// The differences between the regions in the carried accounts (those that exist in both regions), including their
+    /// users, keys and policies.
     identities: Vec<String>,
 }
 
@@ -231,7 +233,7 @@ struct VerifiedDirection {
     direction: Direction,
     #[serde(flatten)]
     tally: Tally,
-    /// The kinds of versions that the rules leave out. They are not compared.
+    /// Descriptions of the kinds of versions that the replication rules do not select. Such versions are not compared.
     left_out: Vec<String>,
 }
 
@@ -250,7 +252,8 @@ fn verify(client: &SignedClient, routes: RouteChoice, options: ComparisonOptions
     Ok(Verified { equal, directions, identities })
 }
 
-/// Compares one direction, step by step. Returns `None` if no rule replicates in this direction.
+/// Compares the source and the destination of one direction of replication, with one request for each step. Returns
+/// `None` if no rule replicates in this direction.
 fn compare(client: &SignedClient, direction: &Direction, options: ComparisonOptions) -> Result<Option<Tally>> {
     let (mut progress, mut differences) = (Progress::default(), Vec::new());
     while !progress.is_done {

@@ -1,9 +1,9 @@
 //! `cairn admin metadata restore` makes a new metadata member from a backup, in the directory of a stopped process.
 //!
 //! # Crash
-//! The member is built in the folder `restoring`, and moves to its place only when the whole backup has proved good.
-//! After a crash, run the command again. Until then, no empty member starts in that directory. If the member from
-//! before the restore starts there again, it deletes `restoring`.
+//! The member is built in the folder `restoring`, and is moved into place only after the whole backup has been read
+//! without errors. After a crash, run the command again. Until then, a process refuses to start an empty member in that
+//! directory. If the member from before the restore starts there again, it deletes `restoring`.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -124,7 +124,8 @@ async fn choose_target(
     Ok((directory.clone(), RestoredMember { profile: roles::member_profile(&directory), claim }))
 }
 
-/// Returns the directories that have a member. Fails if a process uses one, or if one belongs to another cluster.
+/// Returns the directories that hold a metadata member. Fails if a process is using one of them, or if one of them
+/// belongs to another cluster.
 async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for directory in with_added_directories(data).into_iter().filter(|directory| directory.join(METADATA).is_dir()) {

@@ -102,7 +102,7 @@ mod tests {
     use super::{Arc, ClusterMetrics, Context, Duration, Page, StatusSource, samples_of};
     use crate::admin_listener::{ClusterVerdict, DiskLine, HealPage, MemberLine, NodeLine, ShardLine, StatusPage};
 
-    /// Counts its status pages. Each takes a second.
+    /// A fake cluster that counts how many status pages it has built. Building a page takes a second.
     #[derive(Default)]
     struct SlowCluster(Mutex<u32>);
 

@@ -23,7 +23,7 @@ pub(crate) struct HealPage {
     pub(crate) shards: u64,
     /// The lowest number of live voters in any shard. `None` if unknown.
     pub(crate) fewest_voters: Option<u64>,
-    /// Whether a shard has too few voters, and a free metadata node will become its new voter.
+    /// Whether a shard has too few voters and is waiting for a free metadata node to become its new voter.
     pub(crate) awaits_voter: bool,
     pub(crate) places_not_whole: u64,
     pub(crate) rebuilt_bytes: u64,

@@ -25,7 +25,8 @@ pub(crate) enum HealthCheck {
     Live,
     /// The process has started, and reaches the metadata.
     Serving,
-    /// Like `Serving`, and the role sees no reason to wait. For example, a metadata node lags behind no leader.
+    /// Like `Serving`, and the role's own conditions are met too. For example, a metadata node must have caught up with
+    /// the leaders of its shards.
     Ready,
     /// The cluster accepts writes.
     Cluster,
@@ -85,7 +86,7 @@ impl Readiness {
         self.0.metadata.get_or_init(|| client);
     }
 
-    /// Names the node that [`HealthCheck::Maintenance`] asks about.
+    /// Sets the node for which [`HealthCheck::Maintenance`] checks whether it may stop.
     pub(crate) fn set_node(&self, node: NodeId) {
         *self.0.node.lock() = Some(node);
     }

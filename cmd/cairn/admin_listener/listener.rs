@@ -84,7 +84,7 @@ impl AdminListener {
     }
 }
 
-/// Finds the answer for each path. `docs/security.md` has the same list.
+/// Routes each request by its path. `docs/security.md` lists the same paths.
 struct Routes {
     listener: AdminListener,
     /// The metrics of the whole cluster, which gateways and `cairn server` show in addition to their own metrics.

@@ -1,7 +1,7 @@
 //! Lists everything on the status page that an operator must act on.
 //!
-//! `cairn admin status` prints this list, `--check` turns it into an exit status, and `/metrics` counts it. So an alert
-//! never fires for something that the command does not show.
+//! `cairn admin status` prints this list, `--check` fails if the list is not empty, and `/metrics` counts its entries.
+//! So an alert never fires for something that the command does not show.
 
 use std::collections::{BTreeMap, BTreeSet};
 

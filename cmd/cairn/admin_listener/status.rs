@@ -45,7 +45,7 @@ pub(crate) struct StatusPage {
     pub(crate) shards: Vec<ShardLine>,
     /// The numbers of placement groups. `None` while the cluster map cannot be read.
     pub(crate) groups: Option<GroupCounts>,
-    /// Number of versions and parts whose rows list a fragment as missing, counted exactly.
+    /// The exact number of versions and parts whose rows list a fragment as missing.
     pub(crate) degraded_versions: Option<u64>,
     /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
     /// the healer's summary.

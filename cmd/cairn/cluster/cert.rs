@@ -269,8 +269,8 @@ fn refused(matches: &ArgMatches) -> Result<()> {
     Ok(())
 }
 
-/// Lets the name of a removed node be used again, by registering a placeholder node with this name and no address. The
-/// next empty node that starts with this name takes over the placeholder.
+/// Allows the name of a removed node to be used again. To do so, registers a placeholder node with this name and no
+/// address. The next empty node that starts with this name takes over the placeholder.
 fn readmit(matches: &ArgMatches) -> Result<()> {
     with_cluster(matches, async |client, deadline| {
         let removed = known_peers(&register::roster(client, deadline).await?).refusals.removed;

@@ -43,7 +43,8 @@ pub(crate) enum Part {
     Disk,
     Index,
     Receiving,
-    /// The cache of the metadata. It is sized last, and gets what the other parts leave, but at most its share.
+    /// The cache of the metadata. Its size is chosen last: it gets the memory that the other parts leave over, but at
+    /// most its share of the budget.
     MetadataCache,
 }
 

@@ -36,7 +36,7 @@ const STOP_DELAY: Key = one(
     "stop-delay",
     S3,
     "duration",
-    "time for which a stopping process still accepts connections, so that load balancers notice the stop first",
+    "how long a stopping process still accepts connections, so that load balancers have time to notice the stop",
 );
 
 /// The keys, in the order of the documentation.
@@ -68,7 +68,7 @@ const KEYS: &[Key] = &[
         "metadata",
         NODES,
         "host:port",
-        "first contacts: metadata nodes through which this process finds all others; one that is up is enough",
+        "metadata nodes that this process contacts first, to find all the others; it is enough if one of them is up",
     ),
     one(
         "certificates",
@@ -91,7 +91,8 @@ const KEYS: &[Key] = &[
             "region",
             &[Role::Server],
             "1 to 32 of a-z 0-9 -",
-            "name of the region, which clients see and sign for; it cannot change after the cluster is made",
+            "name of the region, which clients see and use in their signatures; it cannot change after the cluster is \
+             made",
         ),
     ),
     with_default(
@@ -107,7 +108,7 @@ const KEYS: &[Key] = &[
         "tls-certificate",
         S3,
         "PEM files",
-        "certificates of the S3 port, which then speaks only TLS; the client's host name chooses among them",
+        "certificates of the S3 port, which then accepts only TLS; a client gets the one for the host name it asks for",
     ),
     many("tls-key", S3, "PEM files", "private keys for `tls-certificate`, in the same order"),
     many(
@@ -132,7 +133,7 @@ const KEYS: &[Key] = &[
             "whether trusted proxies send a PROXY header (version 1 or 2) instead of X-Forwarded-For and -Proto",
         ),
     ),
-    many("domain", S3, "host names", "domain below which each bucket has a host name of its own (BUCKET.DOMAIN)"),
+    many("domain", S3, "host names", "domain under which each bucket has its own host name (BUCKET.DOMAIN)"),
     with_default(
         "true",
         one("path-style", S3, "true or false", "whether requests may name the bucket in the path (/BUCKET/KEY)"),
@@ -152,7 +153,7 @@ const KEYS: &[Key] = &[
             "allow-sigv2",
             S3,
             "true or false",
-            "whether the Authorization header may carry signature version 2; presigned URLs always may",
+            "whether the Authorization header may use signature version 2; presigned URLs may always use it",
         ),
     ),
     with_default(
@@ -161,7 +162,8 @@ const KEYS: &[Key] = &[
             "encrypt-all",
             DATA_PATH,
             "true or false",
-            "whether all new objects are encrypted: with SSE-S3, unless the request or bucket names another way",
+            "whether all new objects are encrypted; SSE-S3 is used unless the request or the bucket chooses another \
+             method",
         ),
     ),
     with_default(
@@ -170,7 +172,8 @@ const KEYS: &[Key] = &[
             "insecure-sse-c",
             S3,
             "true, false or loopback",
-            "whether clients may send encryption keys (SSE-C) over plain HTTP; loopback: only on this machine",
+            "whether clients may send encryption keys (SSE-C) over plain HTTP; `loopback` allows this only for \
+             clients on this machine",
         ),
     ),
     one(
@@ -191,7 +194,7 @@ const KEYS: &[Key] = &[
         "cluster-key-file",
         DATA_PATH,
         "path",
-        "file of the cluster key, 32 bytes in hexadecimal; the cluster key encrypts all other secrets",
+        "file that contains the cluster key (32 bytes in hexadecimal); this key encrypts all other secrets",
     ),
     secret(one(
         "cluster-key",
@@ -205,7 +208,7 @@ const KEYS: &[Key] = &[
             "segment-size",
             &[Role::Server, Role::Storage],
             "size, 32MiB to 16GiB",
-            "greatest size of a segment, the file in which a disk keeps fragments",
+            "maximum size of a segment (a file in which a disk keeps fragments)",
         ),
     ),
     one(
@@ -214,64 +217,70 @@ const KEYS: &[Key] = &[
         "size, 256MiB or more",
         "budget for all caches and buffers; by default the limit of the container, or the memory of the machine",
     ),
-    one("upload-memory", DATA_PATH, "size, 24MiB or more", "bodies on their way to the disks; further uploads wait"),
+    one(
+        "upload-memory",
+        DATA_PATH,
+        "size, 24MiB or more",
+        "memory for uploaded data on its way to the disks; when it is full, further uploads wait",
+    ),
     one(
         "download-memory",
         DATA_PATH,
         "size, 1MiB or more",
-        "bodies on their way to clients; further downloads are read in smaller steps",
+        "memory for data on its way to clients; when it is full, further downloads are read in smaller steps",
     ),
     one(
         "document-memory",
         S3,
         "size, 18MiB or more",
-        "XML and JSON bodies, and the fields of forms; further requests get SlowDown",
+        "memory for XML and JSON bodies and for form fields; when it is full, further requests get SlowDown",
     ),
     one(
         "archive-memory",
         S3,
         "size, 1MiB or more",
-        "archives that are being unpacked; each file needs up to 4 KiB, and one account may use half",
+        "memory for unpacking archives, up to 4 KiB for each file in them; one account may use half of this memory",
     ),
     one(
         "metadata-memory",
         MEMBERS,
         "size, 16MiB or more",
-        "cache of the metadata; in `cairn server` also of the disks' indexes",
+        "memory for caching metadata; in `cairn server` it also caches the disks' indexes",
     ),
     one(
         "metadata-log-memory",
         MEMBERS,
         "size, 4MiB or more",
-        "recent log entries of each metadata member; beyond that, the member writes its rows to disk early",
+        "memory for the recent log entries of each metadata member; when it is full, the member writes its rows to \
+         disk early",
     ),
     one(
         "metadata-queue-memory",
         MEMBERS,
         "size, 2MiB or more",
-        "unanswered commands of each metadata member; further commands wait",
+        "memory for the unanswered commands of each metadata member; when it is full, further commands wait",
     ),
     one(
         "write-buffer-memory",
         STORES,
         "size, 16MiB or more",
-        "changed rows of the metadata and of the disks' indexes, until they are written",
+        "memory for changes to the metadata and to the disks' indexes, until they are written to disk",
     ),
-    one("index-memory", &[Role::Storage], "size, 16MiB or more", "cache of the disks' indexes"),
+    one("index-memory", &[Role::Storage], "size, 16MiB or more", "memory for caching the disks' indexes"),
     one(
         "receive-memory",
         &[Role::Storage],
         "size, 32MiB or more",
-        "fragments that arrive from other processes; further fragments wait",
+        "memory for fragments that arrive from other processes; when it is full, further fragments wait",
     ),
-    one("disk-memory", DISKS, "size", "cached digests and idle buffers of each disk"),
+    one("disk-memory", DISKS, "size", "memory for the cached digests and idle buffers of each disk"),
     with_default(
         "128MiB",
         one(
             "disk-queue-size",
             DISKS,
             "size, 16MiB to 256MiB",
-            "fragments that one disk receives at once; further fragments wait",
+            "total size of the fragments that one disk receives at once; further fragments wait",
         ),
     ),
     with_default(
@@ -280,7 +289,7 @@ const KEYS: &[Key] = &[
             "disk-calls-max",
             &[Role::Storage, Role::Gateway, Role::Replicator],
             "number, 1 to 1024",
-            "calls that this process makes at once to one disk of another process; further calls wait",
+            "maximum number of calls from this process to one disk of another process at once; further calls wait",
         ),
     ),
     with_default(
@@ -289,7 +298,7 @@ const KEYS: &[Key] = &[
             "collect-rate",
             S3,
             "number, 100 or more",
-            "fragments of deleted objects that are freed per second and disk",
+            "how many fragments of deleted objects are freed per second on each disk",
         ),
     ),
     with_default(
@@ -298,7 +307,7 @@ const KEYS: &[Key] = &[
             "sweep-rate",
             DISKS,
             "number, 100 or more",
-            "fragments that the search for orphans checks per second and disk",
+            "how many fragments per second each disk checks when it searches for fragments that no object uses",
         ),
     ),
     with_default(
@@ -307,7 +316,7 @@ const KEYS: &[Key] = &[
             "archive-size-max",
             S3,
             "size, 0 to 1TiB",
-            "greatest size of an archive after decompression; 0 refuses all archives",
+            "maximum size of an archive after decompression; 0 refuses all archives",
         ),
     ),
     with_default(
@@ -323,7 +332,7 @@ const KEYS: &[Key] = &[
         "connections-max",
         S3,
         "number, 16 or more",
-        "client connections at once; a new one beyond that closes the connection that was idle longest",
+        "maximum number of client connections; at this limit, a new connection replaces the one that was idle longest",
     ),
     with_default(
         "75s",
@@ -331,7 +340,7 @@ const KEYS: &[Key] = &[
             "idle-timeout",
             S3,
             "duration, 1s or more",
-            "time after which an idle connection is closed; keep it above the load balancer's",
+            "time after which an idle connection is closed; keep it above the load balancer's idle timeout",
         ),
     ),
     with_default(
@@ -353,7 +362,8 @@ const KEYS: &[Key] = &[
             "rebuild-after",
             &[Role::Server, Role::Metadata],
             "duration",
-            "time for which a missing disk is waited for, before others take over its data; set it alike on all nodes",
+            "how long to wait for a missing disk before other disks take over its data; use the same value on all \
+             nodes",
         ),
     ),
     with_default(
@@ -362,14 +372,14 @@ const KEYS: &[Key] = &[
             "finish-upgrade-after",
             &[Role::Server],
             "duration",
-            "time after the first start of a new release during which the old release can come back",
+            "how long you can still roll back after a new release first starts",
         ),
     ),
     one(
         "feed-space",
         MEMBERS,
         "size, 64KiB or more",
-        "space for changes that wait for replication, on each metadata member; by default a tenth of its disk",
+        "disk space on each metadata member for changes that wait for replication; by default a tenth of its disk",
     ),
     with_default(
         "5min",
@@ -377,7 +387,8 @@ const KEYS: &[Key] = &[
             "metadata-replace-after",
             &[Role::Server, Role::Metadata],
             "duration, 10s or more",
-            "wait for a missing metadata member before a free node or disk takes over; set it alike on all nodes",
+            "how long to wait for a missing metadata member before a free node or disk replaces it; use the same \
+             value on all nodes",
         ),
     ),
     with_default("5s", Key { roles: &[Role::Gateway], ..STOP_DELAY }),
@@ -408,7 +419,7 @@ const KEYS: &[Key] = &[
             "access-log-buffer-size",
             S3,
             "size, 1MiB to 1GiB",
-            "lines that wait to be written to `access-log`; further lines are lost",
+            "memory for lines that wait to be written to `access-log`; when it is full, further lines are lost",
         ),
     ),
     one(
@@ -419,7 +430,12 @@ const KEYS: &[Key] = &[
     ),
     with_default(
         "0.01",
-        one("trace-ratio", ALL, "0 to 1", "share of S3 requests that is traced; a traceparent header overrides it"),
+        one(
+            "trace-ratio",
+            ALL,
+            "0 to 1",
+            "fraction of S3 requests that are traced; a request's traceparent header overrides it",
+        ),
     ),
     with_default(
         "/etc/ssl/certs/ca-certificates.crt",

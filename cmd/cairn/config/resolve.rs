@@ -134,7 +134,7 @@ fn parse(key: &Key, given: &[String]) -> Result<Vec<String>, String> {
     }
 }
 
-/// Splits lists at their commas.
+/// Splits each text at its commas, and returns all items.
 pub(crate) fn list(texts: &[String]) -> Result<Vec<String>, String> {
     let mut items = Vec::new();
     for text in texts {

@@ -110,7 +110,7 @@ pub(crate) struct MemberSettings {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DiskLimits {
     pub(crate) memory: MemoryBudget,
-    /// Bytes of fragments that one disk receives at once.
+    /// Maximum total size in bytes of the fragments that one disk receives at once.
     pub(crate) queue_bytes: u64,
     pub(crate) collector: CollectorSettings,
 }
@@ -171,7 +171,7 @@ pub(crate) struct StorageConfig {
     pub(crate) advertise: Address,
     pub(crate) metadata: Vec<Address>,
     pub(crate) zone: String,
-    /// Calls that this process makes at once to one disk of another process.
+    /// Maximum number of concurrent calls from this process to one disk of another process.
     pub(crate) disk_calls_max: usize,
     pub(crate) segment_bytes: u64,
     pub(crate) disk_limits: DiskLimits,
@@ -184,7 +184,7 @@ pub(crate) struct GatewayConfig {
     pub(crate) certificates: PathBuf,
     pub(crate) s3: S3Settings,
     pub(crate) metadata: Vec<Address>,
-    /// Calls that this process makes at once to one disk of another process.
+    /// Maximum number of concurrent calls from this process to one disk of another process.
     pub(crate) disk_calls_max: usize,
 }
 
@@ -195,7 +195,7 @@ pub(crate) struct ReplicatorConfig {
     pub(crate) certificates: PathBuf,
     pub(crate) data_path: DataPathSettings,
     pub(crate) metadata: Vec<Address>,
-    /// Calls that this process makes at once to one disk of another process.
+    /// Maximum number of concurrent calls from this process to one disk of another process.
     pub(crate) disk_calls_max: usize,
 }
 
@@ -425,7 +425,7 @@ impl<'a> Reader<'a> {
     }
 
     fn disk_calls_max(&mut self) -> Option<usize> {
-        // More calls than the queue of a disk holds would only wait on the other side.
+        // A value above the length of a disk's queue is useless: the extra calls would only wait in the storage node.
         self.required("disk-calls-max", |text| match value::number(text, 1)? {
             calls if calls > DISK_QUEUE_MAX as u64 => Err(format!("{text} is too large: the most is {DISK_QUEUE_MAX}")),
             calls => Ok(calls as usize),

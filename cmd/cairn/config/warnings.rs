@@ -23,8 +23,8 @@ pub(crate) fn warnings() -> Vec<String> {
     variables.chain(too_little_memory(budget::available_bytes(Path::new("/")))).collect()
 }
 
-/// Returns a warning if `name` is close to the variable of a key. The keys of all roles count, because several
-/// processes may share one environment.
+/// Returns a warning if `name` looks like a misspelling of the environment variable of a configuration key. The keys of
+/// all roles are considered, because several processes may share one environment.
 fn misspelt_variable(name: &str) -> Option<String> {
     let upper_case = name.starts_with(PREFIX).then(|| name.to_uppercase())?;
     let known = Role::ALL.into_iter().flat_map(keys_of).map(Key::variable);

@@ -12,7 +12,8 @@ use std::process::{Command, ExitCode};
 
 use crate::cli::exit_code;
 
-/// Runs the command under whose name the binary was called. Returns `None` for any other name, such as `cairn`.
+/// If the binary was called as `minio`, `mc`, `curl` or `docker-entrypoint.sh`, runs that command. Returns `None` for
+/// any other name, such as `cairn`.
 pub(crate) fn run() -> Option<ExitCode> {
     let mut arguments = std::env::args_os();
     let program = arguments.next()?;

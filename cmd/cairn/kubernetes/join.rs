@@ -67,7 +67,7 @@ struct Joiner {
     port: u16,
     /// Addresses of the nodes whose addition has failed. Such a node may have an id already.
     unfinished: BTreeMap<String, Retry>,
-    /// The unused nodes that the log has named.
+    /// The unused nodes that have already been reported in the log.
     reported: BTreeSet<NodeId>,
 }
 
@@ -164,7 +164,8 @@ fn next_pause(last: Option<Duration>) -> Duration {
     last.map_or(FAILURE_PAUSE_MIN, |last| (2 * last).min(FAILURE_PAUSE_MAX))
 }
 
-/// Returns the state of the newest node with this name. A failed addition or an emptied volume leaves older ones.
+/// Returns the state of the newest node with this name. Older nodes with the same name may be left over from a failed
+/// addition, or from a pod whose volume was emptied.
 fn newest_state(nodes: &[MemberNode], name: &str) -> Option<NodeState> {
     let named = nodes.iter().filter(|node| node.row.profile.name == name);
     named.max_by_key(|node| node.node).map(|node| node.row.state)

@@ -23,11 +23,12 @@ use crate::backup_file::BackupEncoder;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Longest time for one step of `check-restore`: a little less than `cairn admin` waits for an answer.
+/// Longest time for one step of `check-restore`: a little less than the time for which `cairn admin` waits for an
+/// answer.
 const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
 
-/// Attempts to store a blob that `check-restore` encodes again. One slow disk makes an attempt fail, because all
-/// fragments must be stored.
+/// Maximum number of attempts to store a blob that `check-restore` has encoded again. One slow disk makes an attempt
+/// fail, because all fragments must be stored.
 const STORE_ATTEMPTS_MAX: u32 = 5;
 const STORE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -79,8 +80,8 @@ pub(crate) struct LostLine {
     pub(crate) key: String,
     pub(crate) version: Option<String>,
     pub(crate) upload: Option<String>,
-    /// Set only for a renamed object whose present key is unknown. Without it, two such objects with the same earlier
-    /// key would be equal lines, and `--lose` would count them once.
+    /// Set only for a renamed object whose present key is unknown. Without this field, two such objects with the same
+    /// earlier key would have equal lines, and `--lose` would count them as one object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<String>,
 }

@@ -2,7 +2,8 @@
 //! waits for full redundancy before it stops the next node.
 //!
 //! A check is expensive, because it asks every shard. So the checks end a minute after the node has caught up. They
-//! begin again if the node may have missed writes: its disks have changed, or it was paused or cut off.
+//! begin again if the node may have missed writes: for example, when its disks have changed, or when the node was
+//! paused or cut off from the network.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,7 +45,7 @@ enum Progress {
     Unknown(String),
 }
 
-/// The results of the checks since the node last may have missed writes.
+/// The results of the checks since the last moment at which the node may have missed writes.
 #[derive(Default)]
 struct Checks {
     first_caught_up: Option<Instant>,

@@ -38,11 +38,12 @@ pub(crate) struct ExaminedDirectory {
     pub(crate) revoked: BTreeSet<Serial>,
 }
 
-/// How a process has learnt of a directory.
+/// How a process came to know about a directory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Origin {
     Configured,
-    /// By an administrator's command. Only a command makes a new disk in such a directory.
+    /// An administrator's command has added the directory. A new disk is created in such a directory only by a command,
+    /// never automatically.
     Added,
 }
 
@@ -178,7 +179,8 @@ pub(crate) fn directory_uses(
         own.any(|disk| disk.row.directory == *path)
     };
     // After a restore, the cluster has forgotten the disks that this process got since the backup. Such a disk is
-    // recognised by its node claim, which is the same as in a configured directory. It is used again.
+    // recognised because its node claim equals the node claim in a configured directory. The process then uses the disk
+    // again.
     let is_forgotten = |one: &ExaminedDirectory| {
         let is_own =
             examined.iter().any(|other| other.origin == Origin::Configured && other.node_claim == one.node_claim);
@@ -243,7 +245,7 @@ mod tests {
         super::directory_uses(examined, disks, &BTreeSet::new(), node)
     }
 
-    /// Disk `id` of node 1, last mounted at `/d{id}`.
+    /// Returns the disk `id` of node 1, last mounted at `/d{id}`.
     fn disk(id: u64) -> MemberDisk {
         let claim = Bytes::from(format!("claim {id}"));
         let row = DiskRow { claim, node: NodeId(1), directory: format!("/d{id}"), ..DiskRow::default() };

@@ -42,7 +42,7 @@ const CALL_WAIT_MAX: Duration = Duration::from_secs(55);
 /// Longest wait for another disk to store the name of an added directory. That disk may hang.
 const REMEMBER_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// Sends the orders of a gateway.
+/// Sends a gateway's orders to the process that owns the directory.
 pub(super) struct OrderSender {
     pub(super) context: Context,
     pub(super) security: Security,
@@ -111,7 +111,7 @@ impl Handler for OrderHandler {
     }
 }
 
-/// Performs an order in a task of its own, so that a caller who leaves does not stop it halfway.
+/// Performs an order in a task of its own, so that the order is finished even if the caller disconnects.
 async fn perform_in_task(disks: &Arc<LocalDisks>, order: DiskOrder) -> Result<Option<DiskId>> {
     let Context { clock, tasks, .. } = &disks.options.context;
     let slow = anyhow!("{} is slow or does not answer: check its device, and try again", order.directory);
@@ -167,7 +167,7 @@ fn identity(disks: &LocalDisks, disk: DiskId) -> DiskIdentity {
     DiskIdentity { cluster: disks.options.cluster, disk, ..DiskIdentity::default() }
 }
 
-/// A directory that was just examined, and that no other task changes.
+/// A directory that was just examined. It is locked, so no other task can change it.
 struct LockedDirectory<'a> {
     disks: &'a Arc<LocalDisks>,
     directory: &'a DataDirectory,

@@ -27,7 +27,7 @@ pub(crate) struct MountOptions {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
     pub(crate) node_claim: Bytes,
-    /// The text of the cluster key file, if each disk keeps a copy of it.
+    /// The text of the cluster key file. Set only if each disk is to keep a copy of that file.
     pub(crate) cluster_key: Option<String>,
     pub(crate) segment_bytes: u64,
     pub(crate) limits: DiskLimits,

@@ -7,7 +7,7 @@
 //! # Crash
 //! If the first start crashes, the next one finishes it: no directory becomes a disk before the cluster is complete.
 //! Later starts wait for a majority of the metadata members. Missing disks and members are used again when they return.
-//! Lost members are replaced while S3 is already served.
+//! Lost members are replaced in the background, while the server already answers S3 requests.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -67,7 +67,8 @@ pub(crate) async fn start_server(process: Process, config: ServerConfig) -> Resu
         let (members, cluster) = AdminListener::refuse_during(&context, &listeners.admin, reason, open).await?;
         check_cluster_key(&cluster, &key)?;
         if data.iter().any(|one| one.cluster().is_none()) {
-            // Disks may have been mounted, or may have answered, during the wait for the metadata.
+            // Examine the directories again. During the wait for the metadata, a disk may have been mounted, or a slow
+            // disk may have answered.
             data = examine(&config.data).await?;
         }
         let given = root.as_ref().ok().and_then(Option::as_ref);
@@ -246,9 +247,10 @@ fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Optio
     std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
 }
 
-/// Checks the root secrets that an existing cluster will accept. The stored secrets count, because the addresses may
-/// have changed since the first start. For `minio server`, a changed pair replaces the stored ones, and a disabled
-/// pair stops the start.
+/// Checks whether the root secrets of an existing cluster are too weak for the addresses that the server listens on.
+/// The stored secrets are checked again at each start, because the addresses may have changed. With `minio server`, a
+/// configured key pair that has changed replaces the stored pairs, and the start fails if the configured pair was
+/// disabled.
 async fn settle_root_pairs(
     context: &Context,
     client: &MetadataClient,

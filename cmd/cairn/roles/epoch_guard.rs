@@ -29,7 +29,8 @@ impl EpochGuard {
         Self { storage, client, map: Mutex::default() }
     }
 
-    /// Returns whether the cluster map has reached these epochs. Asks the root shard only if the cached map has not.
+    /// Returns whether the cluster map has reached these epochs. Asks the root shard only if the cached map is too old
+    /// to confirm this.
     async fn are_reached(&self, epochs: &BTreeMap<GroupId, Epoch>, deadline: Instant) -> Result<bool, Failure> {
         let has_reached = |map: &ClusterMap| {
             epochs.iter().all(|(group, epoch)| map.group(*group).is_some_and(|group| *epoch <= group.epoch))

@@ -22,12 +22,12 @@ use super::directory_use::{Content, ExaminedDirectory, Origin, absolute};
 use crate::directories::{self, HoldsMinioData};
 use crate::release::{self, WrongRelease};
 
-/// Limits the wait for slow directories. Once enough directories have answered, the start waits for the others this
-/// many times as long as it has waited so far. Without this wait, every start would go on without some healthy disks,
-/// and the first objects would lack fragments.
+/// Limits the wait for slow directories. Once enough directories have answered, the time that they took is multiplied
+/// by this factor, and the start waits that long for the others. Without this wait, every start would go on without
+/// some healthy disks, and the first objects would lack fragments.
 const STRAGGLER_WAIT_FACTOR: u32 = 5;
 
-/// Bounds of that wait, which begins anew with each answer.
+/// Lower and upper bound of the wait for slow directories. The wait begins again each time that a directory answers.
 const STRAGGLER_WAIT_MIN: Duration = Duration::from_millis(500);
 const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -99,7 +99,7 @@ pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<Exam
     }
 }
 
-/// Returns whether an examination still waits for the directory at this absolute path.
+/// Returns whether a thread is still reading the directory at this absolute path, for example because its device hangs.
 pub(super) fn is_being_read(path: &Path) -> bool {
     let all = BEING_READ.lock().expect("no thread panics while it holds the lock");
     all.iter().any(|directory| Path::new(&absolute(directory)) == path)
@@ -174,8 +174,8 @@ pub(super) async fn in_directory<T: Send + 'static>(
     tokio::task::spawn_blocking(move || work(&directory)).await?
 }
 
-/// Runs all futures at once, and returns their results in order. Once the results so far are enough, the other futures
-/// get a little more time. Those that take longer are dropped, and their result is `None`.
+/// Runs all futures at once, and returns their results in order. Once the caller's condition accepts the results so
+/// far, the other futures get a little more time. Those that take longer are dropped, and their result is `None`.
 pub(super) async fn join_until<F: Future>(
     futures: impl IntoIterator<Item = F>,
     are_enough: impl Fn(&[Option<F::Output>]) -> bool,
@@ -224,7 +224,8 @@ mod tests {
 
     use super::{Context, Duration, join_in_order, join_until};
 
-    /// Waits for directories that answer after these times. Returns how many have answered, and after which time.
+    /// Simulates three directories that answer after the given numbers of milliseconds. Returns how many of them had
+    /// answered when the wait ended, and how long the wait took.
     async fn start_with(millis: [u64; 3]) -> (usize, u128) {
         let clock = Context::current().clock;
         let began = clock.now();

@@ -1,10 +1,10 @@
 //! Finds the metadata nodes, and follows them when their addresses change.
 //!
-//! The configuration only names first contacts. A contact that answers names the other metadata nodes, through which
-//! this process reaches the root shard. The root shard has the address that each node registered at its last start. The
-//! registered address is preferred, because a contact may be one DNS name for several nodes. But a node that has just
-//! moved has not registered its new address yet. So if a node is silent at its registered address, this process uses
-//! any address at which the node answers.
+//! The configuration names only the addresses to try first (the "first contacts"). A contact that answers names the
+//! other metadata nodes, through which this process reaches the root shard. The root shard has the address that each
+//! node registered at its last start. The registered address is preferred, because a contact may be one DNS name for
+//! several nodes. But a node that has just moved has not registered its new address yet. So if a node is silent at its
+//! registered address, this process uses any address at which the node answers.
 //!
 //! The answers also name the members that a recovery gave up. This process never sends its requests to those members,
 //! because two of them could elect a leader of their own, with outdated metadata.
@@ -27,7 +27,8 @@ use super::survey::{ANSWER_WAIT_MAX, Survey, refusals_of};
 use super::trust::Trust;
 use crate::register;
 
-/// Pauses before the nodes are asked again: the first while the root shard is silent, the second after it has answered.
+/// Pauses before the nodes are asked again. This pause applies while the root shard does not answer, and the next
+/// constant applies after it has answered.
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 const FOUND_PAUSE: Duration = Duration::from_secs(3);
 
@@ -112,8 +113,9 @@ impl Finder {
     /// Applies the revoked certificates and removed names that the metadata nodes report.
     ///
     /// While the root shard is silent, the report of one node is enough. Otherwise the root shard's roster is the main
-    /// source, and this function adds only the revocations that a majority of the answering nodes report. They are
-    /// needed because the roster may have lost them in a recovery. A single node could have been deceived by a thief.
+    /// source, and this function adds only the revocations that a majority of the answering nodes report. These
+    /// revocations are needed because the roster may have lost them in a recovery. A majority is required because an
+    /// attacker with a stolen certificate could have given a false list to a single node.
     fn apply_refusals(&self, answers: &BTreeMap<Address, NodeStatus>, is_root_silent: bool) {
         let lists: BTreeMap<_, _> = answers.values().map(|status| (&status.name, refusals_of(status))).collect();
         if lists.is_empty() {
@@ -206,7 +208,7 @@ impl Finder {
 }
 
 /// Adds the nodes that the answers name as given up to `given_up`, and returns the newly added ones. Drops the answers
-/// of given-up nodes, unless these nodes are quarantined and so no longer take part in shards.
+/// of given-up nodes. The answer of a quarantined node is kept, because such a node no longer takes part in any shard.
 ///
 /// `known` lists the nodes that this process has been calling. A restore gives up all ids below a bound without naming
 /// them, so the nodes in `known` are compared with that bound.

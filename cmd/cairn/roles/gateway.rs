@@ -46,7 +46,7 @@ pub(crate) async fn start(mut process: Process, config: GatewayConfig) -> Result
     start_edge(&process, edge, fragment_services(&process, None, config.disk_calls_max), listeners).await
 }
 
-/// A process with a gateway's certificate that is about to join its cluster: a gateway or a replicator.
+/// A process that is about to join its cluster. It is a gateway or a replicator: both use a gateway's certificate.
 pub(super) struct Joining<'a> {
     pub(super) trust: &'a Trust,
     pub(super) contacts: Vec<Address>,

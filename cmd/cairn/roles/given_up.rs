@@ -19,7 +19,7 @@ use super::examine::in_directory;
 use super::local_disks::LocalDisks;
 use crate::directories;
 
-/// Pause between two checks whether the lists on each disk are up to date. Also the longest wait for one write.
+/// Pause between two checks that the lists on each disk are up to date. This is also the longest wait for one write.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed write, for example to a full disk.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! The disks of this process. They come and go without a restart.
+//! The disks of this process. They can be added and removed without a restart.
 //!
 //! Each data directory is checked every few seconds. A disk that was mounted is opened, and a disk that was unmounted
 //! is closed. `disk_orders` changes the same directories by an administrator's command.
@@ -126,7 +126,8 @@ impl LocalDisks {
         Arc::clone(&self.storage)
     }
 
-    /// Starts to report to the cluster and to rebuild lost fragments. `services` reaches the disks of all nodes.
+    /// Starts sending reports about the disks to the root shard, and starts rebuilding lost fragments. `services` gives
+    /// access to the disks of all nodes.
     pub(crate) fn start(&self, services: Arc<dyn FragmentServices>) -> Arc<Filler> {
         let (context, client, node) = (self.options.context.clone(), self.options.client.clone(), self.options.node);
         let local = self.storage() as Arc<dyn FragmentService>;
@@ -144,7 +145,7 @@ impl LocalDisks {
         Filler::new(context, client, services, node, local).start()
     }
 
-    /// Writes everything to the disks of a process that stops.
+    /// Flushes all pending writes to the disks. Called when the process stops.
     pub(crate) async fn stop(&self) {
         let stores = self.storage.stores();
         let closing: Vec<_> = stores.iter().map(|(_, store)| store.close()).collect();
@@ -158,7 +159,7 @@ impl LocalDisks {
     }
 
     /// Returns the directory at an absolute path. If the directory is new to this process, a task starts to check it
-    /// regularly. That task forgets the directory again unless it gets a disk.
+    /// regularly. If no disk is placed in the directory, that task forgets the directory again.
     pub(super) fn directory(self: &Arc<Self>, path: &Path) -> Arc<DataDirectory> {
         let mut directories = self.directories.lock();
         let directory = directories.entry(path.to_owned()).or_insert_with(|| {
@@ -199,11 +200,11 @@ impl LocalDisks {
         }
     }
 
-    /// Forgets an added directory in which no disk belongs any more. Returns whether the directory is forgotten.
+    /// Forgets an added directory if no disk belongs there any more. Returns whether the directory is forgotten.
     fn forget_if_unused(&self, directory: &Arc<DataDirectory>) -> bool {
         let mut directories = self.directories.lock();
-        // Two references belong to the map and to the task that checks the directory. A third one means that an
-        // administrator's command is working on it.
+        // The map holds one reference, and the task that checks the directory holds another. A third reference means
+        // that an administrator's command is working on the directory.
         let is_unused = Arc::strong_count(directory) == 2 && *directory.reported.lock() == Some(DirectoryUse::Unused);
         is_unused && directories.remove(&directory.path).is_some()
     }
@@ -214,14 +215,16 @@ impl LocalDisks {
         self.open_if_usable(directory, &mut open).await
     }
 
-    /// Brings `directory.examined` up to date. Closes the open disk if it has left the directory.
+    /// Brings `directory.examined` up to date. Closes the open disk if it is no longer in the directory, for example
+    /// because it was unmounted.
     pub(super) async fn examine_again(&self, directory: &DataDirectory, open: &mut Option<OpenDisk>) {
         let ExaminedDirectory { claim, origin, .. } = directory.examined.lock().clone();
         if let Some(disk) = open {
             // If the check fails, the disk stays open: the process may only be short of file descriptors.
             let device = disk.device;
             let has_left = move |path: &Path| {
-                // A device that was plugged in again has a new number, and the open files are dead.
+                // A device that was unplugged and plugged in again has a new device number, and the files that were
+                // opened on it before no longer work.
                 let fragments = path.join(directories::FRAGMENTS).metadata();
                 Ok(fragments.is_ok_and(|found| found.dev() != device) || directories::known_claim(path)? != claim)
             };
@@ -256,7 +259,7 @@ impl LocalDisks {
         Ok(())
     }
 
-    /// Decides how a directory may be used, with the present rows of the root shard.
+    /// Decides how a directory may be used, based on the current rows of the root shard.
     pub(super) async fn use_of(&self, directory: &DataDirectory) -> Result<DirectoryUse> {
         let (client, deadline) = (&self.options.client, self.deadline());
         let members = register::members(client, deadline).await?;
@@ -274,7 +277,8 @@ impl LocalDisks {
         let examined = directory.examined.lock().clone();
         let not_used = || format!("the disk in {} is not used", directory.path.display());
         self.refuse_foreign(&examined).with_context(not_used)?;
-        // A disk that was mounted late may be the only one that knows the added directories.
+        // Read the list of added directories from this disk too. The disk may have been mounted late, and may be the
+        // only one that has the list.
         for path in &examined.added_directories {
             self.directory(path);
         }
@@ -385,8 +389,8 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     Ok(())
 }
 
-/// Logs if directories share a device. Having all of them on one device is usual when somebody tries Cairn out. If only
-/// some share a device, a mount was probably forgotten, so that case is a warning.
+/// Logs if directories share a device. It is normal that all of them are on one device when somebody tries Cairn out.
+/// If only some share a device, a mount was probably forgotten, so that case is a warning.
 fn report_shared_devices(all: &[Arc<DataDirectory>]) {
     let mut devices: Vec<u64> = all.iter().filter_map(|one| Some(one.open.try_lock().ok()?.as_ref()?.device)).collect();
     let directories = devices.len();

@@ -47,8 +47,8 @@ struct Changes {
 
 /// Decides the next changes for a server that should have `wanted` members.
 ///
-/// A new member is needed for each one that is lacking; `Replaceable` and `Removed` members do not count. As many
-/// `Replaceable` members stay as new members are still needed, and the others leave.
+/// Only `Working` and `Missing` members count towards `wanted`, and new members make up the difference. For each new
+/// member that is still needed, one `Replaceable` member stays. The other `Replaceable` members leave.
 fn decide(conditions: &BTreeMap<NodeId, Condition>, wanted: usize) -> Changes {
     let with = |condition| conditions.iter().filter(move |(_, own)| **own == condition).map(|(node, _)| *node);
     let staying = with(Condition::Working).chain(with(Condition::Missing)).count();

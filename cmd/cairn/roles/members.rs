@@ -88,7 +88,7 @@ pub(crate) struct Members {
 /// The content of a data directory, as far as the metadata is concerned.
 enum Found {
     Member,
-    /// A disk without a member, and with enough free space for one.
+    /// A disk that has no member, and has enough free space for one.
     FreeDisk {
         claim: Bytes,
     },
@@ -281,8 +281,8 @@ impl Members {
         Ok(Found::Member)
     }
 
-    /// Returns whether a member runs in the directory and should go on. If so, also tells the member which others were
-    /// given up.
+    /// Returns whether a member runs in the directory and should keep running. If so, also tells that member which
+    /// other members were given up.
     async fn keeps_running(&self, path: &Path) -> Result<bool> {
         let Some(member) = self.running.get(path) else { return Ok(false) };
         let given_up = self.given_up.lock().clone();
@@ -316,8 +316,8 @@ impl Members {
         if let Some(id) = member.id() {
             self.opener.directory.remove(id);
         }
-        // The status must stop counting this voter now. An operator who still reads "3 voters" might remove another
-        // disk.
+        // Tell the other members at once, so that the status stops counting this member as a voter. An operator who
+        // still reads "3 voters" might remove another disk.
         self.running.all().iter().for_each(|other| other.health_board().forget_voters());
         member.close().await;
     }

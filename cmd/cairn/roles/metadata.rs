@@ -208,7 +208,7 @@ impl MetadataRole {
         checked
     }
 
-    /// Stores the addresses of the other metadata nodes, which are first contacts at the next start.
+    /// Stores the addresses of the other metadata nodes. At its next start, this node uses them to find the cluster.
     async fn store_peers(&self) -> Result<()> {
         let peers = self.opener.directory.addresses();
         if peers.is_empty() {

@@ -23,7 +23,7 @@ use crate::admin_listener::{DiskLine, HealthCheck, NodeLine, Readiness, StatusSo
 /// Longest time for the queries of `mc admin info`. Counting takes one query for each bucket.
 const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Accounts or buckets in one query.
+/// Maximum number of accounts or buckets that one query returns.
 const PAGE_ENTRIES: u32 = 1_000;
 
 pub(super) struct ProcessPages {
@@ -83,7 +83,7 @@ impl ProcessPages {
         // The metadata members inside `cairn server` have no address, and are not processes of their own.
         let processes = status.nodes.iter().filter(|node| !node.address.is_empty());
         let online = status.disks.iter().filter(|disk| is_online(disk)).count();
-        // Nodes and disks are still worth showing while a shard is down.
+        // If the totals cannot be counted because a shard is down, still show the nodes and disks.
         let (totals, error) = match self.totals(deadline).await {
             Ok(totals) => (totals, String::new()),
             Err(error) => (Totals::default(), format!("{error:#}")),

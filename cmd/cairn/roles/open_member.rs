@@ -41,7 +41,7 @@ pub(super) struct OpenMember {
     folder: FolderId,
 }
 
-/// Distinguishes a folder from another one that appears at the same path later.
+/// Identifies a folder, so that it can be told apart from another folder that later appears at the same path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct FolderId {
     device: u64,
@@ -106,8 +106,8 @@ impl OpenMember {
         self.node.identity().map(|identity| identity.node)
     }
 
-    /// Returns whether the member's files have left `path`, for example because the disk was unmounted. Files that are
-    /// open may still work then, but the next start would not find them.
+    /// Returns whether the member's files are gone from `path`, for example because the disk was unmounted. Files that
+    /// are open may still work then, but the next start would not find them.
     pub(super) async fn has_left(&self, path: &Path) -> Result<bool> {
         Ok(match in_directory(path, |path| Ok(folder_id(path))).await? {
             Ok(folder) => folder != self.folder,

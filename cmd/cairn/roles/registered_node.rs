@@ -32,9 +32,9 @@ pub(super) async fn register_node(
     }
     let members = register::members(client, deadline).await?;
     let claim = node_claim(data);
-    // If this node took over the name of a removed node after the last backup, a restore makes the cluster forget it.
-    // The operator then runs `cairn cluster cert readmit` again, which registers the name without an address. Use that
-    // row, although its claim differs from the one on the disks.
+    // This node may have taken over the name of a removed node after the last backup. A restore then makes the cluster
+    // forget this node. The operator then runs `cairn cluster cert readmit` again, which registers the name without an
+    // address. Use that row, although its claim differs from the one on the disks.
     let readmitted = || known_node(&members, None, &profile).filter(|node| node.row.profile.address.is_empty());
     let known = known_node(&members, claim.as_ref(), &profile).or_else(readmitted).map(|node| node.row.claim.clone());
     let has_name = |other: &NodeProfile| other.name == profile.name && other.roles == ["storage"];

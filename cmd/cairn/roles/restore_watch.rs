@@ -1,7 +1,7 @@
 //! Notices that a restore has made the cluster forget this process or its disks.
 //!
-//! A process keeps its node id for as long as it runs, and registers its disks only when it opens them. So a forgotten
-//! process exits, and registers again at its next start. All other processes run on.
+//! A process keeps its node id for as long as it runs, and registers its disks only when it opens them. So a process
+//! that the cluster has forgotten exits, and registers again at its next start. All other processes keep running.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::register;
 /// Pause between two checks, and the longest wait for one.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The facts that a gateway or a storage node has registered.
+/// The information that a gateway or a storage node has registered with the cluster.
 pub(super) struct Registration {
     pub(super) node: NodeId,
     pub(super) profile: NodeProfile,
@@ -38,7 +38,7 @@ impl Registration {
                 clock.sleep(CHECK_INTERVAL).await;
             }
             tracing::error!("the restored metadata is older than the registration of this process: start it again");
-            // Ending at once is as safe as a crash.
+            // Exiting without an orderly stop is safe, because it has the same effect as a crash.
             std::process::exit(1);
         };
         context.tasks.spawn("watch for a restore", OnExit::Report, async move {

@@ -5,7 +5,7 @@ use cairn_rpc::{Method, MethodRight};
 use cairn_tls::Role::{self, Gateway, Metadata, Operator, Storage};
 
 pub(super) const METHOD_RIGHTS: &[MethodRight] = &[
-    // A removed metadata node needs these two to learn that it was removed.
+    // A removed metadata node may still call the next two methods. It needs them to learn that it was removed.
     MethodRight { roles_after_removal: &[Metadata], ..allow("metadata/status", &Role::ALL) },
     MethodRight { roles_after_removal: &[Metadata], ..allow("metadata/query", &Role::ALL) },
     allow("metadata/submit", &Role::ALL),

@@ -218,8 +218,8 @@ pub(super) async fn start_edge(
     }))
 }
 
-/// Returns the addresses at which other regions may reach a listener. Loopback addresses are left out if there are
-/// others: a region on another machine would reach itself there.
+/// Returns the addresses at which other regions may reach a listener. Loopback addresses are left out unless they are
+/// the only ones, because a region on another machine that called such an address would reach itself.
 fn own_addresses(listener: SocketAddr) -> Vec<SocketAddr> {
     let mut all = addresses_behind(listener.ip()).unwrap_or_default();
     // A link-local IPv6 address is useless without the name of the caller's interface.

@@ -29,8 +29,8 @@ const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
 /// Longest time that the status page waits for the healer's count of endangered blobs. After the root shard has elected
 /// a new leader, there is no count for some seconds.
 const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
-/// The same wait for `cairn admin heal status`. It is longer, so that a new leader has time to find out which disks are
-/// missing.
+/// Like `SUMMARY_WAIT_MAX`, but for `cairn admin heal status`. This wait is longer, so that a new leader has time to
+/// find out which disks are missing.
 const NEW_LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Asks the whole cluster for its status.
@@ -160,7 +160,7 @@ impl ClusterStatus {
 /// Returns the status of each metadata node that answers.
 async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
     let asked = client.status(deadline).await.into_iter();
-    // After a wipe, another node answers at the address of the old one.
+    // Check the id in each answer. If a node's directory was wiped, a different node now answers at its address.
     asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
 }
 

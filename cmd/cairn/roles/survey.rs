@@ -84,7 +84,8 @@ impl Survey {
         answers.filter(|answer| cluster.is_none_or(|cluster| answer.status.cluster == cluster)).collect()
     }
 
-    /// Returns `None` unless a member of a cluster answers under its own name and id.
+    /// Asks the node at `address` for its status. Returns `None` unless the node is a member of a cluster, and answers
+    /// under its own name and id.
     async fn ask(&self, address: &Address) -> Option<Answer> {
         // Also ask a node that others have reported as revoked. The report may be false, and only that node's answer
         // lets the process find this out.
@@ -109,9 +110,9 @@ pub(super) fn refusals_of(status: &NodeStatus) -> Refusals {
 
 /// Returns the answers to believe. `reported` are the revocations that the process has taken from earlier answers.
 ///
-/// Confirmed members (see `confirmed_members`) are always believed. A node that refuses one of them is deceived or
-/// lies, so all refusals are erased from its answer. An answer whose certificate is in `reported` is dropped, unless it
-/// comes from a confirmed member.
+/// Confirmed members (see `confirmed_members`) are always believed. A node that refuses one of them has been deceived
+/// or is lying, so all refusals are erased from that node's answer. An answer whose certificate is in `reported` is
+/// dropped, unless it comes from a confirmed member.
 fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Address, NodeStatus> {
     let confirmed = confirmed_members(&answers);
     for Answer { status, .. } in &mut answers {
@@ -152,8 +153,9 @@ fn confirmed_members(answers: &[Answer]) -> Vec<CertificateFacts> {
     answers.iter().filter(is_confirmed).filter_map(|answer| answer.certificate.clone()).collect()
 }
 
-/// Drops the answer of node B if node A refuses B, unless more nodes refuse A than B. So two real nodes outvote a thief
-/// who refuses them both, and a tie drops both sides.
+/// Drops the answer of node B if node A refuses B, unless more nodes refuse A than B. For example, if an attacker with
+/// a stolen certificate refuses two real nodes and both refuse the attacker, only the attacker's answer is dropped. In
+/// a tie, the answers of both A and B are dropped.
 fn drop_refused(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
     let lists: Vec<Refusals> = answers.iter().map(|answer| refusals_of(&answer.status)).collect();
     let name = |index: usize| answers[index].status.name.as_str();
@@ -162,7 +164,7 @@ fn drop_refused(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
     };
     let judges: Vec<Vec<usize>> =
         answers.iter().map(|answer| (0..answers.len()).filter(|judge| refuses(*judge, answer)).collect()).collect();
-    // One node may answer at many addresses, so each name has one vote.
+    // Count votes by name and not by address, because one node may answer at many addresses.
     let votes_against: Vec<usize> =
         judges.iter().map(|all| all.iter().map(|judge| name(*judge)).collect::<BTreeSet<_>>().len()).collect();
     let is_credible = |index: usize| judges[index].iter().all(|judge| votes_against[*judge] > votes_against[index]);

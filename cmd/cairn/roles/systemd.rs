@@ -1,4 +1,4 @@
-//! Tells systemd that the process has started, that it still works, and that it stops (see `man sd_notify`).
+//! Tells systemd when the process has started, that it is still working, and when it is stopping (see `man sd_notify`).
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -40,7 +40,7 @@ impl Systemd {
         Ok(Self { channel: Some(Arc::new(Channel { socket, address })) })
     }
 
-    /// Reports the start, and feeds the watchdog from now on.
+    /// Tells systemd that the process has started, and from now on sends regular reports to systemd's watchdog.
     pub(super) fn started(&self, context: &Context, readiness: &Readiness) {
         if self.channel.is_some() {
             let reports = self.clone().report(context.clone(), readiness.clone());

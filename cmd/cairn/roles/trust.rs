@@ -88,8 +88,8 @@ impl Trust {
         Ok(roster)
     }
 
-    /// Applies the refusals that a metadata node stored before its restart. Such a node must answer calls before the
-    /// root shard has a leader.
+    /// Applies the refusals that a metadata node stored before its restart. The node cannot wait for the roster,
+    /// because it must answer calls before the root shard has a leader.
     pub(super) async fn recall_refusals(&self, data: &Path) -> Result<()> {
         self.credentials.add_refusals(in_directory(data, directories::known_refusals).await?);
         Ok(())

@@ -22,10 +22,11 @@ use super::examine::in_directory;
 use super::local_disks::LocalDisks;
 use crate::{directories, register, release};
 
-/// Pause between two reads of the format during an upgrade. `cairn cluster upgrade finish` waits this long.
+/// Pause between two reads of the format during an upgrade. `cairn cluster upgrade finish` may have to wait this long
+/// for a process to notice the new format.
 const UPGRADE_PAUSE: Duration = Duration::from_secs(1);
 
-/// The pause at all other times.
+/// Pause between two reads of the format while no upgrade is under way.
 const USUAL_PAUSE: Duration = Duration::from_secs(10);
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -121,7 +122,8 @@ impl Watcher {
         Ok(())
     }
 
-    /// Returns whether this is a `cairn server` that has waited for `finish-upgrade-after`, or is already finishing.
+    /// Returns whether this process should finish the upgrade now. Only `cairn server` does so: once the time
+    /// `finish-upgrade-after` has passed, or if it has already begun to finish.
     async fn is_finish_due(&self, root: &FormatRow) -> Result<bool> {
         let Participant::Server { node, finish_after, .. } = &self.participant else { return Ok(false) };
         let members = register::members(&self.client, self.deadline()).await?;
@@ -137,7 +139,7 @@ impl Watcher {
             // It is fine if no disk could be marked: a storage node may have lost all its disks. An old release is
             // still stopped, because a storage node checks the format with the root shard before it opens a disk.
             Participant::Storage(disks) => drop(mark_disks(disks, required).await),
-            // One marked directory is enough to stop an old server.
+            // One marked directory is enough to keep a server of the old release from starting.
             Participant::Server { disks, .. } => {
                 let marked = mark_disks(disks, required).await;
                 ensure!(!marked.is_empty(), "the file `format` cannot be written on any disk");

@@ -36,7 +36,7 @@ pub(crate) async fn set(client: &S3Client, path: &str, access: Access) -> Result
 }
 
 /// Returns the level of access that [`set`] has given to a path. Returns `None` if the policy allows some anonymous
-/// access, but has the statements of no level for this path.
+/// access, but its statements for this path match none of the levels.
 pub(crate) async fn get(client: &S3Client, path: &str) -> Result<Option<Access>> {
     let stored = stored_statements(client, path).await?;
     Ok(Access::value_variants().iter().copied().find(|access| match access {

@@ -119,7 +119,7 @@ impl S3Client {
     /// Makes a bucket unless it exists. Returns whether the bucket is new.
     pub(crate) async fn make_bucket(&self, bucket: &str, headers: HeaderMap) -> Result<bool> {
         let make = async {
-            // Look first: creating an existing bucket again would reset its ACL.
+            // Check first whether the bucket exists, because creating an existing bucket again would reset its ACL.
             if found(self.send(Call::new(Method::HEAD, bucket)).await)?.is_some() {
                 return Ok(false);
             }

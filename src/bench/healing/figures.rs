@@ -6,7 +6,8 @@ use super::clients::Served;
 use super::course::{Course, Disk};
 use crate::outcome::LoadOutcome;
 
-/// Bytes that are read and written for one rebuilt byte in 4 + 2: four read, one written, one read back.
+/// Bytes that the device reads and writes to rebuild one byte in the geometry 4+2: it reads four, writes one, and reads
+/// that one back.
 const DEVICE_BYTES_PER_REBUILT_BYTE: f64 = 6.0;
 /// Bytes that are written for one byte of a PUT in 4 + 2.
 const DEVICE_BYTES_PER_STORED_BYTE: f64 = 1.5;

@@ -53,7 +53,7 @@ pub(crate) fn run(arguments: &HealingArguments) -> Result<()> {
     Ok(())
 }
 
-/// Starts servers on the same directories.
+/// Starts one server after another, always on the same data directories.
 struct Machine<'a> {
     binary: PathBuf,
     directory: &'a Path,

@@ -8,7 +8,7 @@ use crate::limits::DIFFERENCES;
 use crate::load::Pace;
 use crate::outcome::{Latencies, LoadOutcome};
 
-/// Stands for the goal of a figure that has none.
+/// The text in the column of goals if a figure has no goal.
 const NO_GOAL: &str = "–";
 
 /// The CPU time that a server took for some objects.
@@ -31,7 +31,8 @@ impl Cpu {
 pub(super) struct Feed {
     pub(super) with_feed: Cpu,
     pub(super) without_feed: Cpu,
-    /// For each round: the CPU time of a PUT with a feed, divided by that without.
+    /// For each round: the CPU time of a PUT to the bucket with a feed, divided by the CPU time of a PUT to the bucket
+    /// without a feed.
     pub(super) ratios: Vec<f64>,
 }
 

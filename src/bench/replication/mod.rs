@@ -17,7 +17,8 @@ use self::rows::{BacklogPlan, Bench};
 use crate::arguments::ReplicationArguments;
 use crate::size::ByteSize;
 
-/// The backlogs. In 10 s, each makes the two servers write between 0.5 and 0.9 GB.
+/// The rows that measure how fast a backlog is delivered, one for each object size. In a run of 10 s, each row makes
+/// the two servers write between 0.5 and 0.9 GB.
 const BACKLOGS: [BacklogPlan; 3] = [
     BacklogPlan { size: ByteSize(4 * KIB), share: 800.0 },
     BacklogPlan { size: ByteSize(MIB), share: 24.0 },
@@ -34,8 +35,8 @@ enum TableRow {
 }
 
 impl TableRow {
-    /// Returns the rows whose name contains one of the texts, or all rows if there is no text. The feed comes first,
-    /// because it compares the two servers, and they are alike only while they are new.
+    /// Returns the rows whose name contains one of the texts, or all rows if there is no text. The row "feed" comes
+    /// first. It compares the CPU time of the two servers, which is fair only while both are still empty.
     fn selected(texts: &[String]) -> Result<Vec<Self>> {
         let all = [&[Self::Feed][..], &BACKLOGS.map(Self::Backlog), &[Self::LagIdle, Self::LagUnderLoad, Self::Verify]];
         let mut rows = all.concat();

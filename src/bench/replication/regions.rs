@@ -94,7 +94,7 @@ pub(super) struct Compared {
     pub(super) unequal: u64,
 }
 
-/// The times of one replica.
+/// The time at which a version was written in the source, and the time at which its replica arrived.
 pub(super) struct Arrival {
     pub(super) written: UnixMillis,
     pub(super) arrived: UnixMillis,

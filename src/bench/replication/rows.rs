@@ -1,7 +1,9 @@
 //! Measures the rows of the table.
 //!
-//! A load ends after the bench's time, or earlier when it has written its **share**: a number of objects for each
-//! second of that time. The shares keep a fast machine from writing many gigabytes.
+//! A load ends when the benchmark's time is up, or earlier if it has reached a limit on the number of objects. The
+//! limit is given for each second of that time, and is called the load's **share**. For example, with a share of 800
+//! and a time of 10 s, the load ends after at most 8,000 objects. The shares keep a fast machine from writing many
+//! gigabytes.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -25,7 +27,7 @@ use crate::target::BenchTarget;
 const SMALL: ByteSize = ByteSize(4 * KIB);
 /// Rounds for each of the two buckets of the row "feed".
 const FEED_ROUNDS: u32 = 10;
-/// The share of each of those buckets, over all its rounds.
+/// The share (see the module's comment) of each bucket of the row "feed", for all its rounds together.
 const FEED_SHARE: f64 = 1_000.0;
 /// The share of the row "lag under load".
 const LAG_SHARE: f64 = 1_200.0;
@@ -52,8 +54,9 @@ impl<'a> Bench<'a> {
         Self { regions, time, top_rate: None }
     }
 
-    /// Writes in turns to a bucket with a paused feed and to a versioned bucket without a feed. The buckets are in
-    /// different servers. In one server, each would pay for the flushes and compactions of the other.
+    /// Measures the CPU time that a feed adds to a PUT. Writes alternately to a bucket whose replication is paused, and
+    /// to a versioned bucket without a feed. The buckets are in different servers. In one server, the CPU time of each
+    /// bucket would include flushes and compactions that the other bucket has caused.
     pub(super) fn feed(&self) -> Result<Feed> {
         let stop = stop(self.time / FEED_ROUNDS, FEED_SHARE);
         let [with, without] = ["feed", "none"].map(|name| Load { stop, ..self.puts(name, SMALL) });
@@ -83,7 +86,8 @@ impl<'a> Bench<'a> {
         Ok(Feed { with_feed, without_feed, ratios })
     }
 
-    /// Writes objects while replication is paused, and then lets them be shipped.
+    /// Writes objects while replication is paused. Then resumes replication, and measures how long their delivery
+    /// takes.
     pub(super) fn backlog(&mut self, BacklogPlan { size, share }: BacklogPlan) -> Result<Backlog> {
         let load = Load { stop: stop(self.time, share), ..self.puts(&format!("backlog-{}", size.0), size) };
         let route = self.regions.replicate(&load)?;
@@ -103,7 +107,7 @@ impl<'a> Bench<'a> {
         let source = Cpu { seconds: cpu_seconds(source)? - before[0], objects };
         let destination = Cpu { seconds: cpu_seconds(destination)? - before[1], objects };
 
-        // The replicas tell the end more exactly than the polls of the status do.
+        // Take the times from the replicas. Their arrival times are more exact than the polls of the status.
         let times: Vec<_> = route.arrivals(&load)?.iter().map(|arrival| arrival.arrived).collect();
         let (first, last) = times.iter().min().zip(times.iter().max()).context("no object was written")?;
         ensure!(*first >= resumed, "a replica arrived while replication was paused");
@@ -114,7 +118,8 @@ impl<'a> Bench<'a> {
         self.lag(&Load { pace: Pace::Open { per_second: IDLE_PER_SECOND }, ..self.puts("lag-idle", SMALL) })
     }
 
-    /// Writes at half the top rate. If that rate is not known yet, runs the backlog `small` to find it.
+    /// Measures the replication lag while objects are written at half of `top_rate`. If that rate is not known yet,
+    /// first runs the backlog `small` to find it.
     pub(super) fn lag_under_load(&mut self, small: BacklogPlan) -> Result<Lag> {
         let top_rate = match self.top_rate {
             Some(rate) => rate,
@@ -140,7 +145,8 @@ impl<'a> Bench<'a> {
         let route = self.regions.replicate(&load)?;
         checked(&load, &route.source)?;
         route.wait_in_step()?;
-        // Keys sort by their prefix, and the first keys have one prefix each. So these keys are spread evenly.
+        // Spread the deleted keys evenly over the bucket. Keys sort by their prefix, and each of the first `PREFIXES`
+        // keys has a different prefix. So it is enough to pick evenly spaced keys among those.
         let step = versions.min(PREFIXES) / DIFFERENCES;
         run_request(&load, &route.destination, async |worker| {
             for index in 0..DIFFERENCES {
@@ -157,7 +163,7 @@ impl<'a> Bench<'a> {
         Ok(Verified { versions, time })
     }
 
-    /// Returns PUTs as in the standard table. `name` must be valid as the name of a bucket.
+    /// Returns a load of PUTs like those in the standard table. `name` must be a valid bucket name.
     fn puts(&self, name: &str, size: ByteSize) -> Load {
         let plan = Plan { time: self.time, list_keys: 0, payload: PayloadSigning::Chunked };
         row(&plan, name, Workload::Put, size, KeySet::new(name))

@@ -19,7 +19,8 @@ use crate::reply::Refusal;
 use crate::rows::{BodyPlace, Row, VersionName, VersionRow, VersionState};
 use crate::state::{CatalogRead, ReadError, Rows, contradiction, decode_row};
 
-/// Returns the present state of the first versions in the query.
+/// Returns the current state of the versions that the query names, in order. The answer ends early if it is full, or if
+/// the next version lies in another shard.
 pub(super) fn export<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -45,7 +46,8 @@ pub(super) fn export<S: CatalogRead>(
     Ok(ExportPage { entries, ..ExportPage::default() })
 }
 
-/// Returns the digests of the first ranges in the query.
+/// Returns a digest for each range of versions in the query, in order. The answer may cover only the first ranges,
+/// because one query reads a limited number of rows, and only from this shard.
 pub(super) fn digests<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -130,12 +132,12 @@ pub(super) fn arriving_uploads<S: CatalogRead>(
     Ok(ArrivingUploadPage { entries, next: scan.reached()?, ..Default::default() })
 }
 
-/// Returns the term that a version adds to the digest of its range.
+/// Returns the value that one version contributes to the digest of its range: a hash of its key and its fingerprint.
 fn hash_with_key(key: &ObjectKey, fingerprint: Digest128) -> Digest128 {
     Digest128::of(Digest128::of(0, key.as_bytes()).0 as u64, &fingerprint.to_be_bytes())
 }
 
-/// Reads the entries of one export.
+/// Reads the entries for the answer to one [`ExportVersions`] query.
 struct Export<'a, S> {
     state: &'a S,
     bucket: BucketId,
@@ -182,14 +184,14 @@ struct Scan<'a> {
 }
 
 struct Scanned<R> {
-    /// The place just before the row.
+    /// The position just before the row. A scan that begins at this position reads this row first.
     place: VersionCursor,
     name: VersionName,
     row: R,
 }
 
 impl<'a> Scan<'a> {
-    /// Refuses if the range begins in another shard.
+    /// Begins a scan of `range`. Refuses if the range begins in another shard.
     fn begin<S: CatalogRead>(
         state: &'a S,
         shard: &ShardContext,
@@ -224,7 +226,8 @@ impl<'a> Scan<'a> {
         Ok(Some(Scanned { place: VersionCursor { raw: raw.slice(KEY_AT..) }, name, row: decode_row(&raw, value)? }))
     }
 
-    /// Reads rows until `entry` has made a page of entries from them.
+    /// Calls `entry` for each row, and collects the entries that it returns. Stops when the page is full or the scan
+    /// ends.
     fn page<R: Row, T>(&mut self, entry: impl Fn(VersionName, R) -> Option<T>) -> Result<Vec<T>, ReadError> {
         let mut entries = Vec::new();
         while entries.len() < ENTRIES_PER_QUERY_MAX
@@ -235,7 +238,7 @@ impl<'a> Scan<'a> {
         Ok(entries)
     }
 
-    /// Returns the place up to which all rows were read.
+    /// Returns the position at which the next scan must continue. All rows before this position were read.
     fn reached(mut self) -> Result<VersionCursor, ReadError> {
         let unread = self.rows.next().transpose()?;
         Ok(unread.map_or(self.end, |(raw, _)| VersionCursor { raw: raw.slice(KEY_AT..) }))

@@ -24,8 +24,9 @@ use crate::rows::{
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, required_row};
 
-/// Returns the changes of some lanes after a position. Refuses a position that was trimmed away, or that a recovery has
-/// lost: going on from there would skip changes.
+/// Returns the feed's changes after the position `query.after`, but only those in the requested lanes. Refuses a
+/// position that is no longer in the feed, because its row was trimmed or was lost in a recovery. Continuing from such
+/// a position would skip changes.
 pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<FeedPage, Halt> {
     let share = open_share(state, shard, query.bucket)?;
     let Some(feed) = share.feed.filter(FeedState::is_on) else { return refuse(Refusal::NoSuchReader) };
@@ -109,7 +110,8 @@ pub(super) fn readers<S: CatalogRead>(
     Ok(ReaderPage { readers, next, ..ReaderPage::default() })
 }
 
-/// Computes a reader's lag by subtracting the totals at its cursors from the totals at the head.
+/// Computes how many changes and bytes a reader is behind. The feed keeps running totals for each lane, so the lag is
+/// the totals at the feed's head minus the totals at the reader's cursors.
 fn lag(
     reader: &ReaderRow,
     feed: &FeedState,
@@ -125,7 +127,8 @@ fn lag(
             slowest = slowest.min(cursor.position.sequence);
         }
     }
-    // The rows right after the slowest cursor may belong to other lanes, whose cursors have passed them.
+    // Find the oldest change that is still waiting. It need not be the row right after the slowest cursor: that row may
+    // belong to another lane, whose cursor has already passed it.
     let mut oldest: Option<UnixMillis> = None;
     for sequence in (slowest.max(feed.trimmed.sequence) + 1..=feed.head.sequence).take(LAG_ROWS_MAX) {
         let row = row_at(sequence)?;
@@ -137,7 +140,8 @@ fn lag(
     Ok(Lag { oldest, ..lag })
 }
 
-/// Returns the set-aside rows of a reader.
+/// Returns a page of a reader's set-aside changes: the slow or refused changes that its cursors have passed, and that
+/// are not delivered yet.
 pub(super) fn set_aside<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -170,7 +174,7 @@ pub(super) fn set_aside<S: CatalogRead>(
     Ok(page)
 }
 
-/// Returns the shares that have removal rows or arriving uploads.
+/// Returns the shares (this shard's rows for buckets) of the buckets that have removal rows or arriving uploads.
 pub(super) fn untidy_shares<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -190,8 +194,8 @@ pub(super) fn untidy_shares<S: CatalogRead>(
     Ok(page)
 }
 
-/// Returns how far each reader of the bucket has got with a version. While the readers keep up, `share` has the answer,
-/// and no further row is read.
+/// Returns for each reader of the bucket's feed whether the delivery of `version` is pending, completed or failed. If
+/// all readers are up to date, `share` alone gives the answer, and no further row is read.
 pub(super) fn deliveries<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -223,13 +227,15 @@ pub(super) fn deliveries<S: CatalogRead>(
     feed.readers.iter().map(|id| Ok(Delivery { reader: *id, state: state_of(*id)? })).collect()
 }
 
-/// Returns whether a gap may include the version with this mark. A gap for a new rule also includes the versions that
-/// were written after the gap was opened, but before the rule was stored.
+/// Returns whether the version with this `FeedMark` may be undelivered because of `gap`. A gap that was opened for a
+/// new replication rule also covers the versions that were written after the gap was opened, but before the rule was
+/// stored.
 fn may_include(gap: Gap, mark: FeedMark) -> bool {
     (gap.first..=gap.last).contains(&mark.sequence) || (gap.first == 0 && mark.written_under <= gap.after_config)
 }
 
-/// Reads a share. Refuses if the shard does not know the bucket, or the bucket is sealed.
+/// Reads this shard's row for a bucket (the "share"). Refuses if the shard does not know the bucket, or the bucket is
+/// sealed.
 fn open_share<S: CatalogRead>(state: &S, shard: &ShardContext, bucket: BucketId) -> Result<ShareRow, Halt> {
     let row: Option<ShareRow> = read_row(state, &share_key(shard.shard, bucket))?;
     let version = row.as_ref().map(|row| row.config_version).unwrap_or_default();

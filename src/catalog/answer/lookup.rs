@@ -58,7 +58,8 @@ fn is_latest(head: Option<HeadRow>, order: VersionOrder) -> bool {
     head.is_some_and(|head| head.latest == order)
 }
 
-/// Returns the version of an upload, with one part as its whole body.
+/// Presents one part of an upload as if it were a whole version. The result is the version that the upload has created
+/// or will create, with only this part as its body.
 fn find_part<S: CatalogRead>(
     state: &S,
     share: &ShareRow,
@@ -66,7 +67,8 @@ fn find_part<S: CatalogRead>(
     target: &PartTarget,
 ) -> Result<VersionFound, Halt> {
     let UploadVersion { mut version, is_open, algorithm } = version_of_upload(state, share, scope, target)?;
-    // The row of a part that CompleteMultipartUpload left out stays until it is collected.
+    // After the upload was completed, accept only parts that belong to the version. A part that CompleteMultipartUpload
+    // left out still has a row until it is collected.
     let may_exist = is_open || version.body.parts().is_some_and(|parts| parts.contains(target.number));
     let key = part_key(scope.bucket, &scope.key, target.upload, target.number);
     let row: Option<PartRow> = if may_exist { read_row(state, &key)? } else { None };
@@ -105,8 +107,8 @@ fn version_of_upload<S: CatalogRead>(
     Ok(UploadVersion { version, is_open: false, algorithm })
 }
 
-/// Returns the size and the ETag of a part, and its checksum in `algorithm`. The value of an encrypted checksum is only
-/// in the part's row.
+/// Returns the size and the ETag of a part, and its checksum in `algorithm`. If the checksum is encrypted, the result
+/// lacks its value: the caller must take that from the part's row.
 fn facts_of_part(row: &PartRow, algorithm: Option<ChecksumAlgorithm>) -> BodyFacts {
     let checksums = row.checksums.iter().filter(|checksum| Some(checksum.algorithm) == algorithm).cloned().collect();
     BodyFacts { size: row.size, etag: row.etag.clone(), checksums, ..BodyFacts::default() }

@@ -19,7 +19,8 @@ pub(super) fn document<S: CatalogRead>(state: &S, name: &str) -> Result<RegionDo
     Ok(RegionDocumentPage { documents: Vec::from_iter(documents), ..Default::default() })
 }
 
-/// Returns the documents with a prefix. The page ends once its documents are as large as the largest possible one.
+/// Returns a page of the documents whose names begin with a prefix. The page ends once the total size of its documents
+/// reaches the size limit for a single document.
 pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListRegionDocuments) -> Result<RegionDocumentPage, Halt> {
     let range = prefix_range(region_document_key(&query.prefix).to_vec());
     let range = rest_of(range, &region_document_key(&query.after));

@@ -1,9 +1,9 @@
 //! Merges versions and removals that arrive from another bucket.
 //!
 //! # Invariants
-//! A version keeps its `VersionOrder`, and becomes the latest only if it is the newest. A removal row wins against
-//! every arrival of its version. So the versions of a key depend only on what has arrived, not on the order of the
-//! arrivals or on repeats. An arrival never weakens an active compliance retention.
+//! A version keeps its `VersionOrder`, and becomes the latest only if it is the newest. Once a version has a removal
+//! row, every later arrival of that version is ignored. So the versions of a key depend only on what has arrived, not
+//! on the order of the arrivals or on repeats. An arrival never weakens an active compliance retention.
 
 use cairn_types::planted::Bug;
 use cairn_types::record::Record;
@@ -26,7 +26,8 @@ use crate::rows::{
 };
 use crate::state::CatalogRead;
 
-/// Creates a version, or merges its attributes if it exists.
+/// Creates the arriving version. If the version already exists, merges the arriving attributes (tags, ACL, retention
+/// and legal hold) into it.
 pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive) -> Result<Arrived, Halt> {
     let (terms, state) = (&command.terms, &command.state);
     let mut share = sender::enter(draft, terms)?;
@@ -44,7 +45,8 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
     Ok(outcome)
 }
 
-/// Removes a version. Leaves a removal row even if the version is not here, because it may still be on its way.
+/// Removes a version. Writes a removal row even if this bucket does not have the version, because the version may still
+/// arrive later.
 pub(super) fn arrive_removal<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ArriveRemoval,
@@ -81,7 +83,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(
     Ok(Arrived::Removed)
 }
 
-/// Refuses a state that no bucket can have written, or that lies in the future.
+/// Refuses the state of an arriving version if it is invalid or too large, or if its timestamps lie in the future.
 fn check_state<S: CatalogRead>(draft: &Draft<'_, S>, state: &VersionState) -> Result<(), Halt> {
     let is_id_valid = !state.order.is_reserved_id()
         && state.reserved_id.is_none_or(|id| id.is_reserved_id() && !state.null && !state.is_marker());
@@ -140,8 +142,9 @@ fn change<S: CatalogRead>(
     Ok(Arrived::Changed)
 }
 
-/// Records a version or change that was fetched back like a client's change, because the bucket's other destinations
-/// may lack it. With the event `Changed`, the body goes only to those destinations.
+/// Writes a feed row for a lost version or change that was fetched back from another bucket. The row is written as for
+/// a client's change, because this bucket's other destinations may lack the version too. The event is `Changed`, so the
+/// body is sent only to the destinations that lack the version.
 fn feed_restored<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -151,7 +154,8 @@ fn feed_restored<S: CatalogRead>(
     version.feed = share.feed(draft, &terms.scope.key, version, FeedEvent::Changed);
 }
 
-/// Copies into `version` every attribute in which `state` is newer. Returns whether there was such an attribute.
+/// Copies into `version` every attribute whose last change is newer in `state` than in `version`. Returns whether there
+/// was such an attribute.
 fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Result<bool, Halt> {
     let present = VersionState::of(version.clone());
     if !state.has_newer_change_than(&present) {
@@ -174,7 +178,8 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
         (*acl, stamps.acl) = (state.meta.acl.clone(), state.stamps.acl);
     }
     if newer.retention {
-        // The sender changed the retention after it had ended, but by our clock it has not ended yet.
+        // The sender may have shortened a compliance retention that had ended by the sender's clock. If the retention
+        // is still active by our clock, refuse the change for now.
         if weakens_compliance(&lock, arriving_lock.retention, now) {
             return refuse(Refusal::ArrivalTooEarly);
         }
@@ -184,7 +189,8 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
         (lock.legal_hold, stamps.legal_hold) = (arriving_lock.legal_hold, state.stamps.legal_hold);
     }
     if newer.retention || newer.legal_hold {
-        // As after a local change: an empty lock is kept only to report that the legal hold was lifted.
+        // Store an empty lock only if it is needed to report that the legal hold was lifted. A local change follows the
+        // same rule.
         version.meta.lock = (lock != ObjectLock::default() || stamps.legal_hold > stamps.retention).then_some(lock);
     }
     Ok(true)
@@ -237,7 +243,8 @@ fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
         meta,
         appends: state.appends,
         config_version: terms.scope.config_version,
-        // The mark makes the bucket's present rules select a restored version.
+        // A version that was fetched back is marked as if it were written under the current configuration. So the
+        // bucket's current replication rules apply to it.
         feed: is_own.then_some(FeedMark { written_under: terms.scope.config_version, sequence: 0, restored: true }),
         replica: (!is_own).then(|| Box::new(replica)),
         stamps: (state.stamps != Stamps::default()).then(|| Box::new(state.stamps.clone())),
@@ -245,7 +252,8 @@ fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
     })
 }
 
-/// Puts the command's replacements into `meta`, and the replaced values into `replica`.
+/// Applies the command's replacements (owner, storage class and encryption key) to `meta`. Saves the original values in
+/// `replica`.
 fn replace_values(command: &Arrive, meta: &mut ObjectMeta, replica: &mut Replica) -> Result<(), Halt> {
     let replacements = &command.replacements;
     if let Some(owner) = &replacements.owner {

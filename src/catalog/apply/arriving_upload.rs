@@ -3,7 +3,7 @@
 //! # Invariants
 //! A version has at most one arriving upload, so a sender that starts again finds the parts that are already here. The
 //! upload's id is random. So the parts of an aborted upload, which are collected later, never mix with those of a new
-//! upload. E2: when the row of an upload goes, either a version or a garbage row takes over its parts.
+//! upload. E2: when the row of an upload is removed, either a version or a garbage row takes over its parts.
 
 use bytes::Bytes;
 use cairn_types::record::Record;
@@ -25,7 +25,7 @@ use crate::rows::{
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-/// Begins an upload, or returns the id of the upload that the version has already.
+/// Begins an arriving upload. If the version already has one, returns the id of that upload instead.
 pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArrivingUpload) -> Result<UploadId, Halt> {
     let terms = &command.terms;
     let mut share = sender::enter(draft, terms)?;
@@ -82,7 +82,8 @@ pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArr
     Ok(())
 }
 
-/// Aborts the sender's upload of a version that is now here or removed.
+/// Aborts the sender's upload of a version. The upload is no longer needed, because the version now exists in this
+/// bucket or was removed.
 pub(super) fn discard_unneeded<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -129,8 +130,9 @@ pub(super) fn finish<S: CatalogRead>(
     Ok(BodyPlace::Upload(UploadPlace { upload, parts, pieces: state.parts.is_none(), ..UploadPlace::default() }))
 }
 
-/// Returns the name under which a sender's upload is stored. The comparisons with several destinations may fetch one
-/// lost version back at the same time. They share one upload, under an empty name that no bucket has.
+/// Returns the name under which a sender's upload is stored. This is normally the address of the source bucket. But a
+/// lost version may be fetched back from several destinations at the same time. These transfers share one upload, which
+/// is stored under an empty name that no bucket has.
 fn uploader(terms: &ArrivalTerms) -> BucketAddress {
     match terms.access {
         SenderAccess::Restore => BucketAddress::default(),

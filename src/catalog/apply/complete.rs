@@ -54,8 +54,9 @@ pub(super) fn complete_upload<S: CatalogRead>(
     Ok(completed(&version))
 }
 
-/// Returns the id that the upload has reserved, if the new version can have it. The id is taken if a recovery has lost
-/// the upload's first completion, and that version was then fetched back from another region.
+/// Returns the version id that the upload has reserved, or `None` if the new version cannot use that id. Another
+/// version may already have the id: a recovery may have lost the upload's first completion, and the version from that
+/// completion may then have been fetched back from another region.
 fn usable_id<S: CatalogRead>(
     draft: &Draft<'_, S>,
     command: &CompleteUpload,

@@ -87,7 +87,8 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
     Ok(())
 }
 
-/// Deletes the feed of a deleted bucket with its readers, whether or not the destinations have got the changes.
+/// Deletes the feed of a deleted bucket, and the feed's readers. This happens even if some changes have not reached
+/// their destinations.
 fn delete_feed<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share: &ShareRow) {
     let shard = draft.shard.shard;
     let keys = draft.shard.range.clone().within(bucket);

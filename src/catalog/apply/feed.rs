@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //! E9: a feed has a row for every change after its slowest cursor. A cursor passes a change only if the reader has
-//! delivered the change or set it aside, or if the reader gets a gap.
+//! delivered the change or set it aside, or if the reader is marked as having a gap (a note that both buckets must be
+//! compared).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -66,8 +67,8 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
     Ok(())
 }
 
-/// Removes the oldest rows, whether or not the readers have passed them. A reader that loses a change gets a gap. The
-/// feed goes on recording.
+/// Removes the oldest rows of a feed, even those that some reader has not read yet. A reader that loses a change in
+/// this way is marked as having a gap. The feed keeps recording new changes.
 pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -> Result<(), Halt> {
     let mut share = Share::read(draft, command.bucket)?;
     let feed = share.feed_state();
@@ -121,7 +122,8 @@ pub(super) fn trim<S: CatalogRead>(
     Ok(())
 }
 
-/// Reads a feed row that lies after the trimmed rows and not after the head.
+/// Reads the feed row with this sequence number. The row must exist: it must be newer than the trimmed rows, and at
+/// most as new as the feed's head.
 pub(crate) fn feed_row(
     state: &impl CatalogRead,
     shard: ShardId,
@@ -131,7 +133,7 @@ pub(crate) fn feed_row(
     required_row(state, &feed_key(shard, bucket, sequence))
 }
 
-/// Returns the cursor of a lane at `position`, where the feed has `totals`.
+/// Returns a cursor for `lane` that points at `position`. `totals` are the feed's running totals at that position.
 pub(super) fn cursor_at(position: FeedPosition, totals: &FeedTotals, lane: u8) -> Cursor {
     Cursor { position, changes: totals.changes_of(lane), bytes: totals.bytes_of(lane) }
 }
@@ -142,7 +144,7 @@ fn edit_set_aside<S: CatalogRead>(
     command: &AdvanceReader,
     reader: &mut ReaderRow,
 ) -> Result<bool, Halt> {
-    // A handler does not see its own writes, and the command may name a version twice.
+    // Collect the edits in a map first. The command may name a version twice, and a handler cannot read its own writes.
     let mut rows: BTreeMap<Bytes, Option<SetAsideRow>> = BTreeMap::new();
     let cleared = command.cleared.iter().map(|change| (&change.key, change.order, change.sequence, None));
     let added =
@@ -183,7 +185,7 @@ fn edit_set_aside<S: CatalogRead>(
     Ok(had_room)
 }
 
-/// Copies a row, and shortens its reason. The reason may come from another region.
+/// Copies a row, and shortens its reason. The reason may be a text from another region, so it could have any length.
 fn with_short_reason(row: &SetAsideRow) -> SetAsideRow {
     let mut row = row.clone();
     if let SetAsideReason::Failed(reason) = &mut row.reason {

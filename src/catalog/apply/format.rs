@@ -55,8 +55,8 @@ pub(super) fn check_release<S: CatalogRead>(
     Ok(())
 }
 
-/// Returns a storage node or running gateway that does not know `format`. A gateway without a session is ignored: it
-/// keeps no data, and may never come back.
+/// Returns a storage node or a running gateway whose release is too old for `format`. A gateway without a session is
+/// ignored: it keeps no data, and may never come back.
 fn find_older_node<S: CatalogRead>(draft: &Draft<'_, S>, format: FormatNumber) -> Result<Option<NodeId>, ReadError> {
     let is_present_as = |row: &NodeRow, role: &str| row.state != NodeState::Removed && row.profile.has_role(role);
     let is_older_storage = |row: &NodeRow| is_present_as(row, "storage") && row.profile.release.format < format;

@@ -113,8 +113,9 @@ impl KeyEdit {
         Ok(())
     }
 
-    /// Writes a version that comes from another bucket, at the place of its order. Of two null versions, the newer
-    /// keeps that name, and the older stays under the id of its order.
+    /// Writes a version that comes from another bucket. Its `VersionOrder` decides its position among the key's
+    /// versions. If both the arriving version and an existing one are null versions, the newer one keeps the id `null`.
+    /// The older one becomes an ordinary version, whose id is its order.
     pub(super) fn insert_arrived<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -125,8 +126,8 @@ impl KeyEdit {
         match self.head.as_ref().and_then(|head| head.null).filter(|_| version.null) {
             Some(null) if null > version.order => version.null = false,
             Some(null) => {
-                // The head's summary stays right: the old null version is older than the new one, so it is not the
-                // latest after this command.
+                // The head row needs no update for the old null version. That version is older than the arriving one,
+                // so it is not the latest after this command.
                 let key = version_key(self.bucket, &self.key, null);
                 let older = VersionRow { null: false, ..draft.required(&key)? };
                 draft.put(key, &older);
@@ -140,7 +141,8 @@ impl KeyEdit {
         Ok(())
     }
 
-    /// Removes a version from the key, for a client of this bucket.
+    /// Removes a version at the request of a client of this bucket. For a removal that was replicated from another
+    /// bucket, see `remove_arrived`.
     pub(super) fn remove<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,

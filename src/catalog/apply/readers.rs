@@ -100,11 +100,12 @@ impl ReaderEdit {
     }
 }
 
-/// Adds a reader, or confirms one that exists.
+/// Adds a reader. If the reader exists already, it keeps its cursors.
 pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader) -> Result<(), Halt> {
     let row = share_or_new(draft, command.bucket, command.known_at)?;
     let mut share = Share::of(draft, command.bucket, row).if_open()?;
-    // The sender has read this version from the root shard, so older requests are outdated.
+    // The sender has read this configuration version from the root shard. So requests that were authorised under an
+    // older version are outdated.
     share.row.config_version = share.row.config_version.max(command.added_under);
     let id = ReaderId::of(&command.destination);
     let mut reader = match share.row.readers().contains(&id) {
@@ -149,7 +150,8 @@ fn new_reader<S: CatalogRead>(
     Ok(ReaderEdit::of(id, row))
 }
 
-/// Removes a reader. If other readers have set-aside rows among this reader's, that takes several commands.
+/// Removes a reader. That can take several commands if other readers have set-aside rows too: the rows of all readers
+/// are interleaved, so this reader's rows must be deleted one by one.
 pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveReader) -> Result<Stepped, Halt> {
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;

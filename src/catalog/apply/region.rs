@@ -14,7 +14,8 @@ use crate::reply::Refusal;
 use crate::rows::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};
 use crate::state::CatalogRead;
 
-/// Notes a replicator's report, and drops silent replicators. If the members change, the roster gets a new epoch.
+/// Records a replicator's report that it is running, and drops the replicators that have stopped reporting. If the
+/// members change, the roster gets a new epoch.
 pub(super) fn report_replicator<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ReportReplicator,
@@ -23,7 +24,8 @@ pub(super) fn report_replicator<S: CatalogRead>(
     let mut roster: ReplicatorRoster = draft.get(&replicators_key())?.unwrap_or_default();
     let ids = |roster: &ReplicatorRoster| roster.members.iter().map(|member| member.id).collect::<Vec<_>>();
     let before = ids(&roster);
-    // After the clock was set back, a dead member would seem to be alive until the clock has caught up.
+    // If the clock was set back, `seen` may lie in the future. Lower it to `now`. Otherwise a dead member would seem to
+    // be alive until the clock has caught up.
     roster.members.iter_mut().for_each(|member| member.seen = member.seen.min(now));
     let silent_since = UnixMillis(now.0.saturating_sub(REPLICATOR_SILENCE_MILLIS));
     roster.members.retain(|member| member.id != command.id && member.seen >= silent_since);

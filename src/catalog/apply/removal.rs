@@ -48,8 +48,9 @@ pub(super) fn record<S: CatalogRead>(
     Ok(())
 }
 
-/// Notes that an own version is gone without a removal row while the feed is off. A recovery can bring an earlier rule
-/// back, and its comparison must not take the version for a lost one.
+/// Records that a version written in this bucket was removed while the feed was off, and so has no removal row. A
+/// recovery of the metadata can bring an earlier replication rule back. The comparison for that rule must not conclude
+/// that the recovery has lost this version.
 pub(super) fn note_missing_row(share: &mut Share, order: VersionOrder) {
     if let Some(feed) = &mut share.row.feed {
         feed.removal_rows_since = feed.removal_rows_since.max(UnixMillis(order.time.saturating_add(1)));

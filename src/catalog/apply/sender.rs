@@ -3,7 +3,7 @@
 //! # Invariants
 //! Once a shard has accepted an epoch from a cluster, it refuses that cluster's older epochs. A lease could not do
 //! this, because a request of a replaced replicator may be delayed for any length of time. A sender never changes or
-//! removes the replicas of another bucket.
+//! removes replicas that came from a third bucket.
 
 use cairn_types::planted::Bug;
 
@@ -18,7 +18,7 @@ use crate::rows::{SenderEpochRow, VersionRow, VersioningMode};
 use crate::state::CatalogRead;
 
 /// Reads the share of the bucket, like `Share::enter`. Also refuses a bucket without versioning, a request that was
-/// sent too long ago, and a replaced replicator.
+/// sent too long ago, and a request from a replicator with an outdated epoch.
 pub(super) fn enter<S: CatalogRead>(draft: &mut Draft<'_, S>, terms: &ArrivalTerms) -> Result<Share, Halt> {
     let share = Share::enter(draft, &terms.scope)?;
     if matches!(terms.versioning, VersioningMode::Off | VersioningMode::Suspended) {

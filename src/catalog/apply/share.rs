@@ -151,7 +151,8 @@ impl Share {
         version: &VersionRow,
         event: FeedEvent,
     ) -> Option<FeedMark> {
-        // After a recovery the log uses its indexes again, so a restored version can have this command's index.
+        // The index alone does not prove that this command created the version. After a recovery, log indexes are used
+        // again, so a version that was fetched back from a destination can have this command's index.
         let has_new_order = version.order.index == draft.index.0
             && version.order.region == draft.shard.region
             && version.order.time >= draft.now.0;
@@ -167,9 +168,9 @@ impl Share {
         Some(FeedMark { sequence: self.append(draft, row), ..mark })
     }
 
-    /// Adds a change that arrived from the bucket `origin` to the feed, if a reader wants such changes. A change of an
-    /// own version is also added if the bucket has another destination than `origin`, which must learn of it. Returns
-    /// the mark with which the version must be stored.
+    /// Adds a change that arrived from the bucket `origin` to the feed, if a reader wants such changes. A change to a
+    /// version that was written in this bucket is also added if the bucket has a destination other than `origin`,
+    /// because that destination needs the change too. Returns the mark with which the version must be stored.
     pub(super) fn feed_arrival<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -196,7 +197,7 @@ impl Share {
         feed.head = FeedPosition { sequence: feed.head.sequence + 1, time: row.time };
         feed.totals.add(lane_of(&row.key), if row.event == FeedEvent::Published { row.size } else { 0 });
         row.written_before = feed.written_bytes;
-        // The row borrows the totals, which saves a copy in every PUT.
+        // Move the totals into the row while it is encoded, and back afterwards. That saves a copy in every PUT.
         row.totals = std::mem::take(&mut feed.totals);
         let (key, value) = (feed_key(draft.shard.shard, bucket, feed.head.sequence), row.to_value());
         feed.totals = row.totals;

@@ -109,12 +109,13 @@ fn set_stamp(version: &mut VersionRow, change: &VersionChange, stamp: VersionOrd
     let stamps = &mut version.stamps;
     match change {
         VersionChange::Tags(_) => stamps.get_or_insert_default().tags = stamp,
-        // This ACL names the accounts of this cluster, and stays here. The stamp belongs to the source's ACL.
+        // The replica has another owner than its original, so its ACL names accounts of this cluster and is not
+        // replicated. Leave the stamp unchanged: it describes the ACL in the source.
         VersionChange::Acl(_) if has_other_owner => {}
         VersionChange::Acl(_) => stamps.get_or_insert_default().acl = stamp,
         VersionChange::Retention(_) => stamps.get_or_insert_default().retention = stamp,
         VersionChange::LegalHold(_) => stamps.get_or_insert_default().legal_hold = stamp,
-        // Each cluster wraps the data key with a key of its own.
+        // This change is not replicated and needs no stamp: each cluster wraps the data key with a key of its own.
         VersionChange::Encryption(_) => {}
     }
 }

@@ -28,7 +28,8 @@ record_enum! {
         1 => Replicas,
         /// This bucket replicates to the sender. So the sender may also change and remove this bucket's own versions.
         2 => OwnVersions,
-        /// This cluster fetches a lost version back. The version becomes an own version. The epoch is not checked.
+        /// This cluster fetches a version that it has lost back from a destination. The version is stored as if it had
+        /// been written here, not as a replica. The epoch is not checked.
         3 => Restore,
     }
 }
@@ -47,7 +48,8 @@ record! {
 }
 
 record! {
-    /// The values that a new version gets in place of those in its state. They do not apply to an existing version.
+    /// The values that an arriving version gets here instead of the values that the sender sent. They do not apply to
+    /// an existing version.
     #[derive(Eq)]
     pub struct Replacements {
         /// Another owner. The version is then private to this owner.
@@ -104,7 +106,7 @@ record! {
 }
 
 record! {
-    /// The state of a part as it travels between buckets.
+    /// The description of a part that one bucket sends to another.
     #[derive(Eq)]
     pub struct PartState {
         1 => pub number: u16,

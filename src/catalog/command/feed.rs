@@ -14,9 +14,11 @@ record! {
     pub struct AddReader {
         1 => pub bucket: BucketId,
         2 => pub destination: BucketAddress,
-        /// The bucket's configuration version that the sender read, before it stores the rule that needs the reader.
+        /// The bucket's configuration version that the sender has read. The sender first adds the reader, and then
+        /// stores the rule that needs the reader.
         3 => pub added_under: ConfigVersion,
-        /// Opens a gap, which only a comparison under a version above `added_under` closes.
+        /// If set, opens a gap with this cause. To close it, a comparison must use a configuration version above
+        /// `added_under`.
         4 => pub gap: Option<GapCause>,
         /// Whether a new reader wants rows for changes that arrive from other buckets.
         5 => pub wants_arrivals: bool,
@@ -68,11 +70,11 @@ record! {
 record_choice! {
     #[derive(Eq)]
     pub enum ComparisonNote {
-        /// The comparison is running. Holds the place from which it goes on after a restart.
+        /// The comparison is running. Holds the position at which it continues after a restart.
         1 => Reached(Bytes),
         /// The comparison has ended. Closes the gap.
         2 => Mended(Mended),
-        /// A comparison that changes nothing found both buckets equal at this time. A gap stays open.
+        /// A read-only comparison found both buckets equal at this time. A gap stays open.
         3 => ProvenEqual(UnixMillis),
         /// Replaces the reader's findings. A gap stays open.
         4 => Found(Findings),

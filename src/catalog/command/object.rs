@@ -16,7 +16,8 @@ record! {
         /// The bucket's configuration version at the time the gateway authorised the request. A shard that has recorded
         /// a newer version refuses the request.
         3 => pub config_version: ConfigVersion,
-        /// The request, for the bucket's feed. Gateways set it only for buckets whose feed has readers.
+        /// Who sent the request, and which operation it is. The bucket's feed records this. Gateways set the field only
+        /// for buckets whose feed has readers.
         4 => pub requester: Option<Box<Requester>>,
     }
 }

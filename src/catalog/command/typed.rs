@@ -59,7 +59,8 @@ pub struct MarkDegraded(pub FragmentNote);
 pub struct ClearDegraded(pub FragmentNote);
 
 /// Implements [`TypedCommand`]. A line names a variant of [`CommandBody`] and the type of its reply. The command's type
-/// has the name of the variant. The parentheses say what the variant holds: the value itself, or its only field.
+/// has the name of the variant. `(command)` means that the variant holds the whole command; `(command.0)` means that it
+/// holds the command's only field.
 macro_rules! typed_commands {
     ($($name:ident $(($this:ident $(.$field:tt)?))? => $reply:ty,)+) => {$(
         impl TypedCommand for $name {

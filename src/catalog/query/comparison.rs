@@ -141,7 +141,8 @@ impl RangeDigest {
 
 record! {
     pub struct DigestPage {
-        /// At least one range. The last range ends early if the shard ends, or if the query has read its share of rows.
+        /// At least one range. The last range ends early if the shard ends, or if the query has reached its limit on
+        /// rows to read.
         1 => pub ranges: Vec<RangeDigest>,
     }
 }
@@ -189,7 +190,8 @@ impl ListedFingerprint {
 record! {
     pub struct FingerprintPage {
         1 => pub entries: Vec<ListedFingerprint>,
-        /// Where to go on. The range is complete if this is not below its end. An empty page may have a successor.
+        /// The start of the next page. The listing is complete if this cursor is at or after the end of the range. Even
+        /// an empty page can be followed by more pages.
         2 => pub next: VersionCursor,
     }
 }
@@ -205,7 +207,7 @@ record! {
 record! {
     pub struct RemovalPage {
         1 => pub entries: Vec<ListedRemoval>,
-        /// Where to go on, as in [`FingerprintPage`].
+        /// The start of the next page, as in [`FingerprintPage`].
         2 => pub next: VersionCursor,
     }
 }
@@ -221,7 +223,7 @@ record! {
 record! {
     pub struct ArrivingUploadPage {
         1 => pub entries: Vec<ListedArrivingUpload>,
-        /// Where to go on, as in [`FingerprintPage`].
+        /// The start of the next page, as in [`FingerprintPage`].
         2 => pub next: VersionCursor,
     }
 }

@@ -75,8 +75,8 @@ pub struct FindRegionDocument(pub String);
 #[derive(Clone, Debug)]
 pub struct ListAccountUsers(pub ListIdentityDocuments);
 
-/// Implements [`TypedQuery`]. A line names the type, its variant of [`Query`], and its variant of [`Answer`].
-/// The parentheses say what the variant of `Query` holds: the value itself, or its only field.
+/// Implements [`TypedQuery`]. A line names the type, its variant of [`Query`], and its variant of [`Answer`]. `(query)`
+/// means that the variant of `Query` holds the whole query; `(query.0)` means that it holds the query's only field.
 macro_rules! typed_queries {
     ($($type:ident as $query:ident $(($this:ident $(.$field:tt)?))? => $answer:ident($answer_type:ty),)+) => {$(
         impl TypedQuery for $type {

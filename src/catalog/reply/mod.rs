@@ -84,7 +84,7 @@ record! {
 record_enum! {
     /// The effect of something that arrived from another bucket.
     pub enum Arrived {
-        /// The version is here, and has no older attribute than the arrival.
+        /// The version was already here, and the arrival brought no newer tags, ACL or lock.
         1 => Unchanged,
         2 => Created,
         /// The version was here, and has taken over newer tags, ACL or lock.
@@ -125,7 +125,7 @@ record_choice! {
     }
 }
 
-/// The content of a [`Reply`] that is no refusal. [`TypedCommand`](crate::command::TypedCommand) says which content
+/// The content of any [`Reply`] other than a refusal. [`TypedCommand`](crate::command::TypedCommand) says which content
 /// belongs to which command.
 pub trait ReplyValue: Sized {
     /// Returns the reply in the form in which a shard stores and sends it.

@@ -117,7 +117,7 @@ record_choice! {
         56 => ArrivalTooOld,
         /// The sender's clock is ahead of this shard's. The arrival can be repeated later.
         57 => ArrivalTooEarly,
-        /// Another version has the same id, or the version is not the sender's to change.
+        /// Another version has the same id, or the sender is not allowed to change this version.
         58 => VersionConflict,
         /// Arrivals need a bucket with versioning enabled.
         59 => VersioningOff,

@@ -32,7 +32,7 @@ record! {
         /// Number of the change. The changes of a share are numbered from 1, without holes.
         1 => pub sequence: u64,
         /// Time of the change. A recovery of the metadata can lose changes, and new changes then get the same numbers.
-        /// The time tells the lost change from the new one.
+        /// The time distinguishes a lost change from a new change with the same number.
         2 => pub time: UnixMillis,
     }
 }
@@ -43,7 +43,7 @@ record! {
     pub struct FeedMark without unknown {
         /// The bucket's configuration version when the version was created; 0 if the feed was off at that time.
         1 => pub written_under: ConfigVersion,
-        /// Sequence number of the version's last change that a destination must learn of.
+        /// Sequence number of the last change to this version that must be sent to a destination.
         2 => pub sequence: u64,
         /// Whether the version was lost, and then fetched back from a destination.
         3 => pub restored: bool,
@@ -65,7 +65,8 @@ record! {
 }
 
 record! {
-    /// Running totals of a feed, for each lane. The difference of two totals is the work between two positions.
+    /// Running totals of a feed, for each lane. Subtracting the totals at two positions gives the number of changes and
+    /// bytes between them.
     #[derive(Eq)]
     pub struct FeedTotals without unknown {
         /// Number of changes, by lane. Missing entries are 0.
@@ -147,7 +148,8 @@ record! {
         8 => pub set_aside: u64,
         /// Number of readers that want rows for changes that arrive from other buckets.
         9 => pub arrival_readers: u32,
-        /// Own versions that are older than this time may be gone without a removal row, because the feed was off.
+        /// If a version was written in this bucket before this time, it may have been removed while the feed was off.
+        /// Such a removal has left no removal row.
         10 => pub removal_rows_since: UnixMillis,
     }
 }
@@ -167,7 +169,7 @@ impl FeedState {
         self.written_bytes.saturating_sub(self.trimmed_bytes)
     }
 
-    /// Returns whether a reader has work to do. Exactly then the bucket has a row in the table `News`.
+    /// Returns whether a reader has work to do. The bucket has a row in the table `News` if and only if this is true.
     pub fn has_news(&self) -> bool {
         self.rows() > 0 || self.gaps > 0 || self.set_aside > 0
     }

@@ -44,7 +44,8 @@ record! {
         2 => pub before: LogIndex,
         /// Uploads up to this row key have already been processed.
         3 => pub done: Bytes,
-        /// Whether the row stands for all arriving uploads of a deleted bucket instead. `before` is then unused.
+        /// If true, the row covers all arriving uploads of a deleted bucket, instead of the uploads of S3 clients.
+        /// `before` is then unused.
         4 => pub arriving: bool,
     }
 }

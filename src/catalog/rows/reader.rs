@@ -101,9 +101,9 @@ record! {
     pub struct Findings without unknown {
         /// The destination's id in its own cluster; 0 if it is not known yet. A bucket created again has another id.
         1 => pub destination: BucketId,
-        /// Whether differences remain that no delivery will mend.
+        /// Whether the buckets have differences that sending versions cannot repair.
         2 => pub differs: bool,
-        /// Whether versions that a recovery has lost could not be fetched back yet.
+        /// Whether a recovery has lost versions in the source that still have to be fetched back from the destination.
         3 => pub must_fetch_back: bool,
     }
 }
@@ -123,13 +123,14 @@ record! {
         /// Number of the reader's set-aside rows.
         5 => pub set_aside: u64,
         6 => pub gap: Option<Gap>,
-        /// When a comparison last mended the destination; 0 if none has.
+        /// When a comparison last finished repairing the destination; 0 if none has.
         7 => pub compared_at: UnixMillis,
         /// When a comparison last found no difference; 0 if none has.
         8 => pub proven_equal_at: UnixMillis,
-        /// Where the running comparison goes on, in the replicator's encoding; absent if no comparison is running.
+        /// The position at which the running comparison continues, in the replicator's encoding; absent if no
+        /// comparison is running.
         9 => pub resume: Option<Bytes>,
-        /// The recovery marks at the start of the last comparison that mended the destination. Before the first such
+        /// The recovery marks at the start of the last comparison that repaired the destination. Before the first such
         /// comparison, the marks that `AddReader` gave.
         10 => pub marks: RecoveryMarks,
         /// Whether the reader wants rows for changes that arrive from other buckets.
@@ -138,7 +139,8 @@ record! {
         12 => pub removed_up_to: Bytes,
         /// Total size in bytes of the versions that are set aside.
         13 => pub set_aside_bytes: u64,
-        /// Number of the set-aside rows that have failed. The other rows are slow.
+        /// Number of set-aside rows whose changes were refused. The other rows were set aside because their changes are
+        /// slow.
         14 => pub failed: u64,
         15 => pub findings: Findings,
     }

@@ -8,7 +8,7 @@ record! {
     /// A running replicator.
     #[derive(Copy, Eq)]
     pub struct ReplicatorEntry without unknown {
-        /// A number that the replicator draws when it starts.
+        /// A random number that the replicator chooses when it starts.
         1 => pub id: u64,
         /// Time of the replicator's last report.
         2 => pub seen: UnixMillis,

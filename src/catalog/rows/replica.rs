@@ -70,12 +70,13 @@ record! {
         5 => pub reserved_id: Option<VersionOrder>,
         /// Whether the version was a delete marker.
         6 => pub marker: bool,
-        /// The last tags. They decide which replication rule applies to the removal.
+        /// The tags that the version had when it was removed. They decide which replication rule applies to the
+        /// removal.
         7 => pub tags: Vec<(String, String)>,
-        /// The last lock. A client may lift a legal hold and remove the version at once. The other bucket then learns
-        /// only from this field that the hold was lifted.
+        /// The lock that the version had when it was removed. A client may lift a legal hold and remove the version
+        /// right afterwards. The other bucket then learns only from this field that the hold was lifted.
         8 => pub lock: Option<ObjectLock>,
-        /// The last stamps. Absent if no attribute was ever changed.
+        /// The stamps that the version had when it was removed. Absent if no attribute was ever changed.
         9 => pub stamps: Option<Stamps>,
         /// When `ForgetRemoval` first named this row.
         10 => pub unneeded_since: Option<UnixMillis>,
@@ -87,7 +88,8 @@ record! {
 }
 
 record! {
-    /// The tags with which a version was written. A rule that has selected the version by them goes on selecting it.
+    /// The tags with which a version was written. A rule that matches these tags keeps selecting the version, even
+    /// after its tags have changed.
     #[derive(Eq)]
     pub struct FirstTags {
         1 => pub tags: Vec<(String, String)>,

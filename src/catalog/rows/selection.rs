@@ -1,5 +1,5 @@
 //! Decides which versions a bucket replicates to one destination. Shipping, the replication status and the comparison
-//! all ask here, so they cannot disagree.
+//! all use this module, so they cannot disagree.
 
 use cairn_types::record::record;
 use cairn_types::{ConfigVersion, ObjectKey, VersionOrder};
@@ -32,7 +32,7 @@ record! {
         9 => pub replica_modifications: bool,
         /// Whether removals by version id are replicated (OSS's `ALL`).
         10 => pub removals: bool,
-        /// The configuration version from which on `removals` applies. Earlier removals stay in this bucket.
+        /// The first configuration version in which `removals` applies. Earlier removals are not replicated.
         11 => pub removals_since: ConfigVersion,
     }
 }
@@ -61,8 +61,9 @@ impl Selection {
         self.filters[position].takes_kind_of(version).then_some(position)
     }
 
-    /// Returns whether a change to this replica goes back. The caller must check that the destination is the replica's
-    /// source. A replica does not know its first tags. So once its tags have changed and meet no rule, the key decides.
+    /// Returns whether a change to this replica is sent back to the replica's source. The caller must check that the
+    /// destination is that source. A replica does not record the tags that it was written with. So if its tags have
+    /// changed and now match no rule, the rules are matched by the object key alone.
     pub fn selects_replica_change(&self, key: &ObjectKey, replica: &VersionRow) -> bool {
         let is_retagged = replica.stamps.as_ref().is_some_and(|stamps| stamps.tags != VersionOrder::default());
         let goes_back = match self.first_match(key, &replica.meta.tags) {
@@ -74,7 +75,7 @@ impl Selection {
 
     /// Returns whether the destination should remove its copy too. If the removed version was a replica, the caller
     /// must check that the destination is the replica's source. A rule never applies to removals that are older than
-    /// the rule: whoever made those expected the other copy to stay.
+    /// the rule: the client that removed the version expected the other copy to stay.
     pub fn selects_removal(&self, key: &ObjectKey, removal: &RemovalRow) -> bool {
         let by_first_tags = || self.first_match(key, &removal.first_tags.as_ref()?.tags);
         let filter = self.first_match(key, &removal.tags).or_else(by_first_tags);
@@ -101,7 +102,8 @@ impl RuleFilter {
             && !self.excluded_prefixes.iter().any(begins_key)
     }
 
-    /// A version that met the rule when it was written stays selected, whatever happens to its tags.
+    /// Returns whether the rule selects this version. A version that met the rule when it was written stays selected,
+    /// whatever happens to its tags.
     fn applies_to(&self, key: &ObjectKey, version: &VersionRow) -> bool {
         let is_newer = version.feed.as_ref().is_some_and(|mark| mark.written_under >= self.since);
         ((self.existing || is_newer) && self.matches(key, &version.meta.tags))

@@ -14,7 +14,8 @@ record! {
         1 => pub range: Option<RangeRow>,
         /// The region number in the `VersionOrder` of new versions. The root shard has its number in `ClusterRow`.
         2 => pub region: RegionNumber,
-        /// A new number after each recovery or restore of the shard, which may have lost commands; 0 before the first.
+        /// Changes whenever the shard is recovered or restored, because commands may have been lost then. 0 if that has
+        /// never happened.
         3 => pub recovery_mark: u64,
     }
 }

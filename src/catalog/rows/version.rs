@@ -188,7 +188,8 @@ record! {
         13 => pub stamps: Option<Box<Stamps>>,
         /// Whether the version was written while its key was excluded from versioning. It is never replicated.
         14 => pub unversioned: bool,
-        /// Present once the tags have changed, if the version was written here while the feed was on.
+        /// The tags that the version was written with. Stored only after the tags have changed, and only if the version
+        /// was written in this bucket while the feed was on.
         15 => pub first_tags: Option<Box<FirstTags>>,
     }
 }
@@ -202,7 +203,8 @@ record! {
 }
 
 impl VersionRow {
-    /// Replaces the tags. Keeps the first ones if a replication rule may have selected the version by them.
+    /// Replaces the tags. Saves the original tags in `first_tags` if a replication rule may have selected the version
+    /// because of them.
     pub(crate) fn set_tags(&mut self, tags: Vec<(String, String)>) {
         let tags = std::mem::replace(&mut self.meta.tags, tags);
         let had_rules = self.feed.is_some_and(|mark| mark.written_under != ConfigVersion::default());

@@ -1,4 +1,4 @@
-//! The state of a version as it travels between buckets, and the rule by which two states are merged.
+//! The state of a version that one bucket sends to another, and the rule by which two states are merged.
 //!
 //! # Invariants
 //! Merging takes, for each attribute, the value with the higher rank. So the result depends neither on the order of the
@@ -56,7 +56,8 @@ pub(crate) struct Newer {
 }
 
 impl VersionState {
-    /// Returns the state of a stored version. Undoes the translations that a replica got when it arrived.
+    /// Returns the state of a stored version. If a replica got another owner or storage class when it arrived, the
+    /// state has the original values.
     pub fn of(version: VersionRow) -> Self {
         let mut meta = ObjectMeta { restore: None, ..version.meta };
         if let Some(replica) = version.replica {
@@ -133,8 +134,9 @@ impl VersionState {
         self.meta.lock.clone().unwrap_or_default()
     }
 
-    /// Ranks a retention like a change that was made when its compliance period ends. So compliance retention wins
-    /// against every change made during that period, except for a longer compliance retention.
+    /// Returns the rank of the retention in a merge. A compliance retention ranks as if it had been set at the end of
+    /// its retention period. So compliance retention wins against every change made during that period, except for a
+    /// longer compliance retention.
     fn retention_rank(&self) -> (u64, VersionOrder) {
         let until = match self.meta.lock.as_ref().and_then(|lock| lock.retention) {
             Some(Retention { mode: RetentionMode::Compliance, until }) => until.0,

@@ -137,7 +137,8 @@ impl World {
     }
 }
 
-/// Receives a message while the clocks differ. A retention that has ended only at the sender makes the message wait.
+/// Receives a message while the clocks differ. If a retention has ended by the sender's clock but not by the
+/// receiver's, the message has to wait.
 fn receive_early(site: &mut Site, message: &Message) {
     let compliance = |site: &Site| {
         let retention = site.row(&message.name)?.meta.lock?.retention?;

@@ -1,4 +1,4 @@
-//! Finds the version that a request is about, and admits the caller to that version.
+//! Finds the version that a request is about, and decides whether the caller may access that version.
 
 use std::ops::Deref;
 

@@ -1,4 +1,4 @@
-//! An authenticated administrator: the value that every operation receives, and its access to the catalog.
+//! The type `Administrator`. Every operation receives a value of this type, and uses it to read and change the catalog.
 
 use std::sync::{Arc, OnceLock};
 
@@ -25,7 +25,7 @@ pub(super) struct Administrator {
     pub(super) own_account: AccountReference,
     /// Names the access key or the certificate that came with the request, for the log.
     pub(super) credential: String,
-    /// The account that the operation changes, once [`Administrator::require_home`] has allowed it.
+    /// The account that the operation changes. It is set once [`Administrator::require_home`] has allowed the change.
     pub(super) changed_account: OnceLock<CanonicalId>,
 }
 

@@ -123,7 +123,8 @@ impl Perform for AddDisk {
             }
             return site.add().await;
         };
-        // If the disk is there, the command was repeated.
+        // The catalog already lists a disk in this directory. If that disk is present, this command is a repetition and
+        // has nothing left to do.
         match site.order(DiskAction::CheckPresent(known.0)).await {
             Ok(_) => Ok(site.added(known)),
             Err(reason) => Err(AdminError::Refused(format!(

@@ -80,7 +80,7 @@ pub(crate) enum AdminError {
     /// A call to a linked region failed.
     #[error("{0}")]
     Link(#[from] LinkError),
-    /// One of two buckets that replicate cannot be read or written now.
+    /// The source or the destination bucket of a replication cannot be read or written now.
     #[error("{0}")]
     Replication(SiteError),
     #[error("the catalog failed: {0}")]
@@ -187,7 +187,7 @@ impl AdminError {
         }
     }
 
-    /// Adds to the error what the operation has changed already, such as "disk 4 was removed".
+    /// Adds a description of the changes that the operation has already made, such as "disk 4 was removed".
     pub(super) fn after(self, done: String) -> Self {
         Self::Unfinished { done, cause: Box::new(self) }
     }

@@ -1,4 +1,6 @@
-//! Operations that carry accounts to a linked region, and that move accounts and buckets between two regions.
+//! Operations for a failover between two linked regions. To *carry* an account is to keep a copy of it, with its users,
+//! keys and policies, in the other region. A *move* (a handover or a takeover) lets one of the two regions manage all
+//! carried accounts and accept the writes of all paired buckets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +27,8 @@ use super::replication::{agree_to_standby, verify_direction};
 use crate::failover::{HomeError, PairedBucket, PeerRegion, Standing, StrandedPosition, standing};
 use crate::limits::{HANDOVER_LOOK_PAUSE, HANDOVER_OPEN_WAIT_MAX};
 
-/// Carries accounts of this region to a linked region. This region becomes their home.
+/// Carries accounts of this region to a linked region. This region becomes their home: the only region in which they
+/// can be changed.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CarryAccounts {
@@ -43,10 +46,12 @@ pub struct ShowHomes {
 #[derive(Serialize, Deserialize)]
 pub struct HomeList {
     pub accounts: Vec<HomeLine>,
-    /// The accounts that were carried over the link, and are no longer. They still exist in this region.
+    /// The accounts that used to be carried over this link, but are not carried any more. They still exist in this
+    /// region.
     pub detached: Vec<String>,
     pub buckets: Vec<HomeLine>,
-    /// Whether this region is frozen by a handover that has begun and not ended.
+    /// Whether a handover is in progress. Until it ends, this region is *frozen*: it refuses writes to its paired
+    /// buckets and changes to its carried accounts.
     pub handing_over: bool,
     /// The changes that a takeover would miss. `None` if the region has never announced its backlog.
     pub undelivered: Option<Undelivered>,
@@ -66,7 +71,7 @@ pub struct HomeLine {
 #[serde(deny_unknown_fields)]
 pub struct HandOver {
     pub region: String,
-    /// Longest wait, with frozen buckets, for the delivery of the last writes.
+    /// How long to wait for the last writes to reach the other region. The buckets refuse new writes during this wait.
     pub wait_seconds: u32,
 }
 
@@ -81,13 +86,13 @@ pub struct HandedOver {
     pub frozen_seconds: f64,
     /// Describes the data of the moved accounts and buckets that is not replicated to the region.
     pub stays: Vec<String>,
-    /// The accounts and buckets that the region held before.
+    /// The accounts and buckets that the other region already held before this handover.
     pub already_there: Vec<String>,
-    /// The moved buckets, by their names in the region, that have no rule to this region.
+    /// The moved buckets that have no rule to replicate back to this region. The names are those in the other region.
     pub without_rule: Vec<String>,
 }
 
-/// Opens this region again after a handover was interrupted. Does not undo a handover that has ended.
+/// Lets this region accept writes again after a handover was interrupted. Does not undo a handover that has ended.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CancelHandover {
@@ -110,16 +115,17 @@ pub struct TookOver {
     pub undelivered: Option<Undelivered>,
     /// Whether the other region has answered, and so knows of the takeover.
     pub region_knows: bool,
-    /// The paired buckets whose writes this region takes, and that have no rule to the other region.
+    /// The paired buckets that accept writes in this region, but have no rule to replicate them to the other region.
     pub without_rule: Vec<String>,
 }
 
-/// The backlog that a region announced last, for all its buckets. Later writes are unknown here.
+/// The changes that the other region had not delivered yet, in all its buckets, when it last announced its backlog.
+/// This region knows nothing about writes after that announcement.
 #[derive(Serialize, Deserialize)]
 pub struct Undelivered {
     pub versions: u64,
     pub bytes: u64,
-    /// The age that the oldest undelivered change had at the announcement.
+    /// How old the oldest undelivered change was when the backlog was announced.
     pub seconds: u64,
     pub announced_seconds_ago: u64,
 }
@@ -139,7 +145,7 @@ pub struct StrandedList {
     pub next: Option<String>,
     /// When the last takeover was made, in ISO 8601.
     pub takeover: Option<String>,
-    /// Whether the other region does not answer. Only the last page says so.
+    /// True if the other region does not answer. Set only on the last page.
     pub region_is_away: bool,
 }
 
@@ -234,8 +240,9 @@ impl Administrator {
         }
     }
 
-    /// Checks, after an operation, that the account that it changed is still at home. If a handover has begun
-    /// meanwhile, the change may not reach the new home. A revocation must not be lost unnoticed.
+    /// Checks, after an operation has changed an account, that the account can still be changed in this region. If a
+    /// handover has begun meanwhile, the change may never reach the account's new home. The administrator must be told,
+    /// because the lost change could be the revocation of a key.
     pub(super) async fn confirm_home(&self) -> Result<(), AdminError> {
         let Some(account) = self.changed_account.get() else { return Ok(()) };
         self.require_home(account).await.map_err(|error| error.after("the change was stored here".to_owned()))
@@ -249,14 +256,14 @@ impl Administrator {
     }
 }
 
-/// An administrator at work on one link.
+/// The context of a failover operation: the administrator, and the linked region that the operation is about.
 struct Failover<'a> {
     by: &'a Administrator,
     region: Arc<Region>,
     peer: PeerRegion,
 }
 
-/// The carried accounts and paired buckets that one region holds.
+/// The carried accounts whose home is one region, and the paired buckets whose writes that region accepts.
 struct Holdings {
     accounts: Vec<CanonicalId>,
     account_names: Vec<String>,
@@ -362,7 +369,7 @@ impl Failover<'_> {
         Ok(())
     }
 
-    /// Adds a move of this region to `homes`.
+    /// Records the move `next` in `homes`, as a move that this region has made.
     fn make_move(&self, homes: &mut Homes, next: Move) {
         let now = self.by.gateway.context().clock.wall();
         homes.adopt(&Move { term: homes.next_term(self.peer.ends(), now), ..next }, now);
@@ -413,7 +420,8 @@ impl Failover<'_> {
         })
     }
 
-    /// Names the partners of `holdings` that do not replicate to this region.
+    /// Returns the names of the other region's buckets that are paired with buckets in `holdings`, but do not replicate
+    /// to this region.
     async fn partners_without_rule(&self, holdings: &Holdings) -> Vec<String> {
         let mut names = Vec::new();
         for pair in &holdings.pairs {
@@ -449,7 +457,8 @@ impl Failover<'_> {
         for account in &holdings.accounts {
             self.await_copy(account, deadline).await?;
         }
-        // A bucket whose pairing began just before the handover would move without a proof.
+        // A pairing that began just before the handover may have finished only now. That bucket was not compared above,
+        // so it must not move.
         if self.holdings(self.here()).await?.bucket_names() != holdings.bucket_names() {
             return Err(AdminError::Refused("the paired buckets have changed during the handover".to_owned()));
         }
@@ -521,12 +530,13 @@ impl Failover<'_> {
         Ok(status)
     }
 
-    /// Opens this region again after a handover has failed with `error`. `begun` is the state of the link at the start
-    /// of the handover. Returns the error to report.
+    /// Lets this region accept writes again after a handover has failed with `error`. `begun` is the state of the link
+    /// at the start of the handover. Returns the error to report.
     async fn give_up(&self, begun: &Homes, error: AdminError) -> AdminError {
         let term = begun.last_move.term;
         match self.reopen(begun.handover).await {
-            // The move may have been stored although its command failed, or another move has come in between.
+            // The term has changed, so a move was stored: either ours, although its command reported a failure, or
+            // another move that was made meanwhile.
             Ok(homes) if homes.last_move.term != term => {
                 AdminError::Refused(format!("{error}. `cairn admin region homes` shows where everything is now"))
             }
@@ -535,8 +545,9 @@ impl Failover<'_> {
         }
     }
 
-    /// Ends the handover with the id `only`, or any handover. Without an id it also looks at every bucket again,
-    /// because a process may have frozen a bucket late and then crashed.
+    /// Ends the handover with the id `only`. If `only` is `None`, ends any handover, and has every bucket checked again
+    /// even if no handover is running: a process may have frozen a bucket after its handover had ended, and then
+    /// crashed.
     async fn reopen(&self, only: Option<u64>) -> Result<Homes, HomeError> {
         let end = |homes: &mut Homes| {
             if only.is_none() || homes.handover == only {
@@ -548,7 +559,7 @@ impl Failover<'_> {
         self.peer.settle_buckets().await.map(|()| homes)
     }
 
-    /// Tells the other region of the move, and waits until it takes writes.
+    /// Tells the other region of the move, and waits until that region accepts writes.
     async fn open_other_region(&self) -> Result<(), AdminError> {
         let deadline = self.now() + HANDOVER_OPEN_WAIT_MAX;
         self.peer.exchange_moves().await?;

@@ -337,8 +337,9 @@ impl Perform for DeleteKmsKey {
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_id(by, self.account.as_ref(), &self.name).await?;
-        // If the home deletes a carried key at once, the other region only disables its copy. So that copy can be
-        // deleted although the account is read-only.
+        // When the home region of a carried account deletes a KMS key immediately, the other region only disables its
+        // copy of the key. So allow deleting a disabled key immediately, even in the region where the account is
+        // read-only.
         let is_left_over = matches!(self.when, KmsKeyDeletion::Now(_))
             && by.keys().find(&id).await.is_ok_and(|found| found.key.state == KmsKeyState::Disabled);
         if !is_left_over {

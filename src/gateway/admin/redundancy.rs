@@ -114,8 +114,8 @@ impl Administrator {
         if let Some(reason) = reason {
             return Err(AdminError::Refused(reason));
         }
-        // Go on without the counts if a shard is silent, so that a failing disk can still be drained. The check of the
-        // room then ignores failure domains.
+        // If a shard does not answer, go on without the blob counts, so that a failing disk can still be drained. The
+        // check for free space then ignores failure domains.
         let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.unwrap_or_default();
         let reason = missing_room(owner, leaving, &health.disks, &map, &counts);
         reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
@@ -325,7 +325,8 @@ mod tests {
         assert_eq!(reason.as_deref(), Some("4+2 needs 6 nodes, 5 would be left: add one or pass --narrower"));
     }
 
-    /// Returns the refusal to drain disk 4. Each device has 110 GiB, and other programs take 10 of them.
+    /// Returns the reason why disk 4 cannot be drained, if there is one. Each device has 110 GiB, and other programs
+    /// take 10 of them.
     fn room_refusal(mut map: ClusterMap, used_gib: u64) -> Option<String> {
         let state = std::mem::replace(&mut map.disks[3].state, MappedDiskState::Active);
         map.grow(growth(&map).expect("the map has disks"));

@@ -16,13 +16,13 @@ use crate::gateway::Gateway;
 use crate::limits::{INVITATION_LIFETIME_MAX, LINK_ENDPOINTS_MAX, LINK_PROBE_MAX, REGION_NAME_BYTES_MAX};
 use crate::link::{self, CheckedContact, HELLO, JoinError, OwnContact, Token};
 
-/// Says where a cluster is reached.
+/// The addresses at which a cluster can be reached.
 #[derive(Serialize, Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub struct Endpoints {
     /// URLs of the S3 port, or of load balancers in front of it.
     pub urls: Vec<String>,
-    /// The CAs of a load balancer that ends TLS, in PEM.
+    /// The CA certificates, in PEM, with which to verify a load balancer that terminates TLS.
     pub ca: Option<String>,
 }
 
@@ -67,7 +67,7 @@ pub struct RegionJoined {
     pub endpoints: Vec<String>,
     /// The name that the other region uses for this cluster.
     pub known_there_as: String,
-    /// Whether this cluster has got a new region number, because both had the same.
+    /// Whether this cluster has got a new region number, because both clusters had the same number.
     pub renumbered: bool,
     pub accounts: Vec<String>,
 }
@@ -304,7 +304,7 @@ fn own_contact(gateway: &Gateway, given: Endpoints) -> Result<OwnContact, AdminE
     })
 }
 
-/// Calls a region once, and describes it.
+/// Calls a region once to test the link, and returns the region's entry for the list of regions.
 async fn probe(gateway: &Gateway, region: &Region) -> RegionInfo {
     let clock = &gateway.context().clock;
     let began = clock.now();

@@ -57,14 +57,15 @@ pub struct RouteChoice {
     pub other_bucket: Option<String>,
 }
 
-/// Says which of two buckets replicate, and which take writes from clients.
+/// Says in which directions two buckets replicate, and which of them accept writes from clients.
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 #[serde(rename_all = "kebab-case")]
 pub enum ReplicationMode {
     OneWay,
     /// Both buckets take writes and replicate them.
     TwoWay,
-    /// Both buckets have rules, but only the bucket in this cluster takes writes until a failover.
+    /// Both buckets have replication rules, but only the bucket in this cluster accepts writes. A failover swaps the
+    /// roles.
     OneWriter,
 }
 
@@ -95,16 +96,17 @@ pub struct ReplicationEnabled {
     pub destination: BucketReference,
     /// Whether the destination was created by this operation.
     pub created: bool,
-    /// Whether the destination has a rule for the way back.
+    /// Whether the destination has a rule that replicates back to the source.
     pub two_way: bool,
     pub one_writer: bool,
     pub existing: bool,
-    /// Says why the source's owner, a carried account, could not use the destination.
+    /// Set if the source's owner is a carried account that could not use the destination after a failover. Explains
+    /// why.
     pub owner_problem: Option<String>,
 }
 
-/// Gives or revokes the consent that a bucket of another region is paired with an existing bucket of this cluster. With
-/// this consent, the other administrator's [`EnableReplication`] can set up both directions.
+/// Allows a bucket of another region to be paired with an existing bucket of this cluster, or revokes this consent.
+/// With this consent, the other administrator's [`EnableReplication`] can set up both directions.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AcceptReplication {
@@ -141,7 +143,7 @@ pub enum RouteAction {
     /// Stops the delivery. Changes are still recorded.
     Pause,
     Resume,
-    /// Makes the replicator compare both buckets and mend the destination.
+    /// Makes the replicator compare both buckets and repair the differences in the destination.
     Resync,
     /// Removes the rules. The destination keeps its replicas.
     Disable,
@@ -155,7 +157,7 @@ pub struct ChangeReplication {
     pub action: RouteAction,
 }
 
-/// Lists the changes that were set aside.
+/// Lists the changes that the replicator has set aside to retry them later, because they were refused or slow.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListReplicationFailures {
@@ -164,7 +166,7 @@ pub struct ListReplicationFailures {
     pub after: Option<FailurePosition>,
 }
 
-/// The place where a list of failures goes on.
+/// The position at which the next page of a list of failures begins.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct FailurePosition {
@@ -197,7 +199,8 @@ pub struct ReplicationFailureList {
     pub next: Option<FailurePosition>,
 }
 
-/// Lists the directions to verify: those from the bucket, and those that may lead to it.
+/// Lists the directions (pairs of source and destination) to verify: those in which the bucket is the source, and those
+/// in which it may be the destination.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListDirections {
@@ -207,12 +210,13 @@ pub struct ListDirections {
 #[derive(Serialize, Deserialize)]
 pub struct ListedDirection {
     pub direction: Direction,
-    /// Describes the kinds of versions that the rules leave out. Empty if the direction leads to the bucket.
+    /// Describes the kinds of versions that the rules leave out. Empty if the chosen bucket is the destination.
     pub left_out: Vec<String>,
 }
 
 /// Does one step of a comparison, which takes a few seconds. The answer is the progress for the next step, or `None` if
-/// the source has no rule for the destination. Its list of differences should be emptied before the next step.
+/// the source has no rule for the destination. The caller should empty the answer's list of differences before it sends
+/// the progress back for the next step.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerifyReplication {
@@ -221,8 +225,9 @@ pub struct VerifyReplication {
     pub progress: Progress,
 }
 
-/// Compares the identities of the bucket's owner with those in the linked regions, if the owner is a carried account.
-/// The answer describes each difference that remains, and each paired bucket that has another owner.
+/// If the bucket's owner is a carried account, compares the account and its users, keys and policies with their copies
+/// in the linked regions. The answer describes each difference that remains, and each paired bucket that has another
+/// owner.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerifyIdentities {

@@ -48,7 +48,7 @@ pub(crate) struct Entered {
 /// The requests that a connection may carry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Traffic {
-    /// S3 requests. A load balancer that ends TLS also sends the calls of regions on such a connection.
+    /// S3 requests. Calls from other regions also arrive on such a connection if a load balancer terminates their TLS.
     S3,
     /// Only the calls of regions.
     Link,

@@ -1,7 +1,7 @@
 //! Carried accounts: accounts that exist in two regions, and can be changed only in one of them, their home.
 //!
-//! The other region pulls. It asks the home for a digest of each account, and for the whole image of an account whose
-//! digest differs from that of its own copy.
+//! The region that has the copy pulls the changes. It asks the home for a digest of each account, and for the whole
+//! image of an account whose digest differs from that of its own copy.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ record! {
 }
 
 record! {
-    /// Each entry is a sentence for an administrator.
+    /// The differences between an account and its copy. Each entry is a sentence for an administrator to read.
     pub struct Differences {
         /// The next round of copying removes these differences.
         1 => pub pending: Vec<String>,
@@ -60,8 +60,9 @@ pub(crate) enum Standing {
     Copy { region: String },
 }
 
-/// Returns whether an account can be changed here. Call it only before a change: after `region remove`, both regions
-/// can change their accounts, and a copy that is changed then stops being carried.
+/// Returns whether an account can be changed here. Call this only right before changing the account, because it has a
+/// side effect. After `region remove`, the copy of an account can be changed too, and this call then marks the copy as
+/// no longer carried.
 pub(crate) async fn standing(gateway: &Gateway, account: &CanonicalId) -> Result<Standing, MetadataError> {
     let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
     for (peer, homes) in homes::read_all(gateway.metadata(), deadline).await? {
@@ -107,8 +108,8 @@ pub(crate) async fn repair_identities(gateway: &Gateway, region: ClusterId) -> R
 }
 
 impl PeerRegion {
-    /// Makes this region the home of an account that the other region keeps a copy of. The copy gets its users and keys
-    /// with the next pull. Does nothing if the other region is the account's home.
+    /// Starts to carry an account: this region becomes its home, and the other region creates a copy. The copy gets its
+    /// users and keys with the next pull. Does nothing if the other region is the account's home.
     pub(crate) async fn carry(&self, account: NamedAccount) -> Result<(), HomeError> {
         let NamedAccount { id, row, .. } = account;
         if row.administrator {
@@ -135,7 +136,7 @@ impl PeerRegion {
         self.note_home(&id, self.ends().here).await
     }
 
-    /// Creates the copy of an account whose home is the caller. Never touches an account of this region.
+    /// Creates the copy of an account whose home is the caller. Never changes an account that already exists here.
     pub(super) async fn receive_account(&self, new: NewAccount) -> Result<(), HomeError> {
         let NewAccount { id, row, .. } = new;
         check_account(&row)?;
@@ -154,7 +155,8 @@ impl PeerRegion {
             return if self.homes().await?.home_of(&id) == Some(self.cluster) { Ok(()) } else { Err(clash()) };
         }
         let is_free = match former_holder(&self.gateway, &id, row.account).await? {
-            // An earlier release has left no note of its deletions. The KMS keys of such an account are still here.
+            // Older releases did not record the ids of deleted accounts. But the KMS keys of such an account remain, so
+            // look for keys under this id.
             FormerHolder::Nobody => self.gateway.key_catalog().list(row.account, "", 1).await?.keys.is_empty(),
             FormerHolder::SameAccount => {
                 self.homes().await?.accounts.iter().any(|carried| carried.id == id && !carried.is_detached_by_peer)
@@ -165,7 +167,7 @@ impl PeerRegion {
             let text = format!("account '{}' cannot be carried: a deleted account had one of its ids", row.name);
             return Err(HomeError::Refused(text));
         }
-        // The home is noted first, so that the account is never changeable here.
+        // Record the home before creating the account. Otherwise the copy could be changed here in between.
         self.note_home(&id, self.cluster).await?;
         let check = VersionCheck::Absent;
         let put = PutAccount { id: id.clone(), check, row: row.clone(), ..PutAccount::default() };
@@ -192,8 +194,9 @@ impl PeerRegion {
         run_each(pulls).await
     }
 
-    /// Stops carrying an account because the other region has. The account and its keys go on working here. So its
-    /// entry stays: it is listed, and counts towards [`CARRIED_ACCOUNTS_MAX`].
+    /// Stops carrying an account, because the other region has stopped carrying it. The account and its keys go on
+    /// working here. So the account stays on the list of carried accounts, and still counts towards
+    /// [`CARRIED_ACCOUNTS_MAX`].
     async fn note_detached(&self, id: &CanonicalId) -> Result<(), HomeError> {
         let account = self.account_name(id).await?.unwrap_or_else(|| id.to_string());
         let detach = |homes: &mut Homes| {
@@ -224,7 +227,8 @@ impl PeerRegion {
         if self.homes().await?.home_of(id) == Some(self.cluster) { mirror.apply().await } else { Ok(()) }
     }
 
-    /// Works out the image that `copy` must get. A bucket gets no configuration if it has another owner here.
+    /// Works out the image that `copy` must get. A bucket's configuration is left out if the bucket of that name here
+    /// has another owner.
     async fn mirror<'a>(
         &'a self,
         id: &'a CanonicalId,
@@ -232,7 +236,8 @@ impl PeerRegion {
         copy: StoredAccount,
     ) -> Result<Mirror<'a>, HomeError> {
         let mut wanted = wanted_copy(id, original, &copy.image)?;
-        // A deletion that this region has postponed is no difference.
+        // This region may postpone the deletion of a KMS key to keep the waiting period. The later date must not count
+        // as a difference.
         let now = self.gateway.context().clock.wall();
         for (name, key) in &mut wanted.kms_keys {
             key.keep_waiting_period(copy.image.kms_keys.get(name).and_then(|own| own.delete_at), now);

@@ -1,10 +1,11 @@
-//! Pairs of buckets, one in each region, that a handover or a takeover moves.
+//! Paired buckets: two buckets, one in each region. A handover or a takeover changes which of the two takes the writes.
+//! To *settle* a bucket means to update its writer according to the link's last move and any running handover.
 //!
 //! Each bucket of a pair names the other in its [`WriterDocument`]. An index of region documents lists the pairs of a
 //! link. An index entry is written before the bucket's document and removed after it, so the index misses no pair.
 //!
-//! A bucket has at most one partner in a linked region. Two partners could both be made its writer, and they have no
-//! link on which to agree.
+//! A bucket has at most one partner in a linked region. With two partners, each could take over and become the writer,
+//! because the two have no link to each other on which to agree.
 
 use std::sync::Arc;
 
@@ -27,12 +28,12 @@ use crate::limits::SETTLE_CALL_MAX;
 /// The regions that take client writes to a replicated bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Writers {
-    /// Both do, but only this region's writes are replicated. The first move leaves one writer. `deletes` says whether
-    /// deletes by version id are replicated.
+    /// Both regions take writes, but only this region's writes are replicated. After the first handover or takeover,
+    /// only one region takes writes. `deletes` says whether deletes by version id are replicated.
     OneWay { deletes: bool },
-    /// Only this region does.
+    /// Only this region takes writes.
     OneWriter,
-    /// Both do, so there is nothing to move.
+    /// Both regions take writes, and a handover or takeover does not change that.
     Both,
 }
 
@@ -48,7 +49,8 @@ record! {
     pub struct NewPair {
         /// The pair as the called region sees it.
         1 => pub address: PairAddress,
-        /// The entry that names the caller's bucket. Absent if the pair ends.
+        /// The partner entry for the called region's bucket to store. It names the caller's bucket. Absent to end the
+        /// pair.
         2 => pub partner: Option<Partner>,
         /// The configuration of the caller's bucket, if the called region is the home of the bucket's owner.
         3 => pub configuration: Option<BucketImage>,
@@ -74,8 +76,8 @@ pub(crate) struct PairedBucket {
 }
 
 /// Records in both regions which of them takes the writes to a bucket. A pair that has one writer keeps that writer, so
-/// repeating `replication enable` after a failover moves nothing. One-way buckets stay unpaired if either of them has
-/// another partner.
+/// repeating `replication enable` after a failover moves nothing. With one-way replication, the two buckets stay
+/// unpaired if either already has another partner.
 pub(crate) async fn pair_bucket(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -112,7 +114,8 @@ pub(crate) async fn pair_bucket(
     peer.set_partner(&PairAddress::new(here, there), partner.filter(|_| is_paired)).await
 }
 
-/// Ends a pair: the bucket takes client writes again. So does the other bucket, if its region can be reached.
+/// Ends a pair: the bucket takes client writes again. The other bucket also takes them again, if its region can be
+/// reached.
 pub(crate) async fn unpair_bucket(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -182,7 +185,8 @@ impl PeerRegion {
         Ok(self.call::<Settled>(HomeCall::Settle).await?.is_settled)
     }
 
-    /// Settles as many buckets as fit into one call. The replicator goes on meanwhile, without a time limit.
+    /// Settles as many buckets as fit into one call. The replicator also settles buckets in the background, and has no
+    /// time limit.
     pub(super) async fn settle_for_a_while(&self) -> Result<Settled, HomeError> {
         self.gateway.context().clock.within(SETTLE_CALL_MAX, self.settle_buckets()).await.unwrap_or(Ok(()))?;
         Ok(Settled { is_settled: !self.homes().await?.is_unsettled, ..Settled::default() })
@@ -212,7 +216,8 @@ impl PeerRegion {
         if let Some(configuration) = configuration.filter(|_| homes.home_of(&bucket.row.owner) == Some(ends.here)) {
             self.fill_blank_configuration(&bucket, &address.there, &configuration).await?;
         }
-        // Two one-way rules in opposite directions make a bucket that both regions write.
+        // If this bucket already replicates to the caller's, two one-way rules point in opposite directions. Both
+        // regions are then writers, so the buckets are not paired.
         let partner = partner.filter(|partner| partner.is_exclusive || bucket.route_to(&address.there).is_none());
         let partner = self.as_only_partner(&bucket, partner).await?;
         let is_paired = partner.is_some();
@@ -220,7 +225,8 @@ impl PeerRegion {
         Ok(Paired { is_paired, ..Paired::default() })
     }
 
-    /// Returns `partner`, unless `bucket` has another partner. In that case an exclusive partner is refused.
+    /// Returns `partner` if `bucket` has no other partner. Otherwise fails if `partner` is exclusive (one writer), and
+    /// returns `None` if it is not.
     async fn as_only_partner(
         &self,
         bucket: &LocalBucket,
@@ -238,7 +244,7 @@ impl PeerRegion {
         }
     }
 
-    /// A partner in a region that was removed does not count.
+    /// Returns whether `bucket` has a partner other than `there`. A partner in a removed region does not count.
     async fn has_other_partner(&self, bucket: &LocalBucket, there: &BucketAddress) -> Result<bool, HomeError> {
         for other in writer_of(bucket)?.partners.iter().filter(|other| other.bucket != *there) {
             if self.gateway.replication().regions.find(other.bucket.cluster).await?.is_some() {
@@ -280,7 +286,8 @@ impl PeerRegion {
             }
         }
         if is_paired {
-            // A move may have been stored, and the other buckets settled, since the caller made the entry.
+            // A move may have happened since the caller built `partner`. The settling after that move may have missed
+            // this new pair, so settle it now.
             return self.settle_bucket(address).await;
         }
         self.remove_from_index(address).await
@@ -296,8 +303,8 @@ impl PeerRegion {
 
     async fn settle_bucket(&self, address: &PairAddress) -> Result<(), HomeError> {
         loop {
-            // The bucket is read before the link's state. If somebody stores the result of a newer state meanwhile, our
-            // own change is refused.
+            // Read the bucket before the link's state. If another task settles the bucket from a newer state meanwhile,
+            // the bucket's configuration version changes, and our outdated change is refused.
             let Some(bucket) = self.gateway.replication().bucket(&address.here).await? else {
                 return self.remove_from_index(address).await;
             };
@@ -313,13 +320,15 @@ impl PeerRegion {
                     HomeError::Refused(format!("bucket '{name}' gets no rule for the way back: {error}"))
                 })?;
                 if !has_rule {
-                    // The pair stays, because the other region still has it, and may have versions to deliver.
+                    // Keep the buckets paired: the other region still treats them as a pair, and may have versions to
+                    // deliver.
                     let (bucket, region) = (name.as_str(), self.cluster.to_string());
                     tracing::warn!(bucket, region, "the bucket takes the writes now, but has no rule to the region");
                 }
             }
-            // A handover may have ended since we read the state. Its settling found nothing to change in this bucket,
-            // so our freeze is not refused, and we must lift it ourselves.
+            // Read the state again after storing. We may have just stopped the bucket's writes for a handover that has
+            // ended meanwhile. The end of that handover changed nothing in this bucket, so our outdated change was
+            // accepted. In that case, the next pass of the loop allows writes again.
             if self.store_partner(&bucket, &address.there, Some(settled.clone())).await?
                 && settled.settled(&self.homes().await?, here) == settled
             {
@@ -339,14 +348,16 @@ impl PeerRegion {
         let before = writer_of(bucket)?;
         let mut writer = before.clone();
         if partner.is_some() && before.partner(there).is_none() {
-            // A revocation may have come in since the caller's check. It removes the source before it ends the pair.
+            // An administrator may have revoked the source since the caller checked it. A revocation first removes the
+            // accepted source and then ends the pair, so check the source again here.
             if bucket.sources().find(there).is_none() {
                 return Err(HomeError::Refused(format!("bucket '{}' no longer accepts this source", bucket.row.name)));
             }
             if self.has_other_partner(bucket, there).await? {
                 return Err(second_partner(bucket));
             }
-            // The entry of a removed region must not count again if that region is linked anew.
+            // Any remaining partners are in removed regions. Drop them, or they would count again if such a region is
+            // linked again.
             writer.partners.clear();
         }
         writer.set_partner(there, partner);

@@ -20,13 +20,14 @@ pub(crate) const SERVICE: &str = "home";
 
 record_choice! {
     pub enum HomeCall {
-        /// Names the caller's last move. The answer is the newer of the two regions' moves.
+        /// Tells the region the last move (handover or takeover) that the caller knows. The answer is the newer of the
+        /// two regions' moves.
         1 => ExchangeMoves(Move),
         /// Asks the region to bring its buckets in line with the last move. The answer is a `Settled`.
         2 => Settle,
         /// Asks the region to keep a copy of one of the caller's accounts.
         3 => Carry(NewAccount),
-        /// Asks for the `AccountDigests` of the carried accounts whose home the region is.
+        /// Asks for the `AccountDigests` of the carried accounts that have their home in the called region.
         4 => Digests,
         /// Asks the home for the `Image` of a carried account.
         5 => Image(CanonicalId),

@@ -1,7 +1,7 @@
 //! Copies the configuration of a carried account's replicated buckets: policy, ACL, CORS rules and so on.
 //!
-//! The configuration travels from the account's home to the bucket of the same name and owner in the other region.
-//! Versioning and the rules of replication belong to each region, and do not travel.
+//! The configuration is copied from the account's home to the bucket of the same name and owner in the other region.
+//! Versioning and the rules of replication are set in each region separately, and are not copied.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ use crate::request::catalog_failed;
 /// A bucket has a document of this name while its configuration is a copy. The content has no meaning.
 const COPY_DOCUMENT: &str = "replication-configured";
 
-/// The documents that travel, in the order in which they are copied: those that restrict access come first.
+/// The documents that are copied, in the order of copying: those that restrict access come first.
 const CARRIED: [BucketConfiguration; 8] = [
     BucketConfiguration::PublicAccessBlock,
     BucketConfiguration::Policy,
@@ -38,7 +38,7 @@ const CARRIED: [BucketConfiguration; 8] = [
 ];
 
 record! {
-    /// The part of a bucket's configuration that travels.
+    /// The part of a bucket's configuration that is copied to the other region.
     pub struct BucketImage {
         /// Its field `versioning` has no meaning.
         1 => pub settings: BucketSettings,
@@ -56,14 +56,15 @@ impl BucketImage {
         }
     }
 
-    /// Returns the configuration that `copy` must get. Object lock can never be turned off.
+    /// Returns the configuration that `copy` must get. If `copy` has object lock, it keeps it, because object lock can
+    /// never be turned off.
     pub(super) fn wanted_for(mut self, copy: &Self) -> Self {
         self.settings.object_lock |= copy.settings.object_lock;
         self
     }
 }
 
-/// Returns whether a bucket's configuration is a copy from its owner's home.
+/// Returns whether a bucket's configuration is copied from the home region of the bucket's owner.
 pub(super) fn is_copy(bucket: &Bucket) -> bool {
     bucket.document(COPY_DOCUMENT).is_some()
 }
@@ -108,8 +109,9 @@ impl PeerRegion {
         self.apply_in_order(bucket, changes).await
     }
 
-    /// Gives a new bucket in the account's home the configuration of its source. Otherwise the empty configuration
-    /// would travel back and replace the source's.
+    /// Copies the configuration of a source bucket to its new destination, when the destination is in the account's
+    /// home region. Configurations are normally copied from the home, so the new bucket's empty configuration would
+    /// otherwise replace the source's.
     pub(super) async fn fill_blank_configuration(
         &self,
         bucket: &LocalBucket,

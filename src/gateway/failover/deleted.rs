@@ -1,7 +1,8 @@
-//! Remembers the two ids of every deleted account.
+//! Remembers the two ids of every deleted account: its canonical id and its 12-digit id.
 //!
-//! ACLs, policies, objects and KMS keys go on naming a deleted account. Another region chooses the ids of the accounts
-//! that it carries here, and must not get those rights by choosing the ids of a deleted account.
+//! ACLs, policies, objects and KMS keys go on naming a deleted account. When another region carries an account here,
+//! that region chooses the account's ids. By choosing the ids of a deleted account, it could gain that account's
+//! rights. So such ids are refused.
 
 use cairn_catalog::command::VersionCheck;
 use cairn_metadata::MetadataError;
@@ -28,7 +29,8 @@ pub(super) enum FormerHolder {
     OtherAccount,
 }
 
-/// Must be called before an account is deleted. If the deletion then fails, the note does no harm.
+/// Records the ids of an account. Must be called before the account is deleted. If the deletion then fails, the record
+/// does no harm.
 pub(crate) async fn note_deletion(gateway: &Gateway, id: &CanonicalId, number: AccountId) -> Result<(), MetadataError> {
     let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
     let note = DeletedAccount { id: id.clone(), number, ..DeletedAccount::default() }.encode();

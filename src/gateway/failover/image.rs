@@ -1,4 +1,5 @@
-//! The image of an account: everything about the account that travels, in a form that is the same in both regions.
+//! The image of an account: everything about the account that is copied to the other region, in a form that is the same
+//! in both regions.
 //!
 //! An image holds the secrets of access keys in the clear. It must never be logged or stored.
 
@@ -26,8 +27,8 @@ use crate::kms::KeySettings;
 use crate::limits::{BUCKETS_PER_QUERY, IDENTITIES_PER_QUERY};
 
 record! {
-    /// Everything about an account that travels. Each row's `version` is set to 0, because the regions count their row
-    /// versions separately.
+    /// Everything about an account that is copied to the other region. Each row's `version` is set to 0, because the
+    /// regions count their row versions separately.
     pub struct Image {
         /// Absent if the account does not exist. Everything else is then empty too.
         1 => pub account: Option<AccountRow>,
@@ -77,7 +78,8 @@ impl Image {
 }
 
 impl PeerRegion {
-    /// Reads an account. The rows are read one after the other, so a change that happens meanwhile may show in part.
+    /// Reads an account. The rows are read one after the other, so the result may contain only a part of a concurrent
+    /// change.
     pub(super) async fn read_account(&self, id: &CanonicalId, side: Side) -> Result<StoredAccount, HomeError> {
         let mut stored = StoredAccount::default();
         let Some(found) = self.find_account(FindAccount { id: id.clone(), ..FindAccount::default() }).await? else {
@@ -142,8 +144,8 @@ impl PeerRegion {
         let reads = holders.map(|user| self.keys_of(id, user)).collect();
         for (key, row) in run_all(reads).await?.into_iter().flatten() {
             let secret = self.gateway.cluster_key().unwrap(SecretOwner::of_row(&key, &row), &row.wrapped_secret);
-            // A key with an undecryptable secret is useless, so give it an empty secret. Failing here would hold back
-            // the revocations of other keys.
+            // A key with an undecryptable secret is useless, so give it an empty secret. An error here would stop the
+            // copying of the whole account, including the revocations of other keys.
             let secret = secret.map(|secret| Bytes::copy_from_slice(secret.expose().as_bytes())).unwrap_or_default();
             stored.versions.keys.insert(key.clone(), row.version);
             let row = AccessKeyRow { wrapped_secret: Bytes::new(), last_used: None, version: 0, ..row };

@@ -71,7 +71,8 @@ pub(super) fn wanted_copy(id: &CanonicalId, mut original: Image, copy: &Image) -
         return Ok(Image { kms_keys: wanted_kms_keys(&BTreeMap::new(), &copy.kms_keys), ..Image::default() });
     };
     check_account(row)?;
-    // KMS keys are found by the 12-digit id, so another id would lead to the keys of another account.
+    // The 12-digit id must not change. KMS keys are looked up by this id, so a new id could give access to the KMS keys
+    // of another account.
     let keeps_number = copy.account.as_ref().is_some_and(|copy| copy.account == row.account);
     let users_are_valid = original.users.iter().all(|(name, user)| {
         UserName::parse(name).is_ok()
@@ -158,7 +159,7 @@ impl Mirror<'_> {
     }
 
     /// Changes every item that differs. An item that fails does not hold back the others. A row is only written if it
-    /// is unchanged since it was read, so a delayed round cannot undo a newer one.
+    /// is unchanged since it was read, so a delayed round of copying cannot undo the changes of a newer round.
     pub(super) async fn apply(&self) -> Result<(), HomeError> {
         let items: Vec<AccountPart> = self.items().into_iter().collect();
         let kinds: Vec<&[AccountPart]> =
@@ -173,7 +174,7 @@ impl Mirror<'_> {
     async fn change_named(&self, item: &AccountPart) -> Result<(), HomeError> {
         match self.change(item).await {
             Ok(()) => Ok(()),
-            // Another round is at work on the same account. The next round looks again.
+            // Another round of copying is changing the same account. The next round will compare the account again.
             Err(
                 HomeError::Catalog(MetadataError::Refused(
                     Refusal::VersionDiffers(_) | Refusal::ConfigurationChanged(_),
@@ -237,7 +238,7 @@ impl Mirror<'_> {
         let put = PutAccessKey {
             id: id.to_owned(),
             row: AccessKeyRow { wrapped_secret, ..key.row.clone() },
-            // This also keeps the key from replacing a key of another account.
+            // This check also prevents overwriting another account's access key that has the same id.
             check: unchanged(self.copy.versions.keys.get(id)),
             ..PutAccessKey::default()
         };

@@ -1,7 +1,8 @@
-//! Failover between two linked regions: carried accounts, buckets with one writing region, and the moves between them.
+//! Failover between two linked regions: carried accounts, buckets with one writing region, and the moves (handovers and
+//! takeovers) that give both to the other region.
 //!
-//! `cairn_replication::homes` says which region holds an account or a bucket. This module makes the two regions agree
-//! on it, and acts on it:
+//! `cairn_replication::homes` says which region is an account's home, and which takes a bucket's writes. This module
+//! makes the two regions agree on it, and acts on it:
 //!
 //! - `accounts` carries accounts. The region that is not the home reads an `image` of each account, and `mirror`
 //!   changes its own rows to match. `configuration` does the same for the accounts' replicated buckets.
@@ -12,9 +13,10 @@
 //! - `calls` holds the calls that the regions make to each other.
 //!
 //! # Invariants
-//! Carried identities only travel from their home to the other region, and are never merged. A linked region can change
-//! only the accounts that are carried over its link, and none of them is an administrator. X5: the secret of an access
-//! key travels only inside the link's TLS, and each region stores it under its own cluster key.
+//! Carried accounts are copied only from their home to the other region; changes from two regions are never merged. A
+//! linked region can change only the accounts that are carried over its link, and none of those accounts is an
+//! administrator. X5: the secret of an access key is sent only inside the link's TLS, and each region stores it under
+//! its own cluster key.
 //!
 //! # Cancel safety
 //! Every step can be interrupted and repeated. [`FollowHomes::follow_homes`] finishes a move that was stored.
@@ -127,7 +129,7 @@ impl PeerRegion {
         Ok(heard)
     }
 
-    /// Stores a move that the other region has named, unless a newer one is known.
+    /// Stores a move that the other region has reported, unless a newer one is known.
     async fn adopt(&self, heard: &Move) -> Result<Homes, HomeError> {
         self.check_move(heard)?;
         let now = self.gateway.context().clock.wall();
@@ -149,8 +151,8 @@ impl PeerRegion {
         }
     }
 
-    /// Does one round of [`FollowHomes::follow_homes`]. A move that is stored here is finished even if the other
-    /// region is away. Accounts do not wait for buckets.
+    /// Does one round of [`FollowHomes::follow_homes`]. The buckets are settled according to the stored move even if
+    /// the other region is unreachable. Accounts are copied at the same time, so a slow bucket does not delay them.
     async fn follow(&self) -> Result<(), HomeError> {
         let exchanged = self.exchange_moves().await;
         let pull = async {

@@ -16,7 +16,7 @@ use super::{HomeError, PairedBucket, PeerRegion};
 use crate::limits::{STRANDED_PAGE_VERSIONS, STRANDED_SCAN_MAX};
 
 record! {
-    /// Where a scan goes on. The default is the start.
+    /// The position at which a scan continues. The default is the start.
     pub struct StrandedPosition {
         /// The sort key of a pair of buckets.
         1 => pub pair: String,

@@ -1,8 +1,8 @@
 //! Refuses client writes to a bucket whose writer is another region.
 //!
-//! A region that was away may have been taken over meanwhile. So a gateway asks the other region before its first write
-//! to a paired bucket, and from then on keeps asking in the background. Later writes never wait, unless the process
-//! itself was paused.
+//! A region that was down or cut off may have been taken over meanwhile. So a gateway asks the other region before its
+//! first write to a paired bucket, and from then on keeps asking in the background. Later writes never wait, unless the
+//! process itself was paused.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,18 +31,18 @@ pub(crate) struct Watches(Mutex<BTreeMap<ClusterId, Arc<Watch>>>);
 struct Watch {
     /// `None` before the first attempt to ask has ended.
     heard: Mutex<Option<Heard>>,
-    /// Held while the region is asked. Holds whether the task that keeps asking has been started.
+    /// Locked while the region is asked. The value says whether the background task that keeps asking has been started.
     asking: tokio::sync::Mutex<bool>,
-    /// Held during a round of [`PeerRegion::follow`]. Holds the error that was logged last.
+    /// Locked during a round of [`PeerRegion::follow`]. The value is the error that was logged last.
     following: Arc<tokio::sync::Mutex<Option<String>>>,
 }
 
-/// The result of the attempts to ask a region so far.
+/// The knowledge gained so far from asking a region for its last move.
 #[derive(Clone)]
 struct Heard {
     /// The move with the highest term.
     last_move: Move,
-    /// False after `region remove`. A removed region has no say in the writes of this one.
+    /// False after `region remove`. A removed region cannot stop the writes in this region.
     is_linked: bool,
     /// When the last attempt ended, with or without an answer.
     ended: Instant,
@@ -82,13 +82,14 @@ impl Watches {
         Arc::clone(self.0.lock().entry(region).or_default())
     }
 
-    /// Starts a round of [`PeerRegion::follow`], unless the last round is still running. Logs a failure when it is new.
+    /// Starts a round of [`PeerRegion::follow`], unless the last round is still running. Logs a failure only if it
+    /// differs from the previous one.
     pub(super) fn follow(&self, peer: PeerRegion) {
         let Ok(mut logged) = Arc::clone(&self.of(peer.cluster).following).try_lock_owned() else { return };
         let tasks = peer.gateway.context().tasks.clone();
         let round = async move {
             let problem = match peer.follow().await {
-                // The status of replication reports a region that is away.
+                // An unreachable region is not logged here, because `replication status` reports it.
                 Ok(()) | Err(HomeError::Link(LinkError::Unreachable(_) | LinkError::TimedOut)) => None,
                 Err(error) => Some(error.to_string()),
             };
@@ -136,7 +137,7 @@ impl Watch {
     }
 
     /// Makes one attempt, of at most [`MOVE_ASK_WAIT_MAX`], to learn the region's last move. If the move is new, starts
-    /// to store it, so that it also binds gateways that cannot reach the region.
+    /// to store it, so that gateways which cannot reach the region obey the move too.
     async fn ask(&self, peer: &PeerRegion) -> Heard {
         let clock = &peer.gateway.context().clock;
         let deadline = clock.now() + MOVE_ASK_WAIT_MAX;

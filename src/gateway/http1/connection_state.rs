@@ -48,7 +48,7 @@ impl ConnectionState {
     }
 
     /// Lets more requests follow a chunked one. Only for connections of the link between regions: their calls are
-    /// usually chunked, and no proxy can have read the connection in another way than hyper does.
+    /// usually chunked, and no proxy sits in between that could disagree with hyper about where a request ends.
     pub(crate) fn outlast_chunks(&self) {
         self.outlasts_chunks.store(true, Ordering::Release);
     }

@@ -121,7 +121,8 @@ impl KeyCatalog {
     }
 
     /// Gives a key the settings that it has in another region. Creates the key and its missing versions with new
-    /// material. Keeps the waiting period of a deletion. Fails if the key is changed meanwhile.
+    /// material. A scheduled deletion is postponed if it would skip the waiting period. Fails if the key is changed
+    /// meanwhile.
     pub(crate) async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
         let (check, stored) = match self.read(id).await {
             Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), KmsKey::default()),

@@ -1,7 +1,8 @@
-//! The part of a KMS key that travels to another region with a carried account.
+//! The part of a KMS key that is copied to another region with a carried account.
 //!
-//! The secret material does not travel. Each region has material of its own under the same name, and replication wraps
-//! every data key anew. So both regions can create or rotate a key while they are apart, without a conflict.
+//! The key's secret bytes (its *material*) are not copied. Each region has material of its own under the same name, and
+//! replication wraps every data key anew. So both regions can create or rotate a key while they cannot reach each
+//! other, without a conflict.
 
 use cairn_catalog::rows::{KmsKey, KmsKeyState};
 use cairn_types::record::record;
@@ -47,8 +48,8 @@ impl KeySettings {
 
     /// Returns the settings that the copy of a key must get, or `None` if the key is to be absent or implicit.
     ///
-    /// A copy never loses material. A key that its home lacks may have been deleted there, but it may also have been
-    /// created here just before a takeover. So the key is only disabled.
+    /// The material of a copy is never deleted just because the home region lacks the key. The key may have been
+    /// deleted there, but it may also have been created here just before a takeover. So the copy is only disabled.
     pub(crate) fn wanted(name: &str, original: Option<&Self>, copy: Option<&Self>) -> Option<Self> {
         let mut wanted = match original {
             Some(original) => original.clone(),
@@ -59,8 +60,9 @@ impl KeySettings {
         (!wanted.is_implicit(name)).then_some(wanted)
     }
 
-    /// Postpones the deletion that another region asks for, so that it cannot skip the waiting period. `scheduled` is
-    /// the date that the key has in this region. That date has had its waiting period, so it is never postponed.
+    /// Postpones the deletion that another region asks for, so that the other region cannot skip the waiting period.
+    /// `scheduled` is the key's present deletion date in this region. That date already respects the waiting period, so
+    /// it is never postponed.
     pub(crate) fn keep_waiting_period(&mut self, scheduled: Option<UnixMillis>, now: UnixMillis) {
         let after_wait = UnixMillis(now.0 + COPIED_KEY_DELETION_WAIT_MIN.as_millis() as u64);
         let earliest = scheduled.map_or(after_wait, |scheduled| scheduled.min(after_wait));

@@ -25,7 +25,7 @@ use super::wire::printable;
 use crate::gateway::Gateway;
 use crate::limits::{CATALOG_WAIT_MAX, INVITATIONS_MAX, LINK_CALL_BACK_MAX, REGION_NAME_BYTES_MAX};
 
-/// The only service that an invitation opens.
+/// The only service that may be called with an invitation instead of a known link key.
 pub(super) const JOIN: &str = "join";
 
 record! {
@@ -46,7 +46,7 @@ record! {
     }
 }
 
-/// The way in which the other region is to reach this cluster.
+/// The endpoints and CAs that the other region must use to reach this cluster.
 pub(crate) struct OwnContact {
     pub(crate) endpoints: Vec<String>,
     /// See [`Contact::balancer_cas`].
@@ -74,7 +74,8 @@ fn refused<T>(text: impl Into<String>) -> Result<T, JoinError> {
     Err(JoinError::Refused(text.into()))
 }
 
-/// Stores an invitation, and returns its token and its end. `name` is the name that the joining region will get.
+/// Stores an invitation, and returns its token and the time at which it expires. `name` is the name that the joining
+/// region will get.
 pub(crate) async fn invite(
     gateway: &Gateway,
     own: OwnContact,
@@ -130,7 +131,8 @@ pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnC
         linked: gateway.context().clock.wall(),
         ..Region::default()
     };
-    // Refuse a taken name now, while the invitation is still unused. This change changes nothing.
+    // If the name is taken, fail now, while the invitation is still unused. This is a dry run: `add` works on a clone,
+    // so nothing is stored.
     let session = gateway.objects().session();
     replication.regions.change(session, |links| add(&mut links.clone(), &region).map(drop)).await?;
 
@@ -146,7 +148,8 @@ pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnC
     };
     let Some(answer) = answer else { return refused("the answer of the inviting region cannot be read") };
 
-    // Renumber before the link is stored here: until then, no version can travel in either direction.
+    // The two regions need different region numbers. Change ours before storing the link here, because versions can be
+    // replicated as soon as the link is stored.
     let is_renumbered = avoid_number(gateway, answer.number).await?;
     region.s3_region = answer.s3_region;
     let region = replication.regions.change(session, |links| add(links, &region)).await?;
@@ -156,7 +159,7 @@ pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnC
 const INVITATION_IS_GONE: &str =
     "the token was used already or has expired: run `cairn admin region invite` in the other region again";
 
-/// Gives this cluster another region number if it has `taken`. Returns whether it did.
+/// Gives this cluster a new region number if its present number equals `taken`. Returns whether the number changed.
 async fn avoid_number(gateway: &Gateway, taken: RegionNumber) -> Result<bool, MetadataError> {
     if own_number(gateway).await? != taken {
         return Ok(false);
@@ -207,7 +210,7 @@ async fn store_joiner(gateway: &Gateway, joiner: &Joiner, head: Bytes) -> Result
     };
     let store = |links: &mut Links| {
         let name = match links.find(joiner.cluster) {
-            // Either the join is repeated, or `add` refuses it.
+            // The cluster is linked already. `add` accepts the call only if it repeats the earlier join.
             Some(known) => known.name.clone(),
             None => match use_up(links, &joiner.invitation, now)? {
                 name if name.is_empty() => free_name(links, &unnamed.s3_region, own_s3_region),
@@ -221,8 +224,8 @@ async fn store_joiner(gateway: &Gateway, joiner: &Joiner, head: Bytes) -> Result
     Ok(JoinAnswer { s3_region: own_s3_region.clone(), number, given_name: region.name, ..JoinAnswer::default() })
 }
 
-/// Checks that the joining cluster can be reached at its endpoints. It has not stored the link yet, so it will refuse
-/// the key. That refusal proves that the call has arrived.
+/// Checks that the joining cluster can be reached at its endpoints. That cluster has not stored the link yet, so it
+/// will refuse the key. That refusal proves that the call has arrived.
 async fn call_back(gateway: &Gateway, joiner: &Joiner, contact: &Contact) -> Result<(), JoinError> {
     let context = gateway.context();
     let caller = CallingCluster { cluster: gateway.replication().cluster, key: &joiner.key, invitation: None };
@@ -267,7 +270,7 @@ fn add(links: &mut Links, region: &Region) -> Result<Region, JoinError> {
             known.name
         ));
     }
-    // The contact stays as it is. Otherwise a thief of the link key could have all objects sent to another host.
+    // Keep the stored endpoints and CAs. Otherwise a thief of the link key could have all objects sent to another host.
     Ok(known.clone())
 }
 

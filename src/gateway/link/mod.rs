@@ -4,9 +4,10 @@
 //! that do not know each other yet.
 //!
 //! # Invariants
-//! A link key is sent and accepted only over TLS, and the caller has checked the server against the pinned CA before.
-//! The key opens the services below and nothing else. A removed region is refused within 5 s, even during a call. X5:
-//! link keys and the link CA are stored encrypted with the cluster key, and are never logged.
+//! A link key is sent and accepted only over TLS, and only after the caller has checked the server's certificate
+//! against the pinned CA. The key gives access only to the services in [`Gateway::link_service`]. A removed region is
+//! refused within 5 s, even during a call. X5: link keys and the link CA are stored encrypted with the cluster key, and
+//! are never logged.
 //!
 //! # Limits
 //! The `LINK_` constants in [`crate::limits`] and in [`cairn_replication::limits`].

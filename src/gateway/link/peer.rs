@@ -34,7 +34,7 @@ use crate::limits::{
     LINK_REUSE_WAIT_MAX, READ_BUFFER_BYTES_MAX,
 };
 
-/// The cluster that makes the calls, and its proofs.
+/// The cluster that makes the calls, and the secrets that authenticate it.
 pub(super) struct CallingCluster<'a> {
     pub(super) cluster: ClusterId,
     pub(super) key: &'a LinkSecret,
@@ -175,8 +175,8 @@ impl LinkPeer {
                 Err(_) => {}
             }
         }
-        // A wrong certificate says more than a refused connection. Sorting gives the same error whichever endpoint was
-        // tried first.
+        // Report the most helpful error: a wrong certificate tells more than a refused connection. Ties are decided by
+        // the text, so the result does not depend on which endpoint was tried first.
         let rank = |failure: &LinkError| (matches!(failure, LinkError::Unreachable(_)), failure.to_string());
         Err(failures.into_iter().min_by_key(rank).expect("a region has at least one endpoint"))
     }
@@ -207,7 +207,7 @@ impl LinkPeer {
     }
 }
 
-/// Returns the error for an answer that is no success. `message` is the start of its body.
+/// Returns the error for an answer whose status is not a success. `message` is the start of its body.
 fn refusal(answer: &http::response::Parts, address: &Address, service: &str, message: String) -> LinkError {
     let Some(versions) = wire::versions_of(&answer.headers) else {
         return LinkError::Unreachable(format!("{address} answers {}, but not as a region would", answer.status));
@@ -264,7 +264,7 @@ impl Drop for Answering {
     }
 }
 
-/// Watches how hyper takes the bytes of a call.
+/// Tracks the progress of sending a call, so that a stalled call can time out.
 #[derive(Clone)]
 struct Sending {
     clock: Clock,
@@ -282,7 +282,8 @@ impl Sending {
         Self { clock, state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Returns the HTTP body of a call. Large pieces are cut, so that progress shows on a slow network too.
+    /// Returns the HTTP body of a call. Large pieces are split into small ones, so that progress is noticed often even
+    /// on a slow network.
     fn http_body(&self, head: Bytes, body: LinkBody) -> ResponseBody {
         if head.len() <= READ_BUFFER_BYTES_MAX && wire::is_empty(&body) {
             return wire::http_body(head, body);
@@ -300,7 +301,7 @@ impl Sending {
         wire::http_body(Bytes::new(), pieces.boxed())
     }
 
-    /// Waits for `answer` as long as the last progress is less than [`LINK_STALL_MAX`] ago.
+    /// Waits for `answer`. Gives up if the call makes no progress for [`LINK_STALL_MAX`].
     async fn unless_stalled<T>(&self, answer: impl Future<Output = T>) -> Result<T, LinkError> {
         let mut answer = pin!(answer);
         loop {

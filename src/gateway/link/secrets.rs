@@ -70,8 +70,8 @@ impl LinkSecrets {
         Self { wrapping: cluster_key.wrapping("region link"), entropy }
     }
 
-    /// Returns the link key that this cluster proposes when it joins with an invitation. The key is derived instead of
-    /// drawn, so a join that is repeated after a crash proposes the same key. Nobody else can derive it, even with the
+    /// Returns the link key that this cluster proposes when it joins with an invitation. The key is derived, not
+    /// random, so a join that is repeated after a crash proposes the same key. Nobody else can derive it, even with the
     /// token.
     pub(super) fn key_for(&self, invitation: &LinkSecret) -> LinkSecret {
         LinkSecret(self.wrapping.derive_secret(invitation.expose()))

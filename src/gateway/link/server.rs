@@ -33,8 +33,8 @@ pub(crate) struct LinkPort {
     regions: Regions,
     pub(super) secrets: LinkSecrets,
     certificate: Mutex<Option<Certificate>>,
-    /// The memory for the heads of the calls that are being answered. Each region has its own, so that it can stall
-    /// only its own calls. The clusters that are not linked yet share the entry `None`.
+    /// The memory for the heads of the calls that are being answered. Each region has its own budget, so a region that
+    /// uses it up delays only its own calls. The clusters that are not linked yet share the entry `None`.
     heads: Mutex<BTreeMap<Option<ClusterId>, ByteBudget>>,
 }
 
@@ -53,15 +53,15 @@ impl LinkPort {
         self.heads.lock().entry(region).or_insert_with(|| ByteBudget::new(LINK_HEAD_MEMORY_BYTES)).clone()
     }
 
-    /// Returns the means to finish the TLS handshake of a client that asks for the link.
+    /// Returns the acceptor that finishes the TLS handshake of a client that asks for the link.
     pub(crate) async fn acceptor(&self) -> io::Result<LinkAcceptor> {
         let wrapped_ca = self.regions.wrapped_ca().await.map_err(io::Error::other)?;
         let mut certificate = self.certificate.lock();
         if let Some(known) = certificate.as_ref().filter(|known| known.wrapped_ca == wrapped_ca) {
             return Ok(known.acceptor.clone());
         }
-        // A cluster without a link CA shows a certificate that nobody trusts. The caller can still read from it that
-        // it has reached another cluster.
+        // A cluster without a link CA shows a certificate that nobody trusts. The certificate still names this cluster,
+        // so the caller can tell that it has reached the wrong one.
         let ca = match &wrapped_ca {
             Some(wrapped) => self.secrets.unwrap_ca(wrapped).map_err(io::Error::other)?,
             None => Authority::generate().map_err(io::Error::other)?,
@@ -237,8 +237,8 @@ async fn perform(gateway: &Gateway, client: Client, request: Request<Incoming>) 
     Ok((head, rest.boxed()))
 }
 
-/// Passes a call to its service, and then reads whatever the service has left of the call. Otherwise hyper would close
-/// the connection, and the caller could lose this answer or its next call.
+/// Passes a call to its service, and then reads the part of the call's body that the service left unread. Otherwise
+/// hyper would close the connection, and the caller could lose this answer or its next call.
 async fn serve(
     service: &dyn LinkService,
     from: &Region,
@@ -256,7 +256,7 @@ async fn serve(
     Ok(answer)
 }
 
-/// Waits until the root shard no longer has `region` with its key.
+/// Waits until `region` is removed from the root shard, or has another link key there.
 async fn until_removed(gateway: Gateway, region: Arc<Region>) {
     loop {
         gateway.context().clock.sleep(LINK_REMOVAL_CHECK_PAUSE).await;

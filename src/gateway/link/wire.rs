@@ -115,7 +115,7 @@ pub(super) fn broken(error: &hyper::Error) -> LinkError {
     LinkError::Unreachable(format!("the connection broke: {cause}"))
 }
 
-/// Makes a text of another region fit for a terminal and for the log: short, and without control characters.
+/// Makes text received from another region safe for a terminal and for the log: short, and without control characters.
 pub(super) fn printable(text: &[u8]) -> String {
     String::from_utf8_lossy(text).chars().filter(|char| !char.is_control()).take(LINK_MESSAGE_CHARS_MAX).collect()
 }

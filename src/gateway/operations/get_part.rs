@@ -46,8 +46,8 @@ fn lookup(get: &GetPart) -> ReadRequest {
     ReadRequest { key: get.key.clone(), target: LookupTarget::Part(Box::new(part)), body }
 }
 
-/// Returns the rights that are needed to read a part. A missing upload needs the same rights as an open one, so that
-/// `NoSuchUpload` tells the caller nothing that is otherwise hidden.
+/// Returns the rights that are needed to read a part. The same rights are needed whether or not the upload exists.
+/// Otherwise `NoSuchUpload` would tell an unauthorised caller which uploads exist.
 fn rights_to_read(bucket: &AuthorisedBucket, key: &ObjectKey, found: Option<&OpenVersion>) -> Vec<Right> {
     if let Some(found) = found.filter(|found| status_of(found) == UploadStatus::Completed) {
         // `s3:GetObject` covers only an object without a version id, and only while no newer version hides it.

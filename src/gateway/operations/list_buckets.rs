@@ -21,7 +21,7 @@ impl Serve for ListBuckets {
 
     async fn serve(self, exchange: &Exchange, (): &mut (), _: Body<'_>) -> Result<Reply<Self::Output>, S3Error> {
         let max = self.max_buckets as usize;
-        // One more bucket than the client wants tells whether the listing goes on.
+        // Fetch one bucket more than the client wants, to learn whether the listing is truncated.
         let found = find_buckets(exchange, &self, max + 1).await?;
         let is_truncated = found.len() > max;
         let buckets = found.into_iter().take(max).map(entry).collect();

@@ -49,8 +49,8 @@ pub(super) fn dispatch(
             expected_owner: request.expected_bucket_owner,
             is_paying: request.is_requester_paying,
         };
-        // The frequent operations run without an allocation. All others are boxed, or the future of every request would
-        // be as large as that of the largest operation.
+        // The frequent operations run without an allocation. All others are boxed. Otherwise the future of every
+        // request would be as large as that of the largest operation.
         match request.operation {
             Operation::GetObject(get) => get.run(&incoming, body).await,
             Operation::HeadObject(head) => head.run(&incoming, body).await,

@@ -25,7 +25,8 @@ pub(crate) enum AccountIdentifier {
     Number(AccountId),
 }
 
-/// The ids whose names `Owners::of` looks up. They are collected first, so that its future holds no borrowing iterator.
+/// The ids whose names `Owners::of` looks up. They are collected beforehand, so that the future of `Owners::of` does
+/// not hold an iterator that borrows from the caller.
 pub(crate) struct DistinctIds(BTreeSet<CanonicalId>);
 
 impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {

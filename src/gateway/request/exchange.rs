@@ -111,7 +111,7 @@ impl Exchange {
         request_url(&self.facts.head(), &self.facts.client.scheme())
     }
 
-    /// Returns the facts about this request that a bucket's feed of changes records.
+    /// Returns who sent this request, and which operation it is. The rows of a bucket's feed store these facts.
     pub(crate) fn requester(&self) -> Requester {
         Requester {
             operation: self.operation.to_owned(),

@@ -30,7 +30,7 @@ impl MetadataClient {
         Ok(())
     }
 
-    /// Removes a reader with its set-aside rows. A missing reader is no error.
+    /// Removes a reader and the changes that it has set aside. Succeeds even if the reader does not exist.
     pub async fn remove_reader(&self, remove: RemoveReader, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(remove.bucket, deadline).await? {
             loop {
@@ -44,7 +44,8 @@ impl MetadataClient {
         Ok(())
     }
 
-    /// Records that a reader needs a comparison.
+    /// Opens a gap for a reader. The gap records that the feed alone cannot bring the reader's destination up to date,
+    /// so the two buckets must be compared.
     pub async fn open_gap(&self, open: OpenGap, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(open.bucket, deadline).await? {
             self.submit(Route::Shard(shard), open, deadline).await?;

@@ -1,4 +1,4 @@
-//! Calls about the feeds of buckets and their readers, each to one shard.
+//! Calls about the feeds of buckets and about their readers. Each call goes to a single shard.
 
 use bytes::Bytes;
 use cairn_catalog::command::{AdvanceReader, NoteComparison};
@@ -90,7 +90,7 @@ impl MetadataClient {
         self.query(Route::Shard(shard), list, deadline).await
     }
 
-    /// Returns the shares of a shard that have removal rows or arriving uploads.
+    /// Returns a shard's records (*shares*) of the buckets that have removal rows or arriving uploads in that shard.
     pub async fn untidy_shares(&self, shard: ShardId, deadline: Instant) -> Result<Vec<ListedShare>, MetadataError> {
         let (mut shares, mut after) = (Vec::new(), None);
         loop {

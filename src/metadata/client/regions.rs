@@ -13,7 +13,7 @@ use crate::error::MetadataError;
 use crate::session::WriterSession;
 
 impl MetadataClient {
-    /// Says that a replicator is running, or that it stops. Returns the roster after the report.
+    /// Tells the root shard that a replicator is running or is stopping. Returns the updated list of replicators.
     pub async fn report_replicator(
         &self,
         report: ReportReplicator,
@@ -22,7 +22,8 @@ impl MetadataClient {
         self.submit(Route::ROOT, report, deadline).await
     }
 
-    /// Returns the roster as of the last report. If all replicators have died, they are still listed.
+    /// Returns the list of replicators. Only a report removes dead replicators from the list, so if all have died, they
+    /// are still listed.
     pub async fn replicators(&self, deadline: Instant) -> Result<ReplicatorRoster, MetadataError> {
         self.query(Route::ROOT, GetReplicators, deadline).await
     }
@@ -78,7 +79,7 @@ impl WriterSession {
         version.ok_or(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })
     }
 
-    /// Removes a region document, if `check` holds. A missing document is no error.
+    /// Removes a region document, if `check` holds. Succeeds even if the document does not exist.
     pub async fn delete_region_document(
         &self,
         name: &str,

@@ -97,7 +97,7 @@ pub async fn create_cluster(
     for founder in &new.founders {
         register(client, &new, founder, deadline).await?;
     }
-    // An earlier attempt may have stored another number than that of `new`.
+    // Use the stored region number. An earlier attempt may have stored one that differs from the number in `new`.
     let region = client.cluster_row(deadline).await?.map_or(new.init.region, |cluster| cluster.region);
     for shard in &map.shards {
         client.submit(Route::Shard(shard.id), SetRegionNumber(region), deadline).await?;

@@ -38,7 +38,8 @@ impl Copies {
         self.0.lock().insert(member, Copy { rows, last_after_rows: None, received: 0, last_heard: now });
     }
 
-    /// Notes that the member has received some rows. Returns whether the log is still kept for this copy.
+    /// Notes that the member has received some rows. Returns whether the leader still keeps the log entries that the
+    /// member will need after this copy.
     pub(crate) fn proceed(&self, member: NodeId, now: Instant) -> bool {
         let mut copies = self.0.lock();
         let Some(copy) = copies.get_mut(&member) else { return false };

@@ -64,8 +64,9 @@ impl Peer {
             if call.last || theirs > vote {
                 return Ok(SnapshotResponse::new(theirs));
             }
-            // Stop if the log is no longer kept: the member could not catch up after this copy, and would need another
-            // one. The exception is a snapshot without a last entry, for which the log was never kept.
+            // Stop if the leader no longer keeps the log entries that follow this snapshot: the member could not catch
+            // up after this copy, and would need another one. The exception is a snapshot without a last entry, for
+            // which no entries were kept in the first place.
             if !is_log_kept && meta.last_log_id.is_some() {
                 let error = io::Error::other("the log is no longer kept for this copy of the rows");
                 return Err(StreamingError::Network(NetworkError::new(&error)));

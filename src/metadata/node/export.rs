@@ -29,7 +29,8 @@ struct Export {
 }
 
 impl Exports {
-    /// Takes one step. A step that fails or is cancelled drops the view, so a backup never misses a piece unnoticed.
+    /// Performs one step of an export, such as opening the view or reading the next piece. A step that fails or is
+    /// cancelled drops the view, so a backup never misses a piece unnoticed.
     pub(super) async fn step(
         &self,
         shard: &Shard,

@@ -1,10 +1,11 @@
-//! Keeps the feeds within their space. A feed grows while a reader is away, for example while the link to another
-//! region is down. When the feeds take too much space, the leader of a shard cuts the largest one. Its readers get a
-//! gap, and a comparison later finds what they have missed.
+//! Limits the disk space that feeds take. A feed grows while one of its readers makes no progress, for example while
+//! the link to another region is down. When the feeds take too much space, the leader of a shard drops the oldest
+//! changes of its largest feed. A reader that had not read those changes is marked as having a *gap*, and a later
+//! comparison of the two buckets finds the missed versions.
 //!
 //! # Limits
-//! The leader measures with its own disk and setting, so all metadata nodes should have the same. The space is divided
-//! among the shards that have feed rows on this node. So one busy bucket can use all of it.
+//! Each leader computes the limit from its own disk size and its own setting, so these should be equal on all metadata
+//! nodes. The space is divided among the shards that have feed rows on this node. So one busy bucket can use all of it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -38,7 +39,7 @@ pub(super) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Cuts feeds of the shards that this node leads, if the node's feeds take too much space.
+/// If the node's feeds take too much space, drops old changes from the feeds of the shards that this node leads.
 async fn check(node: &Node, client: &MetadataClient) -> io::Result<()> {
     let mut shards = node.all_shards();
     shards.retain(|shard| shard.id != ShardId::ROOT);
@@ -108,8 +109,8 @@ async fn read_feeds(node: &Node, shards: &[Arc<Shard>]) -> io::Result<Vec<Vec<Fe
     read.await?.map_err(io::Error::other)
 }
 
-/// Returns how many bytes each shard may keep; `None` if all shards fit into `space`. Shards that need less than an
-/// equal part leave the rest to the others.
+/// Returns how many bytes each shard may keep; `None` if all shards fit into `space`. The space is divided equally. If
+/// a shard needs less than its part, the other shards share the remainder.
 fn bytes_per_shard(mut sizes: Vec<u64>, mut space: u64) -> Option<u64> {
     sizes.sort_unstable();
     for (fitted, size) in sizes.iter().enumerate() {

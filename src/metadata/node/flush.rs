@@ -76,7 +76,8 @@ impl Node {
     }
 
     /// Gives up the copies of the shard that keeps the most entries, if the kept entries take more than
-    /// `COPY_BUDGETS_MAX` times their budget. They can grow that far because deletes are accepted above the budget.
+    /// `COPY_BUDGETS_MAX` times their budget. They can grow that far because deletes are still accepted when the budget
+    /// is exceeded.
     fn limit_copies(&self) {
         if self.bytes_kept_for_copies() > self.settings.log_bytes_before_flush.saturating_mul(COPY_BUDGETS_MAX)
             && let Some(shard) = self.all_shards().into_iter().max_by_key(|shard| shard.bytes_kept_for_copies())
@@ -135,16 +136,17 @@ impl Node {
 }
 
 impl Shard {
-    /// Returns the memory of the entries that running copies of the rows need. Their commands do not count, because
-    /// they can be dropped from memory.
+    /// Returns the memory of the log entries that are kept for members which are receiving a copy of the rows. Their
+    /// commands do not count, because they can be dropped from memory.
     fn bytes_kept_for_copies(&self) -> u64 {
         let Some(rows) = self.copies.oldest(self.clock().now()) else { return 0 };
         let kept_after = self.log.purged().map_or(rows, |purged| purged.max(rows));
         self.log.last().map_or(0, |last| last.index().saturating_sub(kept_after.index())) * ENTRY_BYTES
     }
 
-    /// Cuts the log below the flushed rows, and below what running copies of the rows need. Keeps the last
-    /// `entries_kept` entries there, unless the log is pressed for space. Then flushes the applied rows.
+    /// Purges the log entries whose changes to the rows are on disk, except those that the receiver of a copy still
+    /// needs. The newest `entries_kept` of the purgeable entries are kept too, unless the log is short of memory or
+    /// disk space (`is_pressed`). Then flushes the rows that were changed since the last flush.
     async fn flush(&self, is_pressed: bool, space: &LogSpace, entries_kept: u64) {
         let flushed = self.state.flushed();
         // While space is short, new data is refused, and the entries for snapshot receivers are still kept. They are

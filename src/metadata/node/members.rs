@@ -50,7 +50,7 @@ impl Shard {
 
     /// Adds a learner. Does not wait until it is up to date.
     async fn add(&self, node: &Node, member: NodeId) -> Result<(), ServiceError> {
-        // The last applied entry is committed: every later leader has it.
+        // Give the node the id of the last applied entry. That entry is committed, so every later leader has it too.
         let at = self.state.progress().applied.map(LogIdRecord::of);
         self.tell_host(node, member, Hosting::TakeOn(at)).await?;
         if self.membership().get_node(&member).is_some() {

@@ -207,7 +207,8 @@ impl MetadataNode {
 
     /// Stops the node: its shards, then its log, then its tasks.
     pub async fn stop(&self) {
-        // This comes first: on a slow disk, the node may be opened again before the stop ends.
+        // Remove the node from the directory first. On a slow disk, the node may be opened again before this stop ends,
+        // and a later removal would then remove the new node.
         if let Some(identity) = self.identity() {
             self.0.directory.remove(identity.node);
         }

@@ -38,8 +38,9 @@ pub(super) async fn raised_numbers(kv: &dyn Kv, shard: ShardId, now: UnixMillis)
     .await?
 }
 
-/// Returns the write that raises a shard's recovery mark to at least the present time. So the new mark also differs
-/// from a mark that was lost with the other members, or that an earlier restore of the same backup has set.
+/// Returns the write that raises a shard's recovery mark to at least the present time. Using the time makes the new
+/// mark differ from any mark that only the lost members knew, and from the mark of an earlier restore of the same
+/// backup.
 pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMillis) -> io::Result<KvWrite> {
     let row = view.get(&shard_key(shard))?.map(ShardRow::from_value).transpose().map_err(io::Error::other)?;
     let mut row = row.unwrap_or_default();
@@ -47,8 +48,9 @@ pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMill
     Ok(KvWrite::Put(shard_key(shard), row.to_value()))
 }
 
-/// Returns the write that empties the roster of replicators. Destinations may have seen a higher epoch than the roster
-/// now has, and would refuse every arrival. The next report begins a new epoch, at the present time.
+/// Returns the write that empties the roster of replicators. The recovered roster may have a lower epoch than
+/// destinations have already seen, and they would then refuse every replicated version. With an empty roster, the next
+/// report of a replicator starts a new epoch, which is taken from the clock.
 pub(super) fn forget_replicators() -> KvWrite {
     KvWrite::Delete(replicators_key())
 }

@@ -41,7 +41,8 @@ impl MetadataNode {
 
 impl Node {
     /// Runs background work of a leader until this node begins to hand its leaderships over for a stop. The work is
-    /// then dropped, as in a crash, and the next leader begins it again. Its calls would only fail and delay the stop.
+    /// then dropped, as in a crash, and the next leader begins it again. If the work went on, its calls would only fail
+    /// and delay the stop.
     pub(super) async fn run_until_leaving(self: Arc<Self>, work: impl Future<Output = ()>) {
         let leaving = async {
             // The wait cannot fail: `self` holds the sender.

@@ -127,9 +127,9 @@ impl Shard {
         }
     }
 
-    /// Proposes a command and waits for its reply. Fails with `Busy` if the command adds data while the logs have
-    /// little space, while a copy of the rows keeps too many entries in memory, or while a member cannot keep up after
-    /// its copy.
+    /// Proposes a command and waits for its reply. A command that adds data fails with `Busy` in three cases: the logs
+    /// have little space, too many entries are kept in memory for a copy of the rows, or a member that has received
+    /// such a copy cannot catch up with the writers.
     pub(super) async fn submit(
         &self,
         node: &Node,
@@ -334,7 +334,7 @@ fn adds_data(body: &CommandBody) -> bool {
     )
 }
 
-/// Encodes a command with its timestamp. These bytes travel through the log as they are.
+/// Encodes a command with its timestamp. The log stores and replicates these bytes unchanged.
 fn encode(command: &Command, at: UnixMillis) -> Proposal {
     let mut out = Writer::with_capacity(1_024);
     command.write_fields(&mut out);

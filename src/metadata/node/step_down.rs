@@ -4,7 +4,8 @@
 //! Each leader decides for itself. The root's leader cannot decide for all, because it may be the node in trouble.
 //!
 //! # Invariants
-//! A leadership moves only to a member that is better off. So it stays where it is if all nodes have the same trouble.
+//! A leader hands over only to a member that has more space or, if the leader is stalled, has applied more entries. So
+//! if all nodes have the same problem, the leader stays.
 
 use std::sync::Arc;
 
@@ -44,16 +45,18 @@ impl Shard {
         let mut better = self.successors(peers);
         better.retain(|next| !next.member.is_behind && !next.host.is_stalled());
         if self.state.is_stalled(self.clock().now()) {
-            // On an overloaded machine all members are slow. Only a member that has applied more is better off.
+            // On an overloaded machine all members are slow. So hand over only to a member that has applied more
+            // entries than this one.
             let applied = LogIndex(self.state.applied().map_or(0, |id| id.index()));
             better.retain(|next| next.member.applied > applied);
             return better;
         }
         better.retain(|next| next.host.space() > own.space());
-        // Without a majority that has more space, a new leader would have to refuse the same commands.
+        // Handing over helps only if a majority of the voters has more space than this node. Otherwise the new leader
+        // would have to refuse the same commands.
         let is_majority = 2 * better.len() > self.membership().voter_ids().count();
-        // A new leader would have to restart a running copy of the rows. So keep leading during a copy, unless the
-        // device is full.
+        // If this leader is copying its rows to another member, a new leader would have to start that copy over. So
+        // keep leading during a copy, unless the device is full.
         let finishes_copy = !own.is_full && self.copies.oldest(self.clock().now()).is_some();
         if is_majority && !finishes_copy { better } else { Vec::new() }
     }

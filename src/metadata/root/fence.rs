@@ -21,7 +21,8 @@ pub(super) struct Fencing {
 }
 
 impl Fencing {
-    /// Fences expired sessions in the root shard, and sends the root shard's horizon to each data shard that lacks it.
+    /// Fences expired sessions in the root shard, and sends the root shard's horizon to each data shard that has not
+    /// received this horizon yet.
     pub(super) async fn turn(&mut self, node: &Node, client: &MetadataClient, deadline: Instant) {
         if let Err(error) = self.try_turn(node, client, deadline).await {
             tracing::warn!(%error, "sessions could not be fenced; the next check tries again");

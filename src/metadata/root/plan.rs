@@ -62,7 +62,8 @@ pub(super) struct Member {
     pub(super) lag: u64,
     /// Time since the member was last seen running.
     pub(super) silence: Duration,
-    /// Whether the member's node is short of space or stalled, and would therefore hand a leadership on.
+    /// Whether the member's node is short of space or stalled, so that the member, if made leader, would step down
+    /// again.
     pub(super) is_unfit_to_lead: bool,
 }
 

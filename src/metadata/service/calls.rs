@@ -29,7 +29,7 @@ record! {
 }
 
 record! {
-    /// An answer, and the log index at which it was true.
+    /// The answer to a query, and the log index of the state from which it was read.
     pub struct Answered {
         1 => pub answer: Answer,
         /// The last command that the answer takes into account.
@@ -48,7 +48,7 @@ record! {
 }
 
 record! {
-    /// Answer to a renewal: the lease begins again, unless the session is over.
+    /// Answer to a renewal. The session now has a full lease again, unless it has already ended.
     #[derive(Copy, Eq)]
     pub struct RenewAnswer without unknown {
         /// Whether the session is registered.
@@ -226,8 +226,7 @@ record_choice! {
     pub enum ExportStep {
         /// Opens a view: the shard's rows as they are now, unaffected by later commands. Only the leader does this.
         1 => Open,
-        /// Asks whether the deletion of a bucket has begun since the view was opened. Only buckets that have content in
-        /// the view count.
+        /// Asks whether any bucket that has content in the view has begun to be deleted since the view was opened.
         2 => CheckBuckets,
         /// Reads the piece with this number from the view. Pieces are read in order, from 0.
         3 => Read(u64),

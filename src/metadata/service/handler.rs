@@ -71,8 +71,8 @@ impl MetadataHandler {
         let mut status = self.service.status(deadline).await;
         if let (Ok(status), Some(credentials)) = (&mut status, &self.credentials) {
             status.name = credentials.certificate().identity.name().to_owned();
-            // Read the flag before the refusals. In the other order, the status could combine old refusals with a flag
-            // that calls them fresh.
+            // Read `has_fresh_roster` before the refusals. Otherwise a new roster could arrive between the two reads,
+            // and the status would report outdated refusals as fresh.
             status.has_fresh_roster = credentials.has_fresh_roster();
             status.set_refusals(&credentials.refusals());
         }
@@ -136,7 +136,7 @@ impl FromNode for ReportCall {
     }
 }
 
-/// Decodes a call, and refuses it if it names another node than the caller as its sender.
+/// Decodes a call. Refuses the call if the sender that it names is not the caller.
 fn decode_own<C: FromNode>(caller: &Caller, head: Bytes) -> Result<C, Failure> {
     let call: C = decode(head)?;
     caller.require_node(call.sender())?;

@@ -31,7 +31,7 @@ record! {
         7 => pub used_bytes: u64,
         /// Number of fragments that are not deleted.
         8 => pub fragments: u64,
-        /// Whether the device has been silent for some seconds, and may still recover. `is_readable` is false then.
+        /// Whether the device has not responded for some seconds, but may still recover. `is_readable` is false then.
         9 => pub is_hanging: bool,
     }
 }

@@ -32,7 +32,7 @@ impl RemoteMetadata {
         Self { transport, peer }
     }
 
-    /// Returns the node's status. Unlike [`MetadataService::status`], keeps the reason of a failure for people to read.
+    /// Returns the node's status. Unlike with [`MetadataService::status`], the error includes a human-readable reason.
     pub async fn probe(&self, deadline: Instant) -> Result<NodeStatus, CallError> {
         let answer = self.transport.call(&self.peer, "metadata/status", Message::default(), deadline).await?;
         NodeStatus::decode(answer.head)

@@ -78,7 +78,8 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | CommandBody::DeleteAccessKey(_) => &[Gateway, Operator],
         CommandBody::MarkDegraded(_) | CommandBody::ClearDegraded(_) => &[Storage, Gateway],
         CommandBody::RegisterDisk(_) => &[Storage],
-        // An operator founds the cluster, and a gateway links it to a region that has the same number.
+        // An operator sets the region number when creating the cluster. A gateway changes the number when it links the
+        // cluster to a region that has the same one.
         CommandBody::SetRegionNumber(_) => &[Gateway, Operator],
         CommandBody::RegisterNode(_) => &Role::ALL,
         CommandBody::SetMaps(_) => &[Metadata, Gateway, Operator],
@@ -149,7 +150,7 @@ pub(super) fn check_command(caller: &Caller, command: &Command) -> Result<(), Fa
     if command.session != SessionId::default() {
         caller.require_role(&[Gateway, Operator], "use a session")?;
     }
-    // An operator is not a node, so it opens its sessions under the id of any node.
+    // An operator has no node id of its own, so it may open a session under the id of any node.
     let is_node = caller.identity().is_some_and(|identity| identity.role() != Operator);
     match body {
         CommandBody::OpenSession(open) if is_node => caller.require_node(open.node),
@@ -168,7 +169,8 @@ fn check_registration_size(caller: &Caller, registration: &impl Record) -> Resul
     caller.require(fits, format_args!("send a registration of more than {REGISTRATION_BYTES_MAX} bytes"))
 }
 
-/// Refuses a disk for another node, and a new disk that exceeds a limit.
+/// Checks the registration of a disk. Refuses it if the disk's node is not the caller. Also refuses a new disk if its
+/// id is too high or the caller already has too many disks.
 pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Members) -> Result<(), Failure> {
     let own = members.nodes.iter().filter(|node| identity_of(&node.row.profile).as_ref() == caller.identity());
     let own: BTreeSet<NodeId> = own.map(|node| node.node).collect();
@@ -183,8 +185,8 @@ pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Mem
 }
 
 pub(super) fn check_query(caller: &Caller, query: &Query) -> Result<(), Failure> {
-    // A removed caller may still send these three queries. That is how a removed metadata node learns of its removal,
-    // and that it must set its state aside.
+    // A removed caller may still send these three queries. From the answers, a removed metadata node learns that it was
+    // removed and must set its stored state aside.
     let tells_of_removal = matches!(query, Query::Members | Query::Maps | Query::Roster);
     if let Some(removed) = caller.identity().filter(|_| !tells_of_removal && caller.is_removed()) {
         return Err(Failure::plain(ErrorKind::Denied, Untrusted::Removed(removed.clone()).to_string()));

@@ -53,7 +53,7 @@ record! {
         11 => pub failure: String,
         /// Whether a change of the voters has begun and is not finished.
         12 => pub is_joint: bool,
-        /// Whether this member has yet to hear from a leader, lacks many committed entries, or is stalled.
+        /// Whether this member has not heard from a leader yet, or lacks many committed entries, or is stalled.
         15 => pub is_behind: bool,
         /// Whether this member has been stuck for seconds in applying one batch of entries.
         16 => pub is_stalled: bool,
@@ -104,7 +104,7 @@ record! {
     }
 }
 
-/// The space for a node's log, from the least to the most.
+/// How much free space a node has for its log. The variants are ordered from the least space to the most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Space {
     UsedUp,

@@ -41,7 +41,8 @@ impl NumberInFlight {
         self.number
     }
 
-    /// Returns the lowest number that was in flight when this one was taken. Nobody waits for replies below it.
+    /// Returns the lowest number that was in flight when this one was taken. The session no longer waits for the reply
+    /// to any request with a lower number.
     pub(crate) fn floor(&self) -> RequestNumber {
         self.floor
     }

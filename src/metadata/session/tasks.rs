@@ -31,7 +31,7 @@ pub(super) async fn renew(state: Arc<State>) {
             _ if incarnation.is_ended() => {
                 // Keep running until shutdown: if the task ended here, this would be reported as an error.
             }
-            // An earlier session was fenced, not the current one.
+            // The wake-up was about an earlier session. The current session is not fenced, so there is nothing to do.
             Either3::Second(()) if !incarnation.is_fenced() => {}
             Either3::Second(()) => reopen(&state, &incarnation, deadline).await,
             Either3::Third(()) => renew_once(&state, &incarnation, deadline).await,

@@ -120,7 +120,7 @@ fn after_a_recovery_the_same_replicators_get_an_epoch_above_the_lost_ones() {
 fn the_region_number_is_replicated_state_and_can_be_changed() {
     SimWorld::run(3, |world| async move {
         let mut cluster = TestCluster::created(&world, 3).await;
-        // A repeated founding has drawn another number.
+        // Create the cluster a second time, with a different region number. The first number must stay in force.
         let mut again = new_cluster(3);
         again.init.region = RegionNumber(9);
         create_cluster(&cluster.client, again, cluster.deadline(60)).await.unwrap();

@@ -77,7 +77,8 @@ fn full_disks_refuse_new_data_but_stop_no_member() {
     });
 }
 
-/// Checks that no shard has an election for long enough that the root's leader would spread the leaders.
+/// Waits long enough for the root's leader to rebalance the leaders, and checks that no shard has held an election
+/// meanwhile.
 async fn assert_leaders_stay(cluster: &TestCluster) {
     let terms = || cluster.node(0).status().shards.iter().map(|shard| shard.term).collect::<Vec<_>>();
     let before = terms();
@@ -214,7 +215,7 @@ fn a_command_that_cannot_be_applied_stops_its_shard_alone() {
         assert_eq!(cluster.node(0).quarantine(), None);
         let failure = shard_status(&cluster, 0, broken).await.failure;
         assert!(failure.contains("is broken"), "{failure}");
-        // The other shards continue, and the log of the broken one does not keep their files from being deleted.
+        // The other shards continue. Old log files can still be deleted, although the broken shard has entries in them.
         for number in 0..1_500 {
             cluster.put(&session, good, &format!("k{number}"), &"x".repeat(10_000)).await.unwrap();
         }
@@ -268,7 +269,8 @@ fn a_member_behind_a_slow_link_receives_large_entries() {
         let shard = cluster.shard_of(bucket).await;
         let leader = cluster.leader(shard).await;
         let slow = (leader + 1) % 3;
-        // A simulated stream has 256 KiB on its way at a time. So the entry needs 600 ms, more than a heartbeat may.
+        // A simulated stream has at most 256 KiB in transit. With this latency, sending the entry takes 600 ms, which
+        // is longer than the time limit for a heartbeat.
         let (from, to) = (cluster.hosts[leader].address(), cluster.hosts[slow].address());
         world.net().set_link_latency(from, to, Duration::from_millis(150)..Duration::from_millis(151));
         cluster.put(&session, bucket, "large", &"x".repeat(900 * KIB as usize)).await.unwrap();

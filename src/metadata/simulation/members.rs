@@ -334,7 +334,7 @@ async fn fill_memory_during_copy(world: &SimWorld) -> (TestCluster, Load, Writer
     for _ in 0..=ENTRIES_IN_BUDGET {
         let body = publish(load.bucket, "more", "x", Precondition::default());
         match session.submit(Route::Shard(shard), body, cluster.deadline(1)).await {
-            // The client repeats a refused command, and the deadline may fall into one of these attempts.
+            // The client retries a refused command. If the deadline passes during a retry, the result is `Unknown`.
             Ok(_) | Err(MetadataError::Unknown { .. }) => {}
             Err(error) => {
                 assert_eq!(error, MetadataError::Busy { shard });

@@ -137,7 +137,7 @@ fn a_bucket_stays_usable_when_the_survivor_of_a_recovery_lags_behind_its_configu
         }
         cluster.recover(0).await;
 
-        // A gateway that remembers the lost configuration writes first.
+        // The first write comes from a gateway that still uses the configuration version that the recovery has lost.
         cluster.put(&session, lost, "a", "kept").await.unwrap();
         let query = FindBucket { bucket: old.bucket, ..FindBucket::default() };
         let found = cluster.client.query(Route::ROOT, query, cluster.deadline(60)).await.unwrap();

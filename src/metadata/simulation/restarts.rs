@@ -14,11 +14,13 @@ fn no_write_waits_for_an_election_after_a_node_has_handed_over() {
             let mut cluster = TestCluster::created(&world, 3).await;
             let (session, clock) = (cluster.session().await, Context::current().clock);
             let bucket = cluster.bucket(&session, "first").await;
-            // From now on the root's leader spreads the leaders. It must not choose the stopped node.
+            // Wait until the root's leader begins to rebalance the leaders of the shards. It must not give a shard to
+            // the node that is stopped below.
             cluster.sleep(LEADERS_SETTLE + seconds(10)).await;
             let leader = cluster.leader(cluster.shard_of(bucket).await).await;
             cluster.node(leader).hand_over().await;
-            // The process ends, which closes its connections. After a power cut, a client would wait for a timeout.
+            // End the process, which closes its connections. A power cut would leave them open, and a client would have
+            // to wait for a timeout.
             cluster.nodes[leader] = None;
             cluster.hosts[leader].kill().await;
             for _ in 0..20 {

@@ -39,12 +39,12 @@ fn a_session_that_is_not_renewed_is_fenced_in_every_shard_and_followed_by_anothe
 }
 
 #[test]
-fn a_shard_without_a_leader_does_not_keep_a_session_from_being_fenced_in_the_others() {
+fn other_shards_fence_a_session_even_if_one_shard_has_no_leader() {
     SimWorld::run(56, |world| async move {
         let cluster = TestCluster::created(&world, 1).await;
         let session = cluster.session().await;
         let noop = || CommandBody::Noop;
-        // A write that fails stops the only member of the first shard.
+        // Leave shard 1 without a leader: make a write fail, which stops the shard's only member.
         cluster.sleep(seconds(5)).await;
         cluster.hosts[0].kv("meta").fail_writes(1);
         assert!(cluster.client.submit(Route::Shard(ShardId(1)), noop(), cluster.deadline(5)).await.is_err());

@@ -47,7 +47,7 @@ pub(crate) struct ShardState {
     progress: Mutex<Progress>,
     /// Index of the next entry to apply. `wait_applied` watches it.
     applied: watch::Sender<u64>,
-    /// When the member began the batch of entries that it applies now; `None` if it has nothing to apply.
+    /// The time at which the member began to apply the current batch of entries; `None` if it has nothing to apply.
     applying_since: Mutex<Option<Instant>>,
     flushed: Mutex<Option<LogId>>,
     digests: Mutex<VecDeque<DigestAt>>,

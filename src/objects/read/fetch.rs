@@ -1,7 +1,7 @@
 //! Fetches the cells of one window from the disks.
 //!
 //! While data moves to another disk, several disks may have the same fragment. They are asked one after the other. If
-//! none of them gives the cells in time, parity cells are fetched and the lost cells computed.
+//! none of them gives the cells in time, parity cells are fetched and the lost cells are computed from them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -140,7 +140,8 @@ impl<'a> Fetch<'a> {
         self.cells.pieces().ok_or_else(|| self.failed(StreamError::Manifest))
     }
 
-    /// Gives the reads that a hedge has made unnecessary a little time to end in the background.
+    /// Lets the reads that are still running continue in the background for a short time, although other disks have
+    /// already supplied the data.
     ///
     /// Dropping a read closes its connection to the storage node, and the next read then needs a TLS handshake. Also,
     /// the durations of these slow reads must be recorded. If only fast reads were recorded, the delay before a hedge

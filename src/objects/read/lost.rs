@@ -5,7 +5,7 @@
 //! it.
 //!
 //! # Invariants
-//! A fragment is noted as lost only if every disk that may have it says that it cannot read the fragment back (E8 in
+//! A fragment is noted as lost only if all disks that may have it report that they cannot read it back (E8 in
 //! docs/architecture.md). A bit that flipped in the network, a fragment that moved, or a disk that is down is not a
 //! loss. Reads never wait for the verification.
 //!

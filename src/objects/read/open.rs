@@ -103,7 +103,8 @@ impl OpenVersion {
         self.found.latest
     }
 
-    /// Returns for each reader of the bucket's feed whether it has delivered the version.
+    /// Returns one entry for each reader of the bucket's feed, such as the replication to one destination. The entry
+    /// says whether that reader has delivered this version.
     pub fn deliveries(&self) -> &[Delivery] {
         &self.found.deliveries
     }
@@ -175,7 +176,8 @@ impl OpenVersion {
         }
     }
 
-    /// Returns the stored length of the body in bytes. It is above the size if the body is encrypted.
+    /// Returns the stored length of the body in bytes. For an encrypted body, this is more than the size that clients
+    /// see.
     pub fn stored_length(&self) -> u64 {
         self.found.stored_length
     }
@@ -196,7 +198,8 @@ impl OpenVersion {
         BodyStream::new(Arc::clone(&self.core), walk, decryptor, self.open.clone())
     }
 
-    /// Returns the target of further lookups. It matches only the bytes that the first lookup has found (E6).
+    /// Returns the target with which a stream looks up further sections of the manifest. The target names exactly the
+    /// version or part that the first lookup found, so a stream never mixes the bytes of two versions (E6).
     fn exact_target(&self) -> LookupTarget {
         match self.found_part() {
             Some(part) => LookupTarget::Part(Box::new(part.exact.clone())),

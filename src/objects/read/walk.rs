@@ -57,7 +57,8 @@ pub(super) struct Walk {
 pub(super) struct VersionReader {
     core: Arc<Core>,
     scope: Mutex<KeyScope>,
-    /// Names exactly the version, or the attempt of a part, that the read began with.
+    /// Names exactly the version or part that the read began with. If the same part number is uploaded again, the new
+    /// part does not match.
     target: LookupTarget,
 }
 

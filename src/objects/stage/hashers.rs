@@ -4,9 +4,9 @@
 //! The bytes of a body are hashed once each, in the order pushed, in the buffers that also hold them for the disks. No
 //! byte is copied.
 //! # Concurrency
-//! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends with its last body. The
-//! task never waits for a slow body, so all queued bytes are hashed soon and their memory is released. If the task is
-//! stopped or panics, its bodies get no digest, their memory is released, and later bodies get a new task.
+//! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends when its last body is
+//! finished. The task never waits for a slow body, so all queued bytes are hashed soon and their memory is released. If
+//! the task is stopped or panics, its bodies get no digest, their memory is released, and later bodies get a new task.
 //! # Limits
 //! Queued bytes count against the memory budget for incoming bodies, because each `Batch` holds a `BytePermit`.
 

@@ -269,7 +269,7 @@ impl Core {
     }
 }
 
-/// Resolves when the blob that is being filled should end early, because other bodies need memory. Never resolves if
+/// Waits until the blob that is being filled should end early, because other bodies need memory. Waits forever if
 /// `may_end` is false.
 async fn memory_needed_elsewhere(core: Arc<Core>, may_end: bool) {
     loop {

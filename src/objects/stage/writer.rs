@@ -122,8 +122,8 @@ impl Writer {
     /// Chooses the group for the next attempt, after the last one ended with `error`.
     async fn next_group(&self, tried: &[GroupId], error: BlobError) -> Result<Group, BlobError> {
         match self.core.choose_group(tried).await {
-            // In a small cluster there may be no other group. Then choose among all again, now without the disks that
-            // are known to be down.
+            // In a small cluster there may be no other group. Then choose again among all groups, including those
+            // already tried. The new choice avoids the disks that are now known to be down.
             Err(BlobError::NoPlacement) => self.core.choose_group(&[]).await.map_err(|_| error),
             result => result,
         }

@@ -1,4 +1,5 @@
-//! Versions that are read as they are stored, and arrive under another key.
+//! Tests the receiving side of replication. The tests read a version's stored bytes, and deliver them to another key as
+//! a replicator would.
 
 use cairn_catalog::command::{ArrivalSender, PartState, Replacements, SenderAccess};
 use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
@@ -49,7 +50,8 @@ async fn arrive(cluster: &Cluster, row: &VersionRow, bytes: ArrivingBytes<'_>) -
     cluster.objects.arrive(&cluster.bucket, &arrival(cluster), version, bytes).await
 }
 
-/// Sends each part with an attempt of its own, which must find the parts of the attempts before it.
+/// Sends the parts one by one. Before each part, begins the upload again as a retrying sender would, and checks that
+/// the upload still has the earlier parts.
 async fn arrive_in_parts(cluster: &Cluster, row: &VersionRow, parts: Vec<PartState>) {
     let (objects, bucket, arrival) = (&cluster.objects, &cluster.bucket, arrival(cluster));
     let upload = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap().upload;
@@ -60,7 +62,7 @@ async fn arrive_in_parts(cluster: &Cluster, row: &VersionRow, parts: Vec<PartSta
         assert_eq!(arrive(cluster, row, ArrivingBytes::Upload(upload)).await, Err(ArrivalError::WrongParts));
         let staged = restage(cluster, row, offset..offset + part.length).await;
         offset += part.length;
-        // A piece is stored with the CRC-64 of the bytes that came.
+        // A part keeps the source's CRC-64. A piece has no CRC-64 from the source, so the receiver computes one.
         let crc64_xz = if row.body.parts().is_some() { part.facts.crc64_xz } else { Some(staged.measured().crc64_xz) };
         stored.push(PartState { facts: BodyFacts { crc64_xz, ..part.facts.clone() }, ..part.clone() });
         let part = ArrivingPart { order: row.order, upload, part: part.clone() };
@@ -118,7 +120,8 @@ fn an_encrypted_body_that_arrives_in_pieces_reads_as_one_body() {
         let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
         cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
         let row = original(&cluster).await;
-        // Both cuts lie inside an encrypted segment, and the second piece is inline.
+        // Both boundaries between the three pieces lie inside an encrypted segment. The second piece is short enough to
+        // be stored inline.
         let lengths = [100_000, 10, row.body.stored_length() - 100_010];
         arrive_in_parts(&cluster, &row, (1..).zip(lengths).map(|(n, length)| PartState::piece(n, length)).collect())
             .await;

@@ -69,7 +69,7 @@ impl OneGroup {
         former
     }
 
-    /// Makes disks refuse all epochs of the group before the present one.
+    /// Makes the disks refuse writes that carry an older epoch than the group's current one.
     async fn raise_epochs(&self, disks: impl IntoIterator<Item = DiskId>) {
         let group = self.group().await;
         for disk in disks {

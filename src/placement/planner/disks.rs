@@ -77,8 +77,8 @@ pub(super) struct Disks {
     light_bytes: f64,
     /// Kind of failure domain that new blobs are spread over.
     target_domain: FailureDomain,
-    /// Number of fragments in a group's most crowded zone if the group is spread as evenly as possible. There is one
-    /// entry for each pair of fragment count and kind of failure domain.
+    /// The most fragments that one zone has to hold, even with the best possible spread of a group. There is one entry
+    /// for each pair of fragment count and kind of failure domain.
     zone_shares: BTreeMap<(u8, FailureDomain), usize>,
 }
 
@@ -211,7 +211,7 @@ pub(super) struct Neighbours {
     /// Failure domains of the former disks of the other places. These disks still keep copies.
     former: Vec<u64>,
     zones: Vec<usize>,
-    /// Number of fragments in the most crowded zone if the group is spread as evenly as possible.
+    /// The most fragments that one zone has to hold, even with the best possible spread of this group.
     zone_share: usize,
 }
 
@@ -227,8 +227,8 @@ impl Neighbours {
         self.present.contains(&disk.domain(self.kind)) || self.node.is_some_and(|node| node != disk.node)
     }
 
-    /// Returns whether `disk` has to wait, because its failure domain holds an old copy of another fragment that is
-    /// still needed.
+    /// Returns whether `disk` has to wait before it may take the place. It has to wait while its failure domain
+    /// contains a former disk of another place, because the copies on that former disk are still needed.
     pub(super) fn delay(&self, disk: &PlannedDisk) -> bool {
         self.former.contains(&disk.domain(self.kind))
     }

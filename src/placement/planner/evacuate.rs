@@ -40,7 +40,7 @@ pub struct Evacuation {
     pub moves: Vec<PlaceMove>,
     /// Places that should move to another disk, but cannot.
     pub stuck: Vec<StuckPlace>,
-    /// Bytes that still fit on the disks that could take a stuck place if they had [more room](StuckReason::NeedsRoom).
+    /// Total bytes that still fit on the disks that were [too full](StuckReason::NeedsRoom) to take a stuck place.
     pub room_bytes: u64,
 }
 

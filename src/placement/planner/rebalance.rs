@@ -123,7 +123,7 @@ impl Plan {
         candidates.find(is_better).map(|disk| disk.id)
     }
 
-    /// Finds a former disk that may take back the place that it had.
+    /// Finds a place that is being filled and may return to one of its former disks. Returns the place and that disk.
     fn former_disk(&self, group: &PlacementGroup) -> Option<(FragmentIndex, DiskId)> {
         let bytes = self.disks.bytes_of(group.id);
         group.filling.iter().find_map(|filling| {

@@ -71,10 +71,12 @@ pub fn decide(question: &Question<'_>) -> Decision {
     }
 }
 
-/// Returns whether the bucket's policy denies an action to a source of replication that the bucket trusts.
+/// Returns whether the bucket's policy explicitly denies an action to a trusted source, which is a bucket that is
+/// otherwise allowed to replicate into this one.
 ///
-/// Replicas arrive without a request of a client. A `Deny` that tests such a request, for example its address, is meant
-/// for clients. So it counts only if it names the action of replication, and not merely `s3:*`.
+/// A replica is not written by a client's request. A `Deny` with a condition on such a request, for example on the
+/// client's IP address, is meant for clients. So this kind of `Deny` counts only if it names a replication action
+/// explicitly, such as `s3:ReplicateObject`. `s3:*` is not enough.
 pub fn denies_trusted_source(question: &Question<'_>) -> bool {
     Evaluation::new(question).denies_trusted_source()
 }

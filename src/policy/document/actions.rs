@@ -10,7 +10,8 @@ const REPLICATING: [Action; 3] = [Action::ReplicateObject, Action::ReplicateDele
 
 pub(super) struct Actions {
     pub(super) covered: ActionSet,
-    /// The actions of replication that a value names without naming other actions too, as `s3:Replicate*` does.
+    /// The replication actions that the statement names explicitly. A value counts only if it matches nothing but
+    /// replication actions: `s3:Replicate*` counts, and `s3:*` does not.
     pub(super) replicating: ActionSet,
 }
 

@@ -44,8 +44,8 @@ impl Resources {
         Ok(resources)
     }
 
-    /// Returns whether the statement covers the resource with these ARNs. If they stand for all keys of a bucket, an
-    /// `Allow` must cover every key, and a `Deny` only one.
+    /// Returns whether the statement covers the resource with these ARNs. The ARNs may stand for all keys of a bucket
+    /// at once. Then an `Allow` applies only if it covers every key, while a `Deny` applies if it may cover any key.
     pub(super) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>, effect: Effect) -> bool {
         let must_name_all = (effect == Effect::Allow) != self.is_negated;
         let names = |pattern: &Pattern, arn: &str| match (arns.is_prefix, must_name_all) {

@@ -458,7 +458,7 @@ fn a_right_on_all_keys_needs_an_allow_for_every_key_and_a_deny_for_none() {
         let arn = format!("arn:aws:s3:::{resource}");
         json!({"Effect": effect, "Action": "s3:*", element: arn})
     };
-    // Each pattern, whether it names every key, and whether it names any.
+    // Each row has a pattern, whether it matches every key of the bucket, and whether it matches at least one key.
     for (pattern, names_all, names_any) in [
         ("*", true, true),
         ("example*", true, true),

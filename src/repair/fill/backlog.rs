@@ -13,7 +13,7 @@ use cairn_types::{DiskId, FragmentIndex, GroupCount, NodeId};
 
 use super::{Filler, name_of};
 
-/// The reason why blobs lack fragments on a node. The most serious reason comes last.
+/// The reason why blobs lack fragments on a node. The variants are ordered from the least to the most serious.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Backlog {
     /// The node has tried to rebuild the fragments, and can do no more for now.
@@ -27,8 +27,8 @@ pub enum Backlog {
 }
 
 impl Filler {
-    /// Asks all shards for the node's most serious backlog. Returns it with its number of blobs, or `None` if the node
-    /// has caught up. `working` are the node's readable disks.
+    /// Returns the node's most serious kind of backlog and the number of blobs that it affects, or `None` if the node
+    /// has caught up. Asks all shards for their counts of blobs. `working` are the node's readable disks.
     pub async fn backlog(
         &self,
         working: &BTreeSet<DiskId>,
@@ -59,7 +59,7 @@ impl NodeView<'_> {
         let group = self.map.group(count.group).filter(|_| count.blobs > 0)?;
         let lost = self.map.lost_places(group, &|_| false).union(count.missing);
         if lost.count() > group.geometry.parity() {
-            // These blobs are lost for good. They are no backlog, because the node would wait for them forever.
+            // These blobs are lost for good. Do not count them as backlog, or the node would never become ready.
             return None;
         }
         let is_on_other_node = self.map.target.needs_both_nodes()

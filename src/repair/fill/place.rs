@@ -49,7 +49,7 @@ struct Lacking {
     note: Note,
 }
 
-/// The catalog's knowledge of a lacking fragment.
+/// What the catalog says about a fragment that the disk lacks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Note {
     /// The catalog lists the fragment as missing.
@@ -67,7 +67,8 @@ struct Pass {
     lacking: u64,
     /// Fragments that could not be written.
     failed: u64,
-    /// How many of the `failed` fragments belong to blobs of which the disks list fewer than `k` fragments.
+    /// Number of `failed` fragments that cannot be rebuilt, because the disks list fewer than `k` fragments of their
+    /// blob.
     lost: u64,
     /// Blobs with too few fragments left to be rebuilt. Holds only as many as fit into the node's report to the leader.
     stuck: Vec<StuckBlob>,
@@ -237,9 +238,9 @@ impl Place<'_> {
         Ok(pass)
     }
 
-    /// Returns whether waiting cannot bring back any more fragments. That is so if the place's former disks were
-    /// removed, and `listed` contains every remaining disk of the group. Returns `false` if the group has lost more
-    /// places than it has parity: its blobs can only be saved by admitting a removed disk again.
+    /// Returns whether it is useless to wait for a disk to return with more fragments. That is so if the place's former
+    /// disks were removed, and `listed` contains every remaining disk of the group. Returns `false` if the group has
+    /// lost more places than it has parity: its blobs can only be saved by admitting a removed disk again.
     fn no_disk_can_return(&self, listed: &BTreeSet<DiskId>) -> bool {
         let is_gone = |disk: &DiskId| self.map.is_gone(*disk);
         let mut holders = self.group.geometry.indexes().flat_map(|index| self.older_holders(index));
@@ -248,9 +249,9 @@ impl Place<'_> {
             && !self.map.is_broken(self.group)
     }
 
-    /// Takes out the blobs that have too few fragments left, and records their loss in the catalog. Otherwise one such
-    /// blob would keep the place from becoming whole, and the group could not replace further disks. Blobs of silent
-    /// shards are never taken out, because their loss cannot be recorded.
+    /// Removes from `lacking` the blobs that have too few fragments left, and records their loss in the catalog.
+    /// Otherwise one such blob would keep the place from becoming whole, and the group could not replace further disks.
+    /// If a blob's shard did not answer, the blob stays in the list, because its loss cannot be recorded.
     async fn without_lost_blobs(&self, lacking: Vec<Lacking>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let needed = self.group.geometry.data();
         let is_lost = |one: &Lacking| {
@@ -288,9 +289,9 @@ impl Place<'_> {
 
     /// Filters out the blobs that nothing will ever reference. Their fragments do not need to be rebuilt.
     ///
-    /// A silent shard cannot say which blobs those are, so all its blobs are rebuilt. When the shard is back, the sweep
-    /// deletes the needless fragments, and the collector corrects the rows that still list a rebuilt fragment as
-    /// missing.
+    /// If a shard does not answer, it is unknown which of its blobs are unreferenced, so all of them are rebuilt. When
+    /// the shard is back, the sweep deletes the needless fragments, and the collector corrects the rows that still list
+    /// a rebuilt fragment as missing.
     async fn wanted(&self, blobs: Vec<GroupBlob>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let mut by_shard: BTreeMap<ShardId, Vec<GroupBlob>> = BTreeMap::new();
         let map = self.client.shard_map(self.deadline()).await?;

@@ -37,7 +37,7 @@ pub(super) enum Filled {
     /// The disk lacks only fragments that cannot be rebuilt, because their blobs have too few fragments left. The place
     /// is tried again.
     OnlyLostBlobsLeft,
-    /// The attempt was stopped in favour of more endangered places. The place waits for its turn again.
+    /// The attempt was stopped in favour of more endangered places. The place goes back into the queue.
     Interrupted,
 }
 
@@ -182,8 +182,8 @@ impl Work {
     }
 
     /// Returns the places in which more work changes nothing: their remaining blobs cannot be rebuilt, or they were
-    /// found whole twice in a row. Once is not enough: after a disk returns, gateways avoid it for a moment, so new
-    /// blobs may still lack their fragment on it.
+    /// found whole twice in a row. Being found whole once is not enough: after a disk returns, gateways avoid it for a
+    /// moment, so new blobs may still lack their fragment on it.
     pub(super) fn exhausted_places(&self) -> BTreeSet<PlaceName> {
         let content = self.0.lock();
         let stuck = content.only_lost.iter().copied();

@@ -29,7 +29,7 @@ impl Counts {
     }
 
     /// Returns the known counts, followed by estimates for the silent shards. The disks report how many fragments they
-    /// hold. Fragments that no count explains are assumed to lie evenly in the groups that take new blobs.
+    /// hold. Any fragments beyond the known counts are assumed to be spread evenly over the groups that take new blobs.
     pub(super) fn estimated(&self, map: &ClusterMap, disks: &Disks<'_>) -> Vec<GroupCount> {
         let reporting = disks.loads();
         let fragments = reporting.keys().filter_map(|disk| disks.report(*disk)).map(|report| report.fragments).sum();

@@ -25,7 +25,7 @@ pub(super) struct Summary<'a> {
     pub(super) danger: Option<&'a Danger>,
     pub(super) silent: &'a [ShardId],
     pub(super) stuck: &'a [StuckPlace],
-    /// Bytes that still fit on the disks that could take a stuck place if they had more room.
+    /// Some disks could take a stuck place if they had more room. This is the free space that they have, in bytes.
     pub(super) room_bytes: u64,
     pub(super) shards: u64,
     /// Bytes that each place still lacks.

@@ -7,8 +7,8 @@
 //! writes for a minute while it fills the place. When no such move is needed and no blob is in danger, places move to
 //! make the disks equally full. While more than a third of all disks are missing, nothing moves.
 //!
-//! A silent shard holds up only the moves that make the disks equally full. The other moves are planned with an
-//! estimate of its blobs.
+//! A shard that does not answer (a "silent" shard) delays only the moves that make the disks equally full. The other
+//! moves are planned with an estimate of its blobs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,7 @@ pub(super) struct Plan {
     pub(super) danger: Option<Danger>,
     /// Places that should move to another disk, but cannot.
     pub(super) stuck: Vec<StuckPlace>,
-    /// Bytes that still fit on the disks that could take a stuck place if they had more room.
+    /// Some disks could take a stuck place if they had more room. This is the free space that they have, in bytes.
     pub(super) room_bytes: u64,
 }
 

@@ -96,7 +96,8 @@ impl Collector {
         // backup may have registered only now.
         change_map(&self.0.client, deadline, |_| Ok::<_, MetadataError>(())).await.map_err(CollectError::Maps)?;
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
-        // The parts of a deleted object look as if they were still in use, until its garbage row is unrolled.
+        // The parts of a deleted object look as if they were still in use, until its garbage row is split into one row
+        // per run ("unrolled").
         let mut unrolled = CollectionReport::default();
         garbage::unroll(&round, &mut unrolled).await;
         if let Some(error) = unrolled.failed.pop() {

@@ -182,7 +182,7 @@ fn a_disk_that_gets_another_place_before_its_sweep_loses_only_the_old_copies() {
         let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;
         let collector = Collector::new(cluster.context.clone(), cluster.client.clone(), services, settings);
         cluster.context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node_of(2)));
-        // The first turn shows itself by deleting this orphan.
+        // When this orphan is deleted, the test knows that the sweep's first turn has run.
         drop(cluster.stage(&cluster.session, "orphan", 1).await);
         cluster.put("b", 1).await;
         let latest = cluster.deadline(20 * MINUTE);

@@ -199,7 +199,7 @@ fn objects_that_were_renamed_from_the_same_key_can_be_told_apart() {
 fn a_collector_that_runs_on_through_a_restore_collects_the_garbage_of_the_backup() {
     on_cluster(67, |cluster| async move {
         abort_an_upload(&cluster, "deleted").await;
-        // Before the restore, the collector had got beyond this upload's garbage row.
+        // Before the restore, the collector's position was already past this upload's garbage row.
         let later = GarbageId { index: cluster.garbage().await.1.next(), ordinal: 0 };
         cluster.collector.0.progress(cluster.shard().await, |progress| progress.unrolled_to = later);
         cluster.edit_map(|map| map.restored_epoch = map.epoch).await;

@@ -79,7 +79,7 @@ fn a_removed_disk_is_rebuilt_while_a_shard_is_silent_and_the_count_is_unknown() 
 #[test]
 fn an_outdated_group_that_only_a_silent_shard_uses_is_rebuilt_too() {
     on_cluster(52, |mut cluster| async move {
-        // With four nodes the target is 2 + 2, so the group of three copies takes no new blobs.
+        // With four nodes the target geometry is 2 + 2, so the group of three copies takes no new blobs.
         cluster.put("a", 3).await;
         cluster.silence_shard().await;
         cluster.heal().await;

@@ -4,7 +4,7 @@
 //! this bucket, which must go back to their source. So after a gap, two more stages send all such changes again.
 //!
 //! # Crash
-//! The place is stored in the reader's row after every step, and the next replicator goes on from there.
+//! After every step, the comparison stores its position in the reader's row. The next replicator continues from there.
 
 use bytes::Bytes;
 use cairn_catalog::command::{ComparisonNote, Mended, SetBucketDocument};
@@ -58,8 +58,9 @@ pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
     reader.marks.source != own_mark || reader.findings.must_fetch_back
 }
 
-/// Compares a route from start to end, mends the destination, and closes the reader's gap. Changes that the destination
-/// refuses are set aside. Returns what this call has found; an earlier call may have done a part of the work.
+/// Compares a route from start to end, repairs the destination, and closes the reader's gap. Changes that the
+/// destination refuses are set aside. Returns what this call has found; an earlier call may have done a part of the
+/// work.
 ///
 /// # Cancel safety
 /// Cancel-safe. At most one step is repeated.
@@ -116,7 +117,8 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
 }
 
 impl Resume {
-    /// Returns the place where an earlier comparison of the same kind has stopped, or else the start.
+    /// Returns the position at which an earlier comparison stopped, if that comparison had the same `basis`. Otherwise
+    /// returns the start.
     fn of(shipper: &Shipper, readers: &[(ShardId, ListedReader)], marks: RecoveryMarks, destination: BucketId) -> Self {
         let mut basis = DigestBuilder::new(0);
         basis.update(&shipper.route.selection.encode());
@@ -130,8 +132,9 @@ impl Resume {
     }
 }
 
-/// Handles a gap that was opened for a rule which is not stored yet. If the rule still has not come after a while, its
-/// writer has crashed. The configuration version is then raised, so that a comparison can close the gap.
+/// Handles a gap that was opened for a rule which is not stored yet. If the rule is still missing after a while, the
+/// process that was storing it has crashed. This function then raises the configuration version, so that a comparison
+/// can close the gap.
 async fn await_new_configuration(shipper: &Shipper) -> SiteError {
     let (replication, view) = (&shipper.replication, &shipper.source.view);
     let clock = &replication.context.clock;
@@ -150,7 +153,8 @@ async fn await_new_configuration(shipper: &Shipper) -> SiteError {
 }
 
 impl Comparison {
-    /// Waits while the delivery of new writes is behind. The wait is bounded, so that the comparison ends even so.
+    /// Waits while the delivery of new writes is behind. The wait is bounded, so the comparison ends even if the
+    /// delivery never catches up.
     async fn yield_to_new_writes(&self) -> Result<(), SiteError> {
         let clock = &self.replication().context.clock;
         for _ in 0..MEND_YIELD_PAUSES_MAX {
@@ -163,7 +167,8 @@ impl Comparison {
         Ok(())
     }
 
-    /// Sends the changes of one page of the destination's replicas in this bucket. Returns where the next page begins.
+    /// Reads one page of the replicas that came from the destination, and sends back the changes that clients have made
+    /// to them here. Returns where the next page begins.
     async fn return_changes(&self, from: VersionCursor) -> Result<VersionCursor, SiteError> {
         let Shipper { replication, source, route, .. } = &self.shipper;
         if !route.selection.filters.iter().any(|filter| filter.replica_modifications) {

@@ -30,12 +30,12 @@ pub(crate) struct Tracked {
     pub(crate) delivery: LastChange,
     /// When the reader was added.
     pub(crate) reader_added: UnixMillis,
-    /// An older version may be gone without a removal row, because the feed was off.
+    /// A version that was removed before this time may have no removal row, because the feed was off then.
     pub(crate) removal_rows_since: UnixMillis,
 }
 
-/// The cursors and set-aside rows that a reader had for some versions at one moment. A change that the reader had
-/// passed at that moment must be visible in every later look at the destination.
+/// The cursors and set-aside rows that a reader had for some versions at one moment. If a cursor was past a change at
+/// that moment, every later read of the destination must show the change.
 pub(crate) struct Cursors<'a> {
     objects: &'a Objects,
     bucket: &'a BucketView,
@@ -108,7 +108,7 @@ impl<'a> Cursors<'a> {
                 Exported::Version(version) => {
                     version.row.feed.is_some_and(|mark| cursor.sequence < mark.sequence && mark.sequence <= head)
                 }
-                // A removal row has no sequence number, so its time must do.
+                // A removal row has no sequence number, so compare its time with the cursor's time instead.
                 Exported::Removed(removal) => cursor.sequence < head && cursor.time <= removal.removed,
                 Exported::Absent => false,
             };

@@ -19,8 +19,8 @@ use crate::link::LinkError;
 use crate::rules::Rules;
 use crate::site::{LocalBucket, SiteError, reason};
 
-/// Tidies every bucket once. A removal row goes when two passes in a row find it unneeded. A bucket that fails does not
-/// stop the others, and the last error is returned.
+/// Cleans up every bucket once. A removal row is deleted when two passes in a row find it unneeded. A bucket that fails
+/// does not stop the others, and the last error is returned.
 ///
 /// # Cancel safety
 /// Cancel-safe.
@@ -104,7 +104,7 @@ async fn held_elsewhere(
     for (other, names) in questions {
         match replication.counterpart(bucket, other).holds(&names).await {
             Ok(answers) => held.extend(names.into_iter().zip(answers).filter(|pair| pair.1).map(|pair| pair.0)),
-            // The region may be linked again.
+            // The region may be linked again later, so assume that it still holds the versions.
             Err(SiteError::Link(LinkError::NotLinked)) => held.extend(names),
             // The other bucket is gone, and its versions with it.
             Err(SiteError::Refused(failure)) if failure.reason == reason::DST_BUCKET_NOT_FOUND => {}

@@ -1,4 +1,4 @@
-//! Looks at candidates closely, while both buckets go on changing.
+//! Examines the versions that may differ (the candidates) one by one, while both buckets go on changing.
 //!
 //! The order of the reads matters: first the source's cursors, then the destination, then the source. So the
 //! destination shows every change that the cursors had passed, and the source's state includes every delivered change
@@ -58,7 +58,7 @@ impl Comparison {
         let returning = self.returning(&names, &replicas).await?;
         let own = cursors.export(deadline(replication)).await?;
         let judge = |((candidate, own), destination): ((Candidate, Tracked), Exported)| {
-            // A reader that a recovery has lost was added again later.
+            // If a recovery lost the reader, the reader was added again later than its route. Use the earlier time.
             let added = own.reader_added.min(route.added.unwrap_or(own.reader_added));
             // A recovery can also bring back a rule that was deleted, with its old date.
             let since = added.max(own.removal_rows_since);
@@ -82,7 +82,8 @@ impl Comparison {
         Ok(candidates.into_iter().zip(own).zip(replicas).map(judge).collect())
     }
 
-    /// Returns the replicas whose change or removal at the destination is still on its way back to the source.
+    /// Returns the replicas that were changed or removed at the destination, if the source has yet to receive that
+    /// change.
     async fn returning(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Vec<VersionName>, SiteError> {
         let is_touched = |replica: &Exported| match replica {
             Exported::Version(version) => version.row.feed.is_some(),
@@ -107,7 +108,7 @@ impl Comparison {
         let own = body_digest(self.replication(), &self.shipper.source, name);
         finding.reason = match join(own, self.other_side().await.body_digest(name)).await {
             (Ok(Some(own)), Ok(Some(theirs))) if own != theirs => None,
-            // A body that is absent was removed a moment ago.
+            // If a body is absent, its version was removed a moment ago.
             (Ok(_), Ok(_)) => return Ok(()),
             (Err(SiteError::Refused(failure)), _) => Some(format!("at the source: {}", failure.message)),
             (_, Err(SiteError::Refused(failure))) => Some(format!("at the destination: {}", failure.message)),

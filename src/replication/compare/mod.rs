@@ -1,9 +1,10 @@
-//! Compares a bucket with its replicas in one destination, and mends the destination.
+//! Compares a bucket with its replicas in one destination, and repairs the destination.
 //!
 //! One comparison serves verify, backfill, resync and repair. It runs at the source, in steps of a few seconds:
 //!
 //! 1. Both sides compute digests of the same ranges of versions (`scan.rs`).
-//! 2. Where the digests differ, both sides list their versions. A version that is not listed alike is a *candidate*.
+//! 2. Where the digests differ, both sides list their versions. A version is a *candidate* if only one side lists it,
+//!    or if its two fingerprints differ.
 //! 3. Both buckets may change all the time, so each candidate is looked at again (`look.rs`) and judged (`verdict.rs`).
 //! 4. If the comparison repairs, it ships the versions that the destination needs (`repair.rs`).
 //!
@@ -50,7 +51,7 @@ use crate::throttle::{Rates, Throttle};
 pub struct ComparisonOptions {
     /// Whether both sides also read and compare the bodies.
     pub deep: bool,
-    /// Whether differences are mended.
+    /// Whether the comparison also repairs the differences that it finds.
     pub repair: bool,
 }
 
@@ -125,8 +126,9 @@ impl Comparison {
         Ok(Some(Self { shipper, counterpart, options, is_recovered, is_recovering, retries_failures: true }))
     }
 
-    /// Keeps a repair from fetching versions back. A version that is fetched back becomes an original, with the owner
-    /// and ACL that the destination names. So the destination must not be able to ask for that.
+    /// Forbids the repair to fetch versions back from the destination. A fetched version becomes an original in this
+    /// bucket, with whatever owner and ACL the destination reports. So a request that comes from the destination must
+    /// never cause such a fetch.
     pub fn never_fetch_back(&mut self) {
         self.is_recovered = false;
     }
@@ -244,7 +246,7 @@ impl Comparison {
         delivery::readers(replication.metadata(), source.view.id, route.reader, deadline(replication)).await
     }
 
-    /// Records `note` in each of `readers`, unless the reader has got another gap since it was read.
+    /// Records `note` in each of `readers`, unless a new gap was opened in that reader after it was read.
     async fn note(&self, readers: &[(ShardId, ListedReader)], note: ComparisonNote) -> Result<(), SiteError> {
         for (shard, reader) in readers {
             let (bucket, gap, note) = (reader.bucket, reader.row.gap_id(), note.clone());

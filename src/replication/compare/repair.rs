@@ -1,4 +1,4 @@
-//! Mends the differences that a comparison has found.
+//! Repairs the differences that a comparison has found.
 
 use std::collections::BTreeMap;
 
@@ -77,7 +77,7 @@ impl Comparison {
                 (ShipOutcome::Delivered { .. }, Judgement::Differs(DifferenceKind::Missing, _)) => {
                     finding.is_repaired = true
                 }
-                // A merge is acknowledged even if it has changed nothing.
+                // The destination acknowledges a merge even if the merge changed nothing, so compare the version again.
                 _ => unproven.push(finding),
             }
         }

@@ -38,7 +38,8 @@ pub(super) struct Candidate {
 }
 
 impl Comparison {
-    /// Compares digests from `from` on. Stops when the step's time is up, or when enough ranges wait to be listed.
+    /// Compares the digests of ranges, starting at `from`. Stops when the step's time is up, or when it has found
+    /// enough ranges that must be listed.
     ///
     /// The source goes on to its next ranges while the destination works on the previous ones. So the two scans and the
     /// round trips between them overlap.

@@ -19,11 +19,11 @@ pub struct Tally {
     pub repaired: u64,
     /// Number of the unequal versions that are neither repaired nor set aside for another attempt.
     pub lasting: u64,
-    /// Number of those among them that should have been fetched back.
+    /// Number of the `lasting` versions that should have been fetched back.
     pub unfetched: u64,
-    /// Number of the other differences.
+    /// Number of the differences that the rules intend, such as a delete that is not replicated.
     pub noted: u64,
-    /// The first differences. The counts above include the others.
+    /// The first differences that were found. Later ones appear only in the counts above.
     pub differences: Vec<Difference>,
 }
 
@@ -61,7 +61,7 @@ pub enum DifferenceKind {
 }
 
 impl DifferenceKind {
-    /// Returns whether the difference makes the buckets unequal. The other kinds are what the rules ask for.
+    /// Returns whether the difference makes the buckets unequal. The rules intend the other kinds.
     pub fn is_unequal(self) -> bool {
         !matches!(self, Self::RemovedAtSource | Self::NotSelected)
     }

@@ -403,7 +403,7 @@ fn a_version_that_was_removed_without_a_reader_stays_removed_when_a_recovery_bri
         let removed = replicated(&east, &west, "removed").await;
         world.context.clock.sleep(Duration::from_secs(1)).await;
         let lost = lost_version(&world, &east, &west, "lost").await;
-        // The data shard has seen the rule go, but the root shard has the rule with its old date.
+        // The data shard remembers that the rule was deleted, but the root shard has the rule again, with its old date.
         let (_, old) = reader(&east).await;
         let remove = RemoveReader { bucket: old.bucket, reader: old.id, unused_in: ConfigVersion(u64::MAX) };
         east.objects().metadata().remove_reader(remove, east.cluster.deadline()).await.unwrap();

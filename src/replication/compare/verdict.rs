@@ -35,7 +35,7 @@ pub(super) enum Judgement {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Remedy {
-    /// Both sides stay as they are, and the version is named.
+    /// Both sides stay as they are. The comparison only reports the version.
     Keep,
     /// The source sends its state: the version, or its removal.
     Ship,
@@ -70,7 +70,7 @@ impl Evidence<'_> {
             return Judgement::Same;
         }
         let is_replica_newer = own.is_same_version(&replica) && replica.has_newer_change_than(&own);
-        // While a version was lost, the changes that the destination sent back for it were dropped.
+        // While the source lacked the version, it dropped any change that the destination sent back for this version.
         let has_lost_change = is_restored || has_change_by_source(&replica, &own);
         if is_replica_newer && has_lost_change && self.recovered_with_removals_since.is_some() {
             // The source's own newer changes need no remedy: after the merge, the feed ships the whole state.
@@ -102,8 +102,9 @@ impl Evidence<'_> {
         }
     }
 
-    /// Judges a replica of which the source knows nothing. An older version may have been removed while the bucket had
-    /// no rule, and so without a removal row. A newer one can only have been lost.
+    /// Judges a replica of which the source knows nothing. If the version is older than
+    /// `recovered_with_removals_since`, it may have been removed while the bucket had no rule, which leaves no removal
+    /// row. If it is newer, the source must have lost it.
     fn only_at_destination(&self) -> Judgement {
         let remedy = match self.recovered_with_removals_since {
             _ if Bug::ResyncRemovesUnsent.is_planted() => Remedy::RemoveReplica,

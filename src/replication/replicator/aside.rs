@@ -1,4 +1,5 @@
-//! Ships the changes that were set aside, beside the feed: slow ones at once, and refused ones with growing pauses.
+//! Ships the changes that were set aside, independently of the feed. Slow changes are shipped at once. Refused changes
+//! are retried with growing pauses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +30,8 @@ pub(super) async fn scan(member: &Arc<Member>, name: ShareReader) -> Result<Next
     let (mut after, mut rows, mut next_try) = (Some(Bytes::new()), 0, None);
     while let Some(from) = after {
         let query = ListSetAside { bucket, reader, after: from, max: BATCH_CHANGES_MAX as u32 };
-        // Note the running transfers first. One that ends during the query may be listed although its row is gone.
+        // Note the running transfers before the query. If a transfer ends during the query, the query may still list
+        // its deleted row, and the transfer must not start again.
         let running = member.transfers.lock().clone();
         let mut page = member.metadata().set_aside(name.shard, query, member.deadline()).await?;
         (after, rows) = (page.next, rows + page.changes.len() as u32);
@@ -55,8 +57,8 @@ fn is_due(change: &SetAsideChange, wall: UnixMillis) -> bool {
     pause.is_zero() || pause > 2 * REFUSED_RETRY_PAUSES.end
 }
 
-/// Groups changes into transfers. Small refused versions travel together, because a missing bucket refuses thousands of
-/// them. Every other version travels alone, so that it delays no other.
+/// Groups changes into transfers. Small refused versions are sent together, because there can be thousands of them if
+/// the destination bucket is missing. Every other version is sent alone, so that it cannot delay others.
 fn into_transfers(changes: Vec<SetAsideChange>) -> Vec<Vec<SetAsideChange>> {
     let (together, alone): (Vec<_>, Vec<_>) =
         changes.into_iter().partition(|change| change.row.has_failed() && change.row.size <= BATCHED_BODY_BYTES_MAX);
@@ -106,7 +108,7 @@ impl Transfer {
             tracing::debug!(%error, "the result of a transfer could not be stored; the transfer will be repeated");
         }
         if result.is_err() {
-            // Keep the place for a moment, so that an unreachable region gets few attempts.
+            // Hold the transfer's permit a little longer. This limits the rate of attempts on an unreachable region.
             member.clock().sleep(JOB_RETRY_PAUSE).await;
         }
     }
@@ -155,7 +157,8 @@ fn after_answer(changes: &[SetAsideChange], outcomes: &[ShipOutcome], wall: Unix
     progress
 }
 
-/// Returns the command that gives the versions of a broken transfer a pause. They keep their reasons.
+/// Returns the command that postpones the next attempt for the versions of a broken transfer. Their stored failure
+/// reasons stay unchanged.
 fn after_break(changes: &[SetAsideChange], wall: UnixMillis) -> AdvanceReader {
     let set_aside = changes.iter().map(|change| postponed(change, &BROKEN_RETRY_PAUSES, wall)).collect();
     AdvanceReader { set_aside, ..AdvanceReader::default() }

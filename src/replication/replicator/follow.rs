@@ -23,7 +23,8 @@ use crate::limits::{ADVANCE_PAUSE, FEED_PAGE_CHANGES, FEED_TURN, JOB_RETRY_PAUSE
 use crate::ship::ShipOutcome;
 use crate::site::SiteError;
 
-/// Ships the feed until everything is delivered, or until other feeds must get their turn.
+/// Ships the feed until everything is delivered, or until it is time to let waiting feeds be shipped. One such stretch
+/// of work is a "turn".
 pub(super) async fn take_turn(member: &Arc<Member>, name: ShareReader, woken: &Notify) -> Result<Next, SiteError> {
     let Some(work) = member.load(name.route).await? else { return Ok(Next::Done) };
     let peer = Arc::clone(&work.peer);
@@ -61,7 +62,7 @@ struct Turn<'a> {
     lanes: Vec<u8>,
     schedule: Schedule,
     calls: FuturesUnordered<BoxFuture<'a, Event>>,
-    /// Cancels the batches that travel.
+    /// For each batch that is being sent, the handle that cancels it.
     sending: BTreeMap<BatchId, AbortHandle>,
     /// Whether the feed may have changes that were not asked for yet.
     has_unread: bool,
@@ -116,7 +117,8 @@ impl Turn<'_> {
             match select3(call, woken.notified(), clock.sleep_until(timer)).await {
                 Either3::First(event) => match self.handle(event) {
                     Ok(()) => {}
-                    // The feed was cut, or another member has moved the cursors. The next turn reads them again.
+                    // The shard has dropped rows of the feed, or another member has moved the cursors. The next turn
+                    // reads the cursors again.
                     Err(MetadataError::Refused(Refusal::UnknownFeedPosition)) => {
                         return Ok(Next::After(ADVANCE_PAUSE));
                     }
@@ -156,7 +158,7 @@ impl Turn<'_> {
         }
     }
 
-    /// Returns when the next turn is wanted, if this turn is over.
+    /// Returns `None` while this turn has work left. Otherwise the result says whether and when to start another turn.
     fn end(&self) -> Option<Next> {
         if self.schedule.has_progress() || matches!(self.storing, Storing::Running) {
             return None;
@@ -209,7 +211,8 @@ impl Turn<'_> {
                 let page = page?;
                 self.is_reading = false;
                 self.has_unread |= page.more;
-                // The page may hold changes that only the new rules select.
+                // If the bucket's configuration has changed, start again with the new rules: they may select changes
+                // that the old rules skip.
                 if page.config_version > self.work.shipper.source.row.config_version {
                     self.abandon(Duration::ZERO);
                 } else {

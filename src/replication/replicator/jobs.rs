@@ -10,7 +10,7 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Says when a job wants its next round.
+/// Says when a job should run again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Next {
     /// The job has nothing to do until it is woken.

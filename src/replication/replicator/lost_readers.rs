@@ -1,4 +1,5 @@
-//! Adds the readers again that a recovery has lost. The root shard can keep a rule while a data shard loses the reader.
+//! Adds readers again after a recovery has lost them. Rules are stored in the root shard and readers in the data
+//! shards, so a recovery can lose a reader but keep its rule.
 
 use std::collections::BTreeSet;
 

@@ -50,7 +50,7 @@ pub(super) struct ShareReader {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Job {
-    /// Asks a shard for news.
+    /// Asks a shard which buckets have readers with work to do (the shard's "news").
     News(ShardId),
     Follow(ShareReader),
     Aside(ShareReader),
@@ -188,7 +188,8 @@ impl Member {
         }
     }
 
-    /// Asks a shard for news again and again, and wakes the jobs whose news have changed. Never returns.
+    /// Polls a shard for the buckets whose readers have work to do. Wakes the jobs of each bucket whose entry has
+    /// changed since the last poll. Never returns.
     async fn watch_news(self: &Arc<Self>, shard: ShardId) -> Next {
         let mut known: BTreeMap<BucketId, BucketNews> = BTreeMap::new();
         let mut forget_at = self.clock().now();

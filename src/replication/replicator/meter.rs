@@ -149,7 +149,7 @@ impl Backlogs {
         backlogs
     }
 
-    /// Leaves only zeros for this cluster, so that the metrics always exist.
+    /// Resets the backlogs to one entry of zeros for this cluster. That entry is kept so that the metrics always exist.
     pub(super) fn clear(&self) {
         *self.0.lock() = BTreeMap::from([(THIS_CLUSTER.to_owned(), ShownBacklog::default())]);
     }
@@ -161,7 +161,7 @@ impl Backlogs {
         regions: &[Arc<Region>],
         wall: UnixMillis,
     ) {
-        // A rule may outlive its region. Then the cluster's id stands for the name.
+        // A rule may still exist after its region was removed. The cluster's id is then used as the region's name.
         let mut names: BTreeMap<_, _> = found.keys().map(|cluster| (*cluster, cluster.to_string())).collect();
         names.extend(regions.iter().map(|region| (region.cluster, region.name.clone())));
         names.insert(own, THIS_CLUSTER.to_owned());

@@ -2,7 +2,7 @@
 //!
 //! Any number of replicators may run. Each one reports to the roster in the root shard, and computes its part of the
 //! work from its place there (`assignment`). Whenever the roster changes, every member drops its work and begins again.
-//! A member (`member`) asks the shards for news, and wakes up to three jobs for each reader with news:
+//! A member (`member`) asks the shards which readers have work to do, and wakes up to three jobs for each of them:
 //!
 //! - `follow` ships the changes in the feed, as `schedule` decides.
 //! - `aside` ships the changes that were set aside.
@@ -100,7 +100,7 @@ impl Replicator {
             {
                 match self.has_work().await {
                     Ok(true) => return,
-                    // A recovery may have lost the only reader. If so, the next look finds it again.
+                    // A recovery may have lost the only reader. If so, add it again, and the next check finds it.
                     Ok(false) => match upkeep::after_recovery(&self.replication, checked_mark).await {
                         Ok(mark) if mark == checked_mark => idle_at = Some(index),
                         Ok(mark) => checked_mark = mark,

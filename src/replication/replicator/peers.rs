@@ -1,4 +1,4 @@
-//! A member's periodic work: keeps in touch with every linked region, and stores the member's report for the status.
+//! A member's periodic work: calls every linked region, and stores the member's report for the status.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub(super) struct PeerCluster {
     pub(super) throttle: Throttle,
     /// Bounds the batches of all feeds together, from the moment at which their versions are read.
     pub(super) batch_memory: ByteBudget,
-    /// Places for feeds that are being shipped, for transfers of set-aside versions, and for comparisons.
+    /// Permits for feeds that are being shipped, for transfers of set-aside versions, and for comparisons.
     pub(super) feeds: Semaphore,
     pub(super) transfers: Arc<Semaphore>,
     pub(super) mends: Semaphore,
@@ -52,7 +52,7 @@ struct PeerState {
 }
 
 impl PeerCluster {
-    /// Creates the state. `name` is used until [`PeerCluster::follow`] finds a better one.
+    /// Creates the state. `name` is used until [`PeerCluster::follow`] sets the region's present name.
     pub(super) fn new(clock: Clock, name: String) -> Self {
         Self {
             throttle: Throttle::unlimited(clock),
@@ -97,7 +97,7 @@ pub(super) async fn run_rounds(member: Arc<Member>, shown: Arc<Backlogs>) {
 struct Rounds {
     member: Arc<Member>,
     shown: Arc<Backlogs>,
-    /// The shards that are asked for news.
+    /// The shards that this member polls for work.
     shards: Vec<ShardId>,
     /// This cluster's recovery mark.
     own_mark: Option<u64>,
@@ -154,7 +154,8 @@ impl Rounds {
         if self.stored.as_ref() != Some(&report) {
             let (name, check) = (report_name(member.assignment.place), VersionCheck::Any);
             member.replication.session().put_region_document(&name, check, report.encode(), member.deadline()).await?;
-            // A rule that was stored before this report has begun with an outdated mark.
+            // The reader of a rule that was stored before this report may have an outdated recovery mark. Such a reader
+            // needs a comparison.
             if !report.marks.is_empty() && self.stored.as_ref().is_none_or(|stored| stored.marks != report.marks) {
                 member.wake(Job::DueSearch);
             }

@@ -1,4 +1,4 @@
-//! Decides in which batches the changes of one feed travel, and how far the cursor may move. The schedule does no I/O
+//! Decides in which batches the changes of one feed are sent, and how far the cursor may move. The schedule does no I/O
 //! and reads no clock: `follow` gives it the events, and carries out its decisions.
 //!
 //! # Invariants
@@ -37,7 +37,8 @@ pub(super) struct Schedule {
     read: FeedPosition,
     /// Every change up to this position is delivered or set aside.
     settled: FeedPosition,
-    /// The changes after `settled`, by sequence number. The first entry is always open.
+    /// The changes after `settled`, by sequence number. The first entry is always one that has yet to be delivered or
+    /// set aside.
     window: BTreeMap<u64, WindowEntry>,
     window_bytes: usize,
     /// The versions that are in no batch yet.
@@ -48,7 +49,7 @@ pub(super) struct Schedule {
     ready: VecDeque<ObjectKey>,
     batches: BTreeMap<BatchId, Batch>,
     last_batch: u64,
-    /// Number of attempts that have begun. Numbers the attempts.
+    /// Number of attempts that have begun. Each attempt gets its number from this counter.
     attempts: u64,
     /// The highest number of an attempt that the destination has answered.
     answered_attempt: u64,
@@ -62,7 +63,8 @@ struct WindowEntry {
     bytes: usize,
 }
 
-/// The undelivered changes of one version. They travel as one, because a batch carries the version's present state.
+/// The undelivered changes of one version. They are sent as one change, because a batch carries the version's present
+/// state.
 struct Pending {
     /// The version, with the row that it gets if it is set aside.
     change: SetAsideChange,
@@ -93,7 +95,7 @@ enum BatchState {
 pub(super) struct Shipment {
     pub(super) id: BatchId,
     pub(super) changes: Vec<Change>,
-    /// An estimate of the memory that the batch needs while it travels.
+    /// An estimate of the memory that the batch needs while it is being sent.
     pub(super) bytes: u64,
 }
 
@@ -202,10 +204,10 @@ impl Schedule {
         }
     }
 
-    /// Notes that a batch got no answer. The batch holds the cursor, and is sent again after a pause.
+    /// Notes that a batch got no answer. The cursor cannot pass the batch, which is sent again after a pause.
     ///
     /// One bad version may be the cause. So the batch is cut in two at each failure. A batch that keeps failing is set
-    /// aside, if any later attempt has got through. The versions of such a batch then travel one by one.
+    /// aside, if any later attempt has got through. The versions of such a batch are then sent one by one.
     pub(super) fn failed(&mut self, id: BatchId, now: Instant) {
         let Some(mut batch) = self.batches.remove(&id) else { return };
         batch.failures = batch.failures.saturating_add(1);
@@ -222,8 +224,8 @@ impl Schedule {
         self.batches.insert(id, batch);
     }
 
-    /// Sets aside the batches that take long although a later batch has arrived. If no batch arrives, the destination
-    /// is the cause, and the batches stay.
+    /// Sets aside the batches that take long although a later batch has arrived. If no batch arrives at all, the
+    /// problem is the destination, so nothing is set aside.
     pub(super) fn set_slow_batches_aside(&mut self, now: Instant) {
         let is_slow = |batch: &Batch| self.slow_at(batch).is_some_and(|at| at <= now);
         let slow: Vec<BatchId> = self.batches.iter().filter(|(_, batch)| is_slow(batch)).map(|(id, _)| *id).collect();

@@ -1,4 +1,5 @@
-//! Starts the background work of `compare` when it is due: comparisons that mend a destination, and the janitor.
+//! Starts two background jobs when they are due: comparing and repairing a destination, and deleting old removal rows
+//! (the janitor). Both are in the module `compare`.
 
 use std::sync::Arc;
 
@@ -17,17 +18,18 @@ use crate::limits::{DUE_SEARCH_PAUSE, JANITOR_PERIOD, JOB_RETRY_PAUSE, MEND_RETR
 use crate::ship::Shipper;
 use crate::site::SiteError;
 
-/// Compares and mends the destination of a route, if that is due.
+/// Compares and repairs the destination of a route, if that is due.
 pub(super) async fn mend(member: &Arc<Member>, name: RouteName) -> Result<Next, SiteError> {
     let own_mark = member.metadata().recovery_mark(member.deadline()).await?;
     let mut readers = member.metadata().readers_of(name.bucket, member.deadline()).await?;
     readers.retain(|(_, reader)| reader.id == name.reader);
     if !readers.iter().any(|(_, reader)| needs_comparison(member, &reader.row, own_mark)) {
-        // Ignore errors: the shipping reports a destination that does not answer.
+        // On an error, just retry later. If the destination does not answer, the job that ships versions reports that.
         let noted = note_destination(member, &readers).await;
         return Ok(noted.map_or(Next::After(MEND_RETRY_PAUSE), |()| Next::Done));
     }
-    // The comparison may have to wait for hours. Meanwhile the gap shows that no version is known to be delivered.
+    // The comparison may have to wait for hours, so open a gap now. The gap records that, until the comparison is done,
+    // any version may be missing at the destination.
     let lacks_gap = |row: &ReaderRow| {
         row.marks != present_marks(member, row, own_mark) && row.gap.is_none_or(|gap| gap.cause < GapCause::Backfill)
     };
@@ -43,7 +45,8 @@ pub(super) async fn mend(member: &Arc<Member>, name: RouteName) -> Result<Next, 
     Ok(Next::After(JOB_RETRY_PAUSE))
 }
 
-/// Stores the destination's id in the readers that lack it, so that the status notices if the bucket is created again.
+/// Stores the destination bucket's id in each reader that lacks it. `replication status` can then detect that this
+/// bucket was deleted and created again.
 async fn note_destination(member: &Member, readers: &[(ShardId, ListedReader)]) -> Result<(), SiteError> {
     for (shard, reader) in readers.iter().filter(|(_, reader)| reader.row.findings.destination == BucketId::default()) {
         let address = &reader.row.destination;
@@ -55,7 +58,8 @@ async fn note_destination(member: &Member, readers: &[(ShardId, ListedReader)]) 
     Ok(())
 }
 
-/// Adds the readers that a recovery has lost, unless this cluster's recovery mark is still `checked`. Returns the mark.
+/// Returns this cluster's recovery mark. If the mark differs from `checked`, the metadata was recovered since the last
+/// check. In that case, first adds the lost readers again.
 pub(super) async fn after_recovery(replication: &Replication, checked: u64) -> Result<u64, SiteError> {
     let mark = replication.metadata().recovery_mark(replication.context.clock.now() + REPLICATOR_WAIT_MAX).await?;
     if mark != checked {
@@ -64,7 +68,8 @@ pub(super) async fn after_recovery(replication: &Replication, checked: u64) -> R
     Ok(mark)
 }
 
-/// Wakes the comparisons that no news announce: the daily ones, and those after a recovery of either side.
+/// Starts the comparisons that no change in a feed triggers: the daily ones, and those after a recovery of the source
+/// or the destination.
 pub(super) async fn search_due(member: &Arc<Member>) -> Result<Next, SiteError> {
     let client = member.metadata();
     let own_mark = client.recovery_mark(member.deadline()).await?;
@@ -92,13 +97,15 @@ fn present_marks(member: &Member, reader: &ReaderRow, own_mark: u64) -> Recovery
     let destination = match member.peer(cluster).recovery_mark() {
         _ if cluster == member.replication.cluster => own_mark,
         Some(mark) => mark,
-        // The region's first answer starts another search.
+        // The region has not answered yet, so assume that its mark is unchanged. Its first answer runs `search_due`
+        // again.
         None => reader.marks.destination,
     };
     RecoveryMarks { source: own_mark, destination }
 }
 
-/// Runs the janitor once in each period. The first pass comes soon, because a member may never get a day old.
+/// Runs the janitor once in each period. The first pass runs soon after the start, because a member may be restarted
+/// more often than once a day.
 pub(super) async fn run_janitor_daily(member: Arc<Member>) {
     let mut pause = DUE_SEARCH_PAUSE;
     loop {

@@ -25,8 +25,8 @@ pub struct Source<'a> {
 }
 
 /// Turns the document of a `PutBucketReplication` into rules. Paused destinations stay paused. A rule keeps its options
-/// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. The
-/// owner that is expected of a destination stays too.
+/// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. A
+/// destination also keeps its expected owner.
 ///
 /// # Errors
 /// `InvalidRequest` if a destination is missing, ambiguous, without versioning, or the source itself.
@@ -67,7 +67,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     async fn run(self) -> Result<Found, S3Error> {
-        // An ARN keeps its meaning while its bucket exists. If the destination's region is away, keep the known
+        // An ARN keeps its meaning while its bucket exists. If the destination's region does not answer, keep the known
         // address, so that the source's rules can still be edited.
         if let Some(known) = self.source.rules.rules.iter().find(|rule| rule.s3.destination.bucket == *self.arn) {
             match self.describe(&known.destination).await {

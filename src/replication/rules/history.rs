@@ -4,7 +4,7 @@
 //! widened to all keys, the versions under `a/` that still wait in the feed are older than the new rule. So a new rule
 //! inherits a filter from each rule that it replaces. The inherited filter selects the versions that both rules select.
 //!
-//! A removal by id cannot be undone. So no edit of the rules ever makes an earlier removal travel.
+//! A removal by id cannot be undone. So editing the rules never causes a removal from before the edit to be replicated.
 
 use std::collections::BTreeSet;
 
@@ -47,8 +47,8 @@ impl Rules {
         }
     }
 
-    /// Returns since when `earlier` has replicated the removals that `rule` selects. Returns `None` if `rule` may
-    /// select a removal that has stayed local so far.
+    /// Returns the configuration version since which the `earlier` rules have replicated the removals that `rule`
+    /// selects. Returns `None` if `rule` may select a removal that those rules did not replicate.
     fn removals_since(&self, rule: &Rule, earlier: &Self) -> Option<ConfigVersion> {
         let own = rule.filters.first()?;
         let above = self.filters_to(&rule.destination).take_while(|filter| !std::ptr::eq(*filter, own));
@@ -57,7 +57,8 @@ impl Rules {
             if old.removals && has_same_conditions(old, own) {
                 return Some(old.removals_since);
             }
-            // Tags cannot keep two rules apart: a removal may meet one by its last tags, and the other by its first.
+            // Two rules can select the same removal even if their tags differ: the version may match one rule by its
+            // last tags, and the other by its first tags. So compare only the prefixes.
             let shares_keys = common_prefixes(&old.prefixes, &own.prefixes).is_some();
             if !old.removals && shares_keys && !keeping.iter().any(|new| has_same_conditions(old, new)) {
                 return None;
@@ -128,7 +129,8 @@ impl Rule {
         if self.filters.len() <= 1 + INHERITED_FILTERS_MAX {
             return Backfill::NotNeeded;
         }
-        // Too many to keep. Date the rule back instead: it then selects more versions than it must, and misses none.
+        // There are too many filters to keep. Instead, let the rule apply from the oldest filter's configuration
+        // version on. It then selects more versions than it must, but misses none.
         let since = self.filters.iter().map(|filter| filter.since).fold(own.since, ConfigVersion::min);
         let existing = self.filters.iter().any(|filter| filter.existing);
         self.filters = vec![own.clone(), RuleFilter { since, existing, ..own }];

@@ -26,7 +26,7 @@ pub use store::{BaseConfiguration, RulesError, change, check_source, store};
 
 use crate::limits::RULE_PREFIXES_MAX;
 
-/// The role of a configuration that an administrator's command has made. S3's document needs one.
+/// The IAM role in a configuration that was made by an administrator's command. S3's document must name a role.
 const ADMINISTRATORS_ROLE: &str = "arn:aws:iam::000000000000:role/cairn-replication";
 
 /// All rules of one bucket.
@@ -44,7 +44,8 @@ pub struct Rule {
     pub s3: ReplicationRule,
     /// The bucket that the rule's ARN meant when the rule was set.
     pub destination: BucketAddress,
-    /// The owner of the destination at that time. Nothing is shipped to a namesake of another owner.
+    /// The owner of the destination at that time. If another account later creates a bucket of that name, nothing is
+    /// shipped to it.
     pub destination_owner: Option<CanonicalId>,
     pub options: ExtraOptions,
     /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store`].

@@ -81,7 +81,8 @@ impl Rule {
 }
 
 impl ReplicationRoute {
-    /// Returns the translation for a version. Its first tags decide if no rule matches its present ones.
+    /// Returns the translation for a version. If no rule matches the version's present tags, uses the tags that the
+    /// version was written with.
     pub fn translation_of(&self, key: &ObjectKey, version: &VersionRow) -> Translation {
         let is_matched = self.selection.filters.iter().any(|filter| filter.matches(key, &version.meta.tags));
         let first = version.first_tags.as_ref().filter(|_| !is_matched);
@@ -99,7 +100,7 @@ impl ReplicationRoute {
 }
 
 /// Returns the replication headers of a version. `deliveries` is the shard's answer for each reader of the bucket. As
-/// on AWS, the status is that of the destination that is worst off.
+/// on AWS, the status shown is the worst one among all destinations.
 pub fn shown_replication(
     routes: &[ReplicationRoute],
     key: &ObjectKey,

@@ -114,7 +114,8 @@ pub async fn store(
     rules.date_routes(&earlier, session.client().context().clock.wall());
     let routes = rules.routes();
     let mut marks = BTreeMap::new();
-    // If an earlier route lacks its reader, a recovery has lost it. Without marks, the new reader gets a comparison.
+    // Only the readers of new routes get recovery marks. If the reader of an earlier route is missing, a recovery has
+    // lost it. That reader is added without marks, which causes a comparison.
     for route in routes.iter().filter(|route| earlier.routes().iter().all(|old| old.reader != route.reader)) {
         marks.insert(route.reader, known_marks(session.client(), route.destination.cluster, deadline).await?);
     }
@@ -153,7 +154,7 @@ async fn add_readers(client: &MetadataClient, readers: Vec<AddReader>, deadline:
     try_join_all(readers.into_iter().map(|reader| client.add_reader(reader, deadline))).await.map(drop)
 }
 
-/// Plays [`Bug::WriteMissedAfterEnable`]: the readers are added after the caller has answered.
+/// Implements the planted bug [`Bug::WriteMissedAfterEnable`]: the readers are added after the caller has answered.
 fn add_readers_too_late(client: MetadataClient, readers: Vec<AddReader>, deadline: Instant) {
     let context = client.context().clone();
     context.tasks.spawn("late readers", OnExit::Ignore, async move {

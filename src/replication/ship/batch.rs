@@ -12,7 +12,7 @@ use crate::limits::{BATCH_BYTES_MAX, BATCH_READ_WAIT_MAX, BATCHED_BODY_BYTES_MAX
 use crate::site::calls::{Effect, Item, ItemBody, Verdict};
 use crate::site::{SiteError, read_failed};
 
-/// A change that still has to travel.
+/// A change that still has to be sent.
 struct Pending {
     /// Position among the changes of the batch.
     position: usize,
@@ -98,7 +98,7 @@ impl Shipper {
     }
 
     /// Adds the data key to an item with an attached body, and returns the body. The inner error is the outcome of a
-    /// change that cannot travel in this batch.
+    /// change that cannot be sent in this batch.
     async fn load(&self, planned: &mut Planned) -> Result<Result<Vec<Bytes>, ShipOutcome>, SiteError> {
         let (Item::Version(item), Some(row)) = (&mut planned.item, &planned.row) else { return Ok(Ok(Vec::new())) };
         if !matches!(item.body, ItemBody::Attached) {

@@ -1,7 +1,7 @@
 //! Transfers one version with a body of any length, to the destination or back from it.
 //!
-//! The state travels first, without the body: the receiver may have the version already, or may refuse it. A body of
-//! one piece then travels in one call. A longer body, and every body with parts, is collected in an arriving upload.
+//! The state is sent first, without the body: the receiver may have the version already, or may refuse it. A body of
+//! one piece is then sent in one call. A longer body, and every body with parts, is collected in an arriving upload.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -77,7 +77,7 @@ impl<'a> Transfer<'a> {
             return self.finish(first, ItemBody::Attached, body, bytes).await;
         }
         let (upload, bytes) = self.upload(self.parts(state, &first.planned).await?).await?;
-        // The upload may have taken hours, and the receiver takes only a recent state.
+        // The upload may have taken hours, and the receiver accepts only a recently read state. So read it again.
         let Some(last) = self.snapshot().await? else { return Ok(ShipOutcome::NothingToDo) };
         self.finish(last, ItemBody::Upload(upload), empty_body(), bytes).await
     }

@@ -5,7 +5,7 @@
 //!
 //! # Invariants
 //! A replica is never forwarded to a third bucket. Only a change of its attributes, or its removal, goes back to its
-//! source. Bodies travel as they are stored and never touch this process's disk.
+//! source. Bodies are sent as they are stored and never touch this process's disk.
 //!
 //! # Cancel safety
 //! Every call can be dropped. The parts of a large version that have arrived stay at the destination for the next call.

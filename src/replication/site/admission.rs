@@ -7,7 +7,7 @@
 //!
 //! # Invariants
 //! A caller changes a bucket's own versions only if the bucket replicates to the caller, and removes them only if the
-//! bucket replicates its own removals to the caller. A standby does neither.
+//! bucket replicates its own removals to the caller. A standby may neither change nor remove them.
 
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ impl<'a> Visit<'a> {
         if shares_removals { self.access_for_changes() } else { SenderAccess::Replicas }
     }
 
-    /// Returns whether `account` means the same here as in the caller's cluster.
+    /// Returns whether `account` is the same account here and in the caller's cluster.
     pub(super) async fn shares_account(&self, account: &CanonicalId) -> Result<bool, SiteError> {
         shares_account(self.site, &self.caller, account).await
     }
@@ -152,7 +152,7 @@ async fn standing_of(site: &LocalSite, caller: &CallingBucket, bucket: &LocalBuc
         Some(_) if is_shared && caller.owner == bucket.row.owner => Standing::Trusted,
         _ if acceptance.is_some() && bucket.has_failed_over_with(&caller.bucket) => Standing::Standby,
         Some(number) if is_shared => Standing::ByPolicy(number),
-        // A region cannot speak for an account of this cluster, under either of the account's ids.
+        // Another region may not act as an account of this cluster, by its canonical id or by its 12-digit id.
         Some(_) => Standing::Stranger,
         None if site.host.has_account_number(caller.number).await? => Standing::Stranger,
         None => Standing::ByPolicy(caller.number),

@@ -1,4 +1,5 @@
-//! Keeps the backlog that a linked region has announced. After the loss of that region, it tells how much is missing.
+//! Keeps the backlog that a linked region has announced. After the loss of that region, this backlog shows how much is
+//! missing.
 
 use cairn_catalog::command::VersionCheck;
 use cairn_types::record::{Record, record};

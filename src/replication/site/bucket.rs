@@ -36,10 +36,10 @@ record! {
 record_enum! {
     /// How a source got onto a bucket's list.
     pub enum Acceptance {
-        /// It is the destination of this bucket's one-way rule. It has no rights until a failover has moved the bucket.
-        /// Then it may add versions, but not change or remove this bucket's own ones.
+        /// The source is the destination of this bucket's one-way rule. It has no rights until a failover has moved the
+        /// bucket. Then it may add versions, but not change or remove this bucket's own ones.
         1 => Standby,
-        /// Its region has created this bucket for root, and no administrator of this cluster has agreed yet.
+        /// The source's region has created this bucket for root, and no administrator of this cluster has agreed yet.
         2 => Creator,
         /// An administrator of this cluster has agreed, or both buckets belong to one account.
         3 => Agreed,
@@ -51,7 +51,7 @@ impl AcceptedSources {
         self.sources.iter().find(|source| source.bucket == *bucket)
     }
 
-    /// Returns whether `bucket` is on the list, and more than a standby.
+    /// Returns whether `bucket` is on the list with an acceptance other than `Standby`.
     pub fn accepts(&self, bucket: &BucketAddress) -> bool {
         self.find(bucket).is_some_and(|source| source.acceptance != Acceptance::Standby)
     }
@@ -68,7 +68,8 @@ impl AcceptedSources {
     }
 }
 
-/// A bucket of this cluster under one configuration version. Shards refuse it once there is a newer version.
+/// A bucket of this cluster under one configuration version. Once there is a newer version, the shards refuse requests
+/// that use this one.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LocalBucket {
     pub address: BucketAddress,

@@ -76,7 +76,8 @@ record_choice! {
         10 => Parts(PartsFrom),
         /// The body of the answer holds the stored bytes.
         11 => Fetch(Piece),
-        /// Asks for each replica whether a change or removal of it is on its way back. Answered like `Holds`.
+        /// Asks for each replica whether the called bucket has changed or removed it, and has yet to deliver that to
+        /// the caller. Answered like `Holds`.
         12 => Returning(Names),
     }
 }

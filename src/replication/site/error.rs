@@ -41,7 +41,8 @@ pub mod reason {
 }
 
 record! {
-    /// A refusal that lasts: the same request fails again until somebody changes something, or until time has passed.
+    /// A refusal that an immediate retry cannot overcome: the same request fails again until somebody changes
+    /// something, or until time has passed.
     #[derive(Eq)]
     pub struct SiteRefusal {
         /// One of [`reason`], or a reason that only a newer release knows.

@@ -67,7 +67,7 @@ impl LocalSite {
                 SiteError::Refused(failure) => SiteAnswer::Refused(failure),
                 SiteError::Replaced => SiteAnswer::Replaced,
                 SiteError::Protocol(text) => SiteAnswer::Malformed(text),
-                // Here `SourceChanged` is about the called bucket, which the next call reads again.
+                // Here `SourceChanged` means that the called bucket has changed. The next call reads that bucket again.
                 error @ (SiteError::Link(_) | SiteError::Unavailable(_) | SiteError::SourceChanged) => {
                     SiteAnswer::Unavailable(format!("at the destination: {error}"))
                 }
@@ -196,13 +196,15 @@ impl LinkService for SiteService {
     }
 }
 
-/// A listing may have to pass millions of foreign versions, and must not stop among them.
+/// Returns whether a call may take very long. A listing may have to skip millions of versions that are not the
+/// caller's, and must not stop among them, because its cursor would reveal their keys.
 fn may_be_slow(call: &SiteCall) -> bool {
     matches!(call, SiteCall::Bucket(call) if matches!(call.request, Request::List(_)))
 }
 
 /// Reads the rest of a refused body. Otherwise the connection may close before the caller has read the refusal, and the
-/// caller would take the refusal for an outage. A longer body is always preceded by a call without a body.
+/// caller would take the refusal for an outage. Only short bodies need this: before a long body, the caller always
+/// makes a call without a body, and learns of the refusal there.
 async fn skip_rest(mut body: LinkBody) {
     let mut skipped = 0;
     while skipped <= PIECE_BYTES

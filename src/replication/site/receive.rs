@@ -31,7 +31,7 @@ use crate::link::{LinkBody, whole_body};
 struct Delivery<'a> {
     visit: &'a Visit<'a>,
     sender: ArrivalSender,
-    /// For each owner in the batch: whether the account means the same in both clusters.
+    /// For each owner in the batch: whether it is the same account in both clusters.
     shared_owners: BTreeMap<CanonicalId, bool>,
 }
 
@@ -186,7 +186,8 @@ impl Delivery<'_> {
         let name = VersionName { key: item.key, order: item.state.order };
         let version = ArrivingVersion { state: item.state, replacements };
         let mut arrival = self.arrival(name.key.clone());
-        // `admit` lets any ACL pass on a new replica of a foreign owner. Such an item must not reach an original.
+        // `admit` skips the ACL check for a new replica whose owner is unknown here, because the ACL grants nothing
+        // then. So such an item must not be applied to one of this bucket's own versions.
         let may_create = !matches!(item.body, ItemBody::ChangeOnly);
         if arrival.access == SenderAccess::OwnVersions && may_create && version.state.meta.acl.is_some() {
             arrival.access = SenderAccess::Replicas;
@@ -219,7 +220,8 @@ impl Delivery<'_> {
             visit.require(ReplicationRight::Tags, &item.key).await?;
         }
         let may_create = !matches!(item.body, ItemBody::ChangeOnly);
-        // The ACL of an owner that is unknown here grants nothing, unless it reaches an original.
+        // If the owner is unknown here, the ACL grants nothing and needs no check. The exception is an item that can be
+        // applied to one of this bucket's own versions.
         let reaches_original = !may_create || visit.access == SenderAccess::Restore;
         let acl = state.meta.acl.as_ref().filter(|_| reaches_original || self.is_shared(&state.meta.owner));
         if let Some(acl) = acl
@@ -272,7 +274,8 @@ impl Delivery<'_> {
     }
 }
 
-/// Refuses a record that is larger than any that S3 requests can cause. It would end up in a row.
+/// Refuses a record that is larger than any record that an S3 request can produce. Otherwise it would be stored in a
+/// row.
 fn check_size(record: &impl Record) -> Result<(), SiteError> {
     if record.encode().len() <= ITEM_BYTES_MAX {
         return Ok(());

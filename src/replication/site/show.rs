@@ -36,8 +36,9 @@ impl Visit<'_> {
         Ok(SiteAnswer::Digests(Digests { ranges: Entries(ranges), ..Digests::default() }))
     }
 
-    /// The place at which a query of the catalog stops depends on foreign versions, and a caller could work out their
-    /// keys from it. So the scan goes on until the page is full or the range ends, however long that takes.
+    /// Lists the caller's replicas in a range. A query of the catalog may stop at a version that is not the caller's,
+    /// and returning that position would reveal the version's key. So the scan goes on until the page is full or the
+    /// range ends, however long that takes.
     pub(super) async fn list(&self, range: FingerprintRange) -> Result<SiteAnswer, SiteError> {
         let (FingerprintRange { mut from, until, .. }, filter) = (range, self.filter());
         if !self.may_have_rights().await? {
@@ -71,8 +72,8 @@ impl Visit<'_> {
         Ok(SiteAnswer::Exported(Exports { entries: Entries(entries), ..Exports::default() }))
     }
 
-    /// Says which of the versions could still travel to the caller or from it. The caller keeps its removal rows for
-    /// them.
+    /// Says for each version whether this bucket holds it, as a replica from the caller or as an original that it
+    /// replicates to the caller. The caller keeps its removal rows for these versions.
     pub(super) async fn holds(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         // A disabled rule counts too, because it can be enabled again.
         let rules = Rules::of_documents(&self.bucket.documents).map_err(|error| SiteError::unavailable(&error))?;
@@ -147,7 +148,8 @@ impl Visit<'_> {
         Ok(Some(version.row))
     }
 
-    /// Hides a version or removal row that is none of the caller's business, and the wrapped data key of a replica.
+    /// Hides a version or removal row that the caller may not see. From a replica that the caller may see, removes the
+    /// wrapped data key.
     fn shown(&self, exported: Exported) -> Exported {
         let caller = Some(&self.caller.bucket);
         match exported {

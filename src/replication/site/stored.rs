@@ -36,7 +36,8 @@ impl StoredVersions<'_> {
     /// Returns an item with the state of a version, but without its body and its data key.
     pub(crate) fn item(key: &ObjectKey, row: &VersionRow) -> VersionItem {
         let mut state = VersionState::of(row.clone());
-        // Only the customer's key opens a data key of SSE-C. Every other wrapped key is of no use elsewhere.
+        // Keep the wrapped data key only under SSE-C, where the customer's key unwraps it in any cluster. Any other
+        // wrapped key is useless outside this cluster.
         if let Some(encryption) = state.meta.encryption.as_mut().filter(|row| row.mode != EncryptionMode::Customer) {
             encryption.wrapped_data_key = Bytes::new();
         }
@@ -112,7 +113,7 @@ where
     Ok(Some(whole.finish()))
 }
 
-/// Tells a version whose bytes are lost or damaged apart from a cluster that cannot be asked now.
+/// Converts a read error. Lost or damaged bytes get a different error than a cluster that cannot be asked right now.
 pub(crate) fn read_failed(error: &StreamError) -> SiteError {
     match error {
         StreamError::Metadata(source) => source.clone().into(),

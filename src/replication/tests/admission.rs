@@ -1,4 +1,4 @@
-//! Who may write to a bucket, what a caller may see, and calls that break the protocol.
+//! Tests of which sources may write to a bucket, of what a caller may see, and of calls that break the protocol.
 
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;

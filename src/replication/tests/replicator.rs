@@ -168,7 +168,7 @@ fn the_bandwidth_limit_holds_for_two_replicators_together() {
         let began = world.context.clock.now();
         let names = put_many(&east, 30, MIB as usize).await;
         world.wait_for(&east, RouteState::InStep).await;
-        // The last batch of each replicator leaves before it is paid for.
+        // The throttle makes each batch wait for the earlier ones, so a replicator's last batch adds no waiting time.
         let seconds = (world.context.clock.now() - began).as_secs();
         assert!((25..45).contains(&seconds), "30 MiB took {seconds} s");
         assert_holds(&west, &names).await;
@@ -271,7 +271,7 @@ fn a_recovery_ends_the_state_in_step_before_the_comparison_begins() {
         let (client, bucket) = (world.east.replication.metadata(), east.local().await.view.id);
         let reader = async || client.readers_of(bucket, world.east.deadline()).await.unwrap().remove(0);
         assert_eq!(status(&east).await.state, RouteState::InStep);
-        // A reader that remembers another mark than the destination's has lived through a recovery there.
+        // If the reader's stored mark differs from the destination's mark, the destination was recovered since.
         let marks = RecoveryMarks { source: 0, destination: 5 };
         let (note, (shard, listed)) = (ComparisonNote::Mended(Mended { marks, ..Mended::default() }), reader().await);
         let note = NoteComparison { bucket, reader: listed.id, note, ..NoteComparison::default() };

@@ -53,8 +53,9 @@ pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: R
     }
 }
 
-/// Allows only small messages from a caller whose certificate has been refused since it connected. tonic reserves
-/// memory for the announced length before the message arrives, so such a caller could otherwise fill the memory.
+/// Allows only small messages from a caller whose certificate was refused when it connected, and still is. tonic
+/// reserves memory for the announced length before the message arrives, so such a caller could otherwise fill the
+/// memory.
 #[derive(Clone)]
 struct SizeGuard(PeerServer<Service>);
 

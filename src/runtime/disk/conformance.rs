@@ -32,7 +32,7 @@ struct Check {
     random: Random,
     files: BTreeMap<&'static str, Vec<u8>>,
     open: BTreeMap<&'static str, Arc<dyn File>>,
-    /// Seed and step, for messages.
+    /// Seed and step, for failure messages.
     at: (u64, u32),
 }
 

@@ -7,8 +7,9 @@
 //! A crash leaves synced sectors unchanged, unless they were written again. Each unsynced sector may contain old bytes,
 //! new bytes or a mix of both. File names are durable only after [`Disk::sync_names`].
 //!
-//! # Cancel safety A future may be dropped at any time. The call may then take effect or not. The call owns its
-//! buffers, so they stay valid while the I/O goes on.
+//! # Cancel safety
+//! A future may be dropped at any time. The call may then take effect or not. The call owns its buffers, so they stay
+//! valid while the I/O goes on.
 
 #[cfg(any(test, feature = "sim"))]
 pub mod conformance;

@@ -31,7 +31,8 @@ pub(super) fn canonical_path(raw: &str) -> Result<Cow<'_, str>, S3Error> {
     encoded_once(raw, EncodedSlash::Kept)
 }
 
-/// Returns the same as [`canonical_path`], but with `/` for an encoded slash: some clients sign a key in this form.
+/// Does the same as [`canonical_path`], but turns an encoded slash (`%2F`) into `/`. Some clients sign a key in this
+/// form.
 pub(super) fn canonical_path_of_slashes(raw: &str) -> Result<Cow<'_, str>, S3Error> {
     encoded_once(raw, EncodedSlash::Decoded)
 }

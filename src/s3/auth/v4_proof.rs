@@ -110,7 +110,7 @@ pub(super) fn parse_credential(
     Ok(credential)
 }
 
-/// Checks that the date in the credential's scope is the day of `date`, which is the time of the request.
+/// Checks that the credential's scope names the day on which the request was made. `date` is the request's timestamp.
 pub(super) fn check_scope_day(scope: &Scope, date: &str, place: Place) -> Result<(), S3Error> {
     let day = date.get(..8).unwrap_or_default();
     if scope.date() == day {

@@ -16,7 +16,7 @@ use crate::query::Query;
 /// header sees the same value.
 pub(crate) const OPTIONAL_SPACE: [char; 2] = [' ', '\t'];
 
-/// Borrows the headers as sent, and copies them only if the query has hoisted ones.
+/// The headers of a request. They are borrowed, and are copied only if headers from the query must be added to them.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestHeaders<'a>(Cow<'a, HeaderMap>);
 

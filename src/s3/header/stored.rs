@@ -110,8 +110,8 @@ pub(crate) fn read_storage_class(headers: &RequestHeaders<'_>) -> Result<Option<
     headers.text("x-amz-storage-class")?.map(parse_storage_class).transpose()
 }
 
-/// Parses the name of a class. An unknown name gets `InvalidStorageClass`. As in AWS, so do the classes of other bucket
-/// types, such as `EXPRESS_ONEZONE`.
+/// Parses the name of a class. An unknown name gets `InvalidStorageClass`. As in AWS, the classes of other bucket
+/// types, such as `EXPRESS_ONEZONE`, get the same error.
 fn parse_storage_class(text: &str) -> Result<StorageClass, S3Error> {
     StorageClass::from_name(text)
         .ok_or_else(|| S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text))

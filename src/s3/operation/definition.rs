@@ -15,7 +15,8 @@ pub trait S3Operation: Sized {
     /// Selects this operation among those with the same [`Self::Resource`].
     const ROUTE: S3Route;
     const HEADERS: GuardedHeaders;
-    /// Whether the operation changes stored state. A write is refused if it has a condition that it does not read.
+    /// Whether the operation changes stored state. If so, a request is refused when it has a condition, such as
+    /// `If-Match`, that the operation does not evaluate.
     const IS_WRITE: bool;
 
     /// The thing that the path must name, such as a bucket or an object.

@@ -99,7 +99,7 @@ pub struct GetPartOutput {
 }
 
 impl GetPartOutput {
-    /// Returns the bytes of the part that follow the headers.
+    /// Returns the range of the part to send as the response's body.
     pub fn bytes(&self) -> ByteRange {
         self.range.unwrap_or(ByteRange::whole(self.size))
     }

@@ -84,7 +84,7 @@ pub(crate) use routing::control_path;
 /// router and the gateway's dispatch are generated from the table.
 ///
 /// The router takes the first line whose route matches. So `CopyObject`, a PUT with a certain header, stands before
-/// `PutObject`. A test fails if one line hides another.
+/// `PutObject`. A test fails if an earlier line matches the requests that are meant for a later line.
 #[macro_export]
 macro_rules! with_operations {
     ($generate:ident) => {
@@ -161,7 +161,8 @@ macro_rules! define_operation_enum {
             $($operation($operation),)+
         }
 
-        /// Each method returns the item of the same name in [`S3Operation`].
+        /// Each method forwards to the constant or method with the same name in the operation's [`S3Operation`]
+        /// implementation.
         impl Operation {
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$operation(operation) => $operation::NAME.of(operation),)+ }

@@ -52,7 +52,8 @@ impl S3Operation for PostObject {
     }
 
     fn has_customer_key(&self) -> bool {
-        // A form carries the key in its fields. They are parsed later, as a `PutObject`.
+        // A form carries the customer's encryption key in its fields, not in headers. The fields are parsed later, as a
+        // `PutObject`.
         false
     }
 }

@@ -27,7 +27,7 @@ pub(super) fn request(method: &Method, target: &str, headers: &[(&'static str, &
     S3Request::parse(&head, &Addressing::default()).expect(target).operation
 }
 
-/// Returns a page with one common prefix and one object. Both change under URL encoding.
+/// Returns a page with one common prefix and one object. Both names contain characters that URL encoding escapes.
 pub(super) fn entries() -> Vec<ListEntry> {
     vec![ListEntry::CommonPrefix("a b/".into()), ListEntry::Object(example("b+c"))]
 }

@@ -12,12 +12,12 @@ use crate::tagging::{TagHolder, TagSet};
 use crate::xml::malformed;
 
 impl ReplicationConfiguration {
-    /// Checks what the types cannot express.
+    /// Checks the requirements that the types cannot enforce, for example that each rule has a different id.
     ///
     /// # Errors
     ///
-    /// `MalformedXML` without a rule. `InvalidArgument` for an id that is repeated, and for a text that is too long.
-    /// `InvalidTag` for a tag that no object can have. `InvalidRequest` for elements that contradict each other.
+    /// `MalformedXML` if there is no rule. `InvalidArgument` for an id that is repeated, and for a text that is too
+    /// long. `InvalidTag` for a tag that no object can have. `InvalidRequest` for elements that contradict each other.
     pub fn check(&self) -> Result<(), S3Error> {
         let first = self.rules.first().ok_or_else(malformed)?;
         let (mut ids, mut priorities, mut destinations) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
@@ -41,7 +41,8 @@ impl ReplicationConfiguration {
         if first.scope.is_first_schema() { self.check_prefixes_apart() } else { Ok(()) }
     }
 
-    /// Checks that at most one rule applies to each key. The first schema needs this, because it has no priorities.
+    /// Checks that at most one rule applies to each key. The first schema (rules with `Prefix` instead of `Filter`)
+    /// needs this check, because it has no priorities to choose between two rules.
     fn check_prefixes_apart(&self) -> Result<(), S3Error> {
         let mut prefixes: Vec<&str> = self.rules.iter().map(|rule| rule.scope.conditions().prefix).collect();
         prefixes.sort_unstable();
@@ -60,7 +61,8 @@ fn check_rule(rule: &ReplicationRule) -> Result<(), S3Error> {
     check_schema(rule)?;
     let conditions = rule.scope.conditions();
     check_conditions(conditions)?;
-    // A delete marker has no tags, so nobody can tell whether it hides a version that was replicated.
+    // A rule that filters by tags must not replicate delete markers. A marker has no tags, so the filter cannot decide
+    // whether the rule applies to it.
     if rule.selects_markers() && !(conditions.tags.is_empty() && conditions.excluded_tags.is_empty()) {
         return refuse("Delete marker replication is not supported if any Tag filter is specified.");
     }

@@ -11,9 +11,9 @@ pub type Tag = (String, String);
 /// The objects that a rule applies to.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RuleScope {
-    /// The first schema: the rule's element `Prefix`, if it has one.
+    /// S3's first, older schema: the rule has an optional `Prefix` element, and no `Filter`.
     Prefix(Option<String>),
-    /// The second schema.
+    /// S3's second, newer schema: the rule has a `Filter` element.
     Filter(Filter),
 }
 
@@ -35,7 +35,7 @@ pub enum Exclusion {
     Or { prefixes: Vec<String>, tags: Vec<Tag> },
 }
 
-/// The meaning of a [`RuleScope`], regardless of the elements that express it.
+/// The conditions of a [`RuleScope`] in one flat form, which is the same for both schemas and all kinds of filter.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Conditions<'a> {
     pub prefix: &'a str,

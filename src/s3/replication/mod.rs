@@ -1,12 +1,12 @@
 //! The `?replication` document of a bucket: which versions are copied to which other buckets.
 //!
-//! S3 has two schemas. In the first, a rule has a `Prefix`. In the second, it has a `Filter`, a `Priority` and
-//! `DeleteMarkerReplication`.
+//! S3 has two schemas for this document. In the first, a rule has a `Prefix`. In the second, it has a `Filter`, a
+//! `Priority` and `DeleteMarkerReplication`.
 //!
 //! # Invariants
 //!
-//! A configuration is written back with exactly the elements that it was read with, because Terraform compares the two.
-//! There is one exception: a rule without an id gets an id, as on AWS.
+//! A client gets back exactly the XML elements that it sent, because Terraform compares the returned configuration with
+//! its own. There is one exception: a rule without an id gets an id, as on AWS.
 //!
 //! # Not here
 //!

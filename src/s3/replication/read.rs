@@ -18,7 +18,7 @@ impl ReplicationConfiguration {
     /// # Errors
     ///
     /// `MalformedXML` for an unknown, repeated or missing element. `InvalidArgument` for a malformed ARN, and for a
-    /// time other than 15 minutes. The errors of [`Self::check`].
+    /// time other than 15 minutes. Also returns the errors of [`Self::check`].
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "ReplicationConfiguration")?;
         let (mut role, mut rules) = (None, Vec::new());
@@ -41,7 +41,7 @@ impl ReplicationConfiguration {
     }
 }
 
-/// Gives each rule without an id the first unused id of `rule-1`, `rule-2` and so on.
+/// Names the rules that have no id. Each gets the first unused name in the series `rule-1`, `rule-2` and so on.
 fn name_rules(rules: &mut [ReplicationRule]) {
     let taken: BTreeSet<String> = rules.iter().map(|rule| rule.id.clone()).collect();
     let unused = (1..=REPLICATION_RULES_MAX).map(|number| format!("rule-{number}")).filter(|id| !taken.contains(id));
@@ -174,7 +174,7 @@ fn read_only_child<'a, T>(
     read_optional_child(document, name, read)?.ok_or_else(malformed)
 }
 
-/// Reads an element that is empty or has the one child `name`.
+/// Reads an element that is either empty or has a single child, which must be called `name`.
 fn read_optional_child<'a, T>(
     document: &mut Document<'a>,
     name: &str,

@@ -60,7 +60,8 @@ pub struct Destination {
     pub metrics: Option<TimedSwitch>,
 }
 
-/// `ReplicationTime` or `Metrics`. Both are only stored: Cairn keeps the same promise and metrics for every rule.
+/// `ReplicationTime` or `Metrics`. Cairn stores these elements, but they have no effect: replication speed and
+/// metrics do not depend on them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimedSwitch {
     pub status: Switch,
@@ -82,7 +83,8 @@ impl Switch {
 }
 
 impl Destination {
-    /// Returns a destination whose replicas are like their originals.
+    /// Returns a destination with default settings: it does not override the storage class, owner or KMS key of
+    /// replicas.
     pub fn plain(bucket: BucketArn) -> Self {
         Self {
             bucket,
@@ -101,7 +103,8 @@ impl ReplicationRule {
         self.status == Switch::Enabled
     }
 
-    /// Returns whether delete markers are replicated. In the first schema they always are.
+    /// Returns whether delete markers are replicated. A rule of the first schema (one without `Filter`) always
+    /// replicates them.
     pub fn selects_markers(&self) -> bool {
         self.scope.is_first_schema() || self.delete_markers == Some(Switch::Enabled)
     }
@@ -122,7 +125,7 @@ impl ReplicationRule {
 /// `arn:aws:s3:::bucket`, or `arn:aws:s3:REGION::bucket` for a bucket in a named region.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct BucketArn {
-    /// `aws`, or another partition such as `aws-cn`. It is only kept to show the ARN again.
+    /// `aws`, or another partition such as `aws-cn`. It is stored only so that the client gets the same ARN back.
     partition: String,
     pub region: Option<String>,
     pub bucket: BucketName,

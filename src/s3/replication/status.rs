@@ -1,4 +1,4 @@
-//! The headers that show how far a version is replicated.
+//! The response headers that show whether a version has been replicated.
 
 use cairn_types::UnixMillis;
 

@@ -61,7 +61,8 @@ fn write_destination(xml: &mut XmlWriter, destination: &Destination) {
     xml.close();
 }
 
-/// Fills the open element and closes it.
+/// Writes the children of a `ReplicationTime` or `Metrics` element that the caller has opened, then closes that
+/// element.
 fn write_timed_switch(xml: &mut XmlWriter, time_element: &'static str, switch: TimedSwitch) {
     xml.text("Status", switch.status.as_str());
     if switch.has_minutes {

@@ -1,7 +1,7 @@
 //! Reads the XML documents that clients send.
 //!
 //! The caller opens the document and asks for one child after the other. For each child it calls [`Document::text`],
-//! [`Document::skip`], or [`Document::next_child`] again to read the children inside.
+//! [`Document::skip`], or [`Document::next_child`] again to read that child's own children.
 
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};

@@ -164,7 +164,7 @@ fn a_fragment_that_cannot_be_read_is_lost_only_if_the_error_lasts() {
     });
 }
 
-/// Returns the scrub of a disk with 9 MB in three segments.
+/// Returns a `DiskScrub` for a disk that holds 9 MB in three segments.
 async fn scrub_of(disk: &SimDisk, kv: &SimKv) -> DiskScrub {
     let store = open(disk, kv).await;
     for sequence in 1..=30 {

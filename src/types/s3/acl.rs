@@ -1,4 +1,4 @@
-//! The nouns of access control lists (ACLs): permissions, grantees, grants and canned ACLs.
+//! The types for access control lists (ACLs): permissions, grantees, grants and canned ACLs.
 
 use crate::CanonicalId;
 use crate::record::{record, record_choice, record_enum};

@@ -1,10 +1,11 @@
-//! The nouns of S3. Each has one type, which carries both its names in requests and its numbers in stored records.
+//! The basic concepts of S3, such as storage classes and ACL permissions. Each concept has one type. This type defines
+//! both the names that requests use and the numbers that stored records use.
 //!
 //! # Invariants
 //! The numbers are stored on disk, so they are never changed or reused.
 //!
 //! # Not here
-//! `cairn-s3` reads these nouns from headers and XML, and chooses the error for a bad value. `cairn-policy` decides
+//! `cairn-s3` reads these values from headers and XML, and chooses the error for a bad value. `cairn-policy` decides
 //! which requests an ACL allows.
 
 mod acl;

@@ -1,4 +1,4 @@
-//! The nouns that describe an object: its ETag, its standard headers and its retention. Also the ways in which a
+//! The types that describe an object: its ETag, its standard headers and its retention. Also the ways in which a
 //! request selects a version or sets a condition on it.
 
 use std::fmt;

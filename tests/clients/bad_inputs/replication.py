@@ -30,7 +30,7 @@ def with_destination(elements):
 
 
 def put(arena, rules, source=None, destination=None):
-    """Returns a PutBucketReplication. By default both of its buckets have versioning."""
+    """Returns a PutBucketReplication request. By default both the source and the destination have versioning."""
     rules = rules.replace("DESTINATION", destination or arena.ids["destination"])
     body = f"<ReplicationConfiguration><Role>role</Role>{rules}</ReplicationConfiguration>".encode()
     return arena.signed("PUT", path=f"/{source or arena.bucket}", query=[("replication", None)], body=body)

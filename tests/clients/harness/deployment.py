@@ -458,7 +458,7 @@ class Cluster(Deployment):
     def _end_all(self):
         self.daemon.kill()
         if (self.state / "cluster.json").is_file():
-            self.reload()  # a start that failed half-way may have left processes that we have not seen
+            self.reload()  # if the start failed half-way, cluster.json may list processes that we have not seen
         for process in self.description.get("processes", []):
             if process.get("pid") and pid_alive(process["pid"]):
                 os.kill(process["pid"], signal.SIGKILL)
@@ -480,8 +480,8 @@ def forbid_panics(paths):
 
 
 def forbid_missing_rights(paths):
-    """Fails if a log shows that a process made a call that its role does not allow. Without this check, tests would
-    miss refused calls of background work, which only tries again."""
+    """Fails if a log shows that a process made a call that its role does not allow. Background tasks just retry a
+    refused call, so without this check no test would notice the refusal."""
     for path in paths:
         refusals = [line for line in path.read_text("utf-8", "replace").splitlines() if "has no right to" in line]
         assert not refusals, f"{path}: {refusals[:3]}"

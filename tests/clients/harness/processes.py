@@ -42,8 +42,8 @@ def root_environment():
 
 
 def free_port():
-    """Returns a free TCP port of 127.0.0.1. It lies below the ports that the kernel gives to outgoing connections, so
-    that no client takes it while the server is stopped."""
+    """Returns a free TCP port of 127.0.0.1. The port is below the range that the kernel uses for outgoing connections,
+    so that no client takes it while the server is stopped."""
     while True:
         port = random.SystemRandom().randrange(15_000, 32_000)
         with socket.socket() as probe:

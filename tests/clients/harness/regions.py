@@ -55,7 +55,7 @@ def wait_for_object(s3, seconds=30, **request):
 
 
 class Regions:
-    """The stores `east` and `west`, and the wires `to_east` and `to_west` between them."""
+    """The stores `east` and `west`, and the TCP proxies `to_east` and `to_west` that carry the calls between them."""
 
     def __init__(self, east, west):
         self.east, self.west = east, west
@@ -111,7 +111,7 @@ class Regions:
         return administer(self.east, "replication", "verify", bucket, *options, check=False)
 
     def assert_equal(self, bucket, seconds=60):
-        """Waits until the bucket is in step. Fails unless both `verify` and the listings show equal buckets."""
+        """Waits until all changes are delivered. Fails unless both `verify` and the listings show equal buckets."""
         self.wait_in_step(bucket, seconds)
         verified = self.verify(bucket, "--deep")
         assert verified["equal"] and not any(direction["in_flight"] for direction in verified["directions"]), verified
@@ -124,8 +124,8 @@ def addresses_of(store):
 
 @contextlib.contextmanager
 def two_regions(work_directory, shown, east=SmallServer, west=SmallServer):
-    """Starts two stores of the given classes, and yields them as `Regions` that are not linked yet. While the stores
-    run, they are in the list `shown`, whose logs appear with a failed test."""
+    """Starts two stores of the given classes, and yields them as `Regions` that are not linked yet. Adds the stores to
+    the list `shown` while they run, so that pytest prints their logs if a test fails."""
     directory = Path(tempfile.mkdtemp(prefix="regions-", dir=work_directory))
     with contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, directory, ignore_errors=True)

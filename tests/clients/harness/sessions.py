@@ -1,5 +1,5 @@
-"""Creates boto3 clients from one shared session. A new session would parse the service model again, which takes 0.2 s
-of CPU: more than most tests need."""
+"""Creates boto3 clients from one shared session. Each new session would parse botocore's description of the API again.
+That takes 0.2 s of CPU, which is more than most tests take in total."""
 
 import threading
 

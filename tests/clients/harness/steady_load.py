@@ -18,8 +18,8 @@ from .signing import UNSIGNED, plain, sha256_hex
 
 KIB, MIB = 1024, 1024 * 1024
 REQUESTS_PER_SECOND = 55
-# With `--full-form`, a load fails if the store slows it down below this rate. The short forms do not check the rate,
-# because they share the processors with other tests.
+# With `--full-form`, the test fails if the store serves fewer requests per second than this. Without that option the
+# rate is not checked, because other tests use the processors at the same time.
 REQUESTS_PER_SECOND_MIN = 50
 REQUESTS_PER_WRITE = 5
 CLIENTS = 16

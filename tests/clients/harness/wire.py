@@ -29,7 +29,7 @@ class Wire:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def cut(self):
-        """Ends all connections, and ends new ones at once until `restore`."""
+        """Closes all connections. Until `restore` is called, also closes every new connection at once."""
         with self._lock:
             self._is_cut, sockets = True, list(self._sockets)
         for connection in sockets:
@@ -99,7 +99,7 @@ class Wire:
         end(target)
 
     def _take_turn(self, length):
-        """Counts the bytes, and returns the time at which the throttle lets them pass."""
+        """Counts `length` bytes against `bytes_per_second`, and returns the time at which they may be sent."""
         with self._lock:
             self.forwarded += length
             rate = self.bytes_per_second

@@ -52,8 +52,8 @@ pub(crate) fn runs_have_one_holder(metadata: &SimNode) -> Result<(), String> {
     compare(&named, &held.collect())
 }
 
-/// Checks that both maps are equal. For each run, `named` lists the versions and parts that refer to the run, and
-/// `held` has the holder that the run's own row names.
+/// Checks that both maps are equal. For each run, the map `named` lists the versions and parts that refer to the run.
+/// The map `held` has the holder that is stored in the run's own row.
 fn compare(named: &BTreeMap<Place, Vec<Holder>>, held: &BTreeMap<Place, Vec<Holder>>) -> Result<(), String> {
     if let Some((place, holders)) = named.iter().find(|(place, holders)| held.get(place) != Some(holders)) {
         return Err(format!("run {place:?} is referred to by {holders:?}, but its row names {:?}", held.get(place)));

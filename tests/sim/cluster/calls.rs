@@ -136,8 +136,8 @@ impl Breakpoint {
         self.0.released.send_replace(Release::Unchanged);
     }
 
-    /// Like [`Breakpoint::release`], but gives the held commands an unused request number, so that the shard does not
-    /// refuse them merely because their session has stopped waiting for the old number.
+    /// Like [`Breakpoint::release`], but gives the held commands an unused request number. Their session may have
+    /// stopped waiting for the old number, and the shard would then refuse them for that reason alone.
     pub(crate) fn release_renumbered(&self) {
         self.0.released.send_replace(Release::Renumbered);
     }

@@ -28,7 +28,8 @@ const AWAY_MAX_MS: u64 = 12_000;
 pub(crate) struct Losses<'a> {
     cluster: &'a SimCluster,
     random: Random,
-    /// A bucket whose objects never change. Its blobs give a lower bound on how many blobs a disk loss puts in danger.
+    /// A bucket whose objects never change. When a disk is lost, at least this bucket's blobs on that disk must be
+    /// counted as in danger.
     kept: BucketId,
     removed: BTreeSet<DiskId>,
 }

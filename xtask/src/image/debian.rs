@@ -116,7 +116,8 @@ impl Debian {
         fs::write(self.folder.join("apt/config"), self.apt_config())?;
         command::run(self.apt().args(["update", "--error-on=any"]))?;
         self.fetch(&[PROGRAM_PACKAGES, SHELL_PACKAGES].concat())?;
-        // The licence of GCC's libraries is a link into a package with a version in its name, such as gcc-12-base.
+        // The documentation folder of `libgcc-s1`, which has its licence, is a link into another package. That
+        // package's name contains a version, such as gcc-12-base, so read the name from the link.
         let gcc_base = fs::read_link(self.folder.join("root/usr/share/doc/libgcc-s1"))?;
         self.fetch(&[&gcc_base.to_string_lossy()])?;
         Ok(fs::remove_dir_all(self.folder.join("apt"))?)

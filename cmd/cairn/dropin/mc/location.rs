@@ -79,7 +79,8 @@ impl Location {
         })
     }
 
-    /// Returns whether listings of this folder skip `name`, because its path has a special file or a link to a folder.
+    /// Returns whether listings of this folder skip `name`, because some component of its path is a special file or a
+    /// symbolic link to a folder.
     pub(super) fn skips(&self, name: &str) -> bool {
         let Self::Local(folder) = self else { return false };
         let mut path = folder.clone();

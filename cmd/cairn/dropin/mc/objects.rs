@@ -112,7 +112,8 @@ pub(super) struct Mirror {
 impl Mirror {
     pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
         let (source, target) = (aliases.locate(&self.source)?, aliases.locate(&self.target)?);
-        // A mistyped source must not look like an empty one: `--remove` would empty the target.
+        // Fail if the source does not exist. If a mistyped source counted as empty, `--remove` would delete everything
+        // in the target.
         if !source.is_folder().await? {
             bail!("there is no folder `{source}`");
         }

@@ -89,8 +89,8 @@ impl Source {
                     && (bytes >= PART_BYTES || etag.as_bytes().contains(&b'-'))
                 {
                     let used: usize = headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-                    // Leave the header out if it would exceed the limit. Each `mc mirror` then sees the copy as
-                    // changed.
+                    // Leave the header out if the user metadata would then exceed its size limit. Each `mc mirror` then
+                    // sees the copy as changed.
                     if used + SOURCE_ETAG.len() + etag.len() <= METADATA_BYTES_MAX {
                         headers.insert(SOURCE_ETAG, etag.clone());
                     }

@@ -1,4 +1,5 @@
-//! `minio server`: translates MinIO's flags and variables, and runs `cairn server`. `CAIRN_*` variables set the rest.
+//! `minio server`: translates MinIO's flags and variables, and runs `cairn server`. All other settings come from the
+//! `CAIRN_*` variables.
 
 mod console;
 mod privileges;

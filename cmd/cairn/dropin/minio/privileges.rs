@@ -102,8 +102,8 @@ fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
     Ok(folder)
 }
 
-/// Returns the ordinary user who owns one of the directories, or else Cairn's own user. So a developer still owns the
-/// folder `./data` of a project.
+/// Returns the ordinary user who owns one of the directories, or else Cairn's own user. So if a developer mounts a
+/// project's folder `./data`, the developer remains its owner.
 fn owner_of(data: &[File]) -> Owner {
     let owned = data.iter().filter_map(|directory| directory.metadata().ok()).find(|metadata| metadata.uid() != 0);
     let (uid, gid) = owned.map_or((CAIRN_ID, CAIRN_ID), |metadata| (metadata.uid(), metadata.gid()));
@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn a_link_that_replaces_a_folder_is_not_followed() {
-        // Each chown clears this bit, so the test also works without root.
+        // The set-user-id bit. Every chown clears it, even if the owner stays the same. So the test can detect a chown
+        // without running as root.
         const SET_UID: u32 = 0o4000;
         let top = tempfile::tempdir().unwrap();
         let path = |name: &str| top.path().join(name);

@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::credentials::RootPair;
 
-/// Prefixes of variables with which the server refuses to start. Each comes with the harm that would follow if the
-/// variable were ignored.
+/// The server refuses to start if the name of a variable begins with one of these prefixes. Each prefix is paired with
+/// a description of the harm that ignoring the variable would do.
 const REFUSED: [(&str, &str); 4] = [
     ("MINIO_KMS_", "objects would not be encrypted with your keys (CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)"),
     ("MINIO_NOTIFY_", "no event would be delivered"),

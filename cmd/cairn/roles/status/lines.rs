@@ -50,7 +50,7 @@ impl Responses {
             && !self.is_catching_up(node, shard)
     }
 
-    /// Returns whether a healthy member still starts, or lacks many entries.
+    /// Returns whether a healthy member is still starting, or lags many log entries behind its leader.
     pub(super) fn is_catching_up(&self, node: NodeId, shard: ShardId) -> bool {
         let is_level = |status: &NodeStatus| {
             status.is_started && status.shards.iter().any(|theirs| theirs.shard == shard && !theirs.is_behind)

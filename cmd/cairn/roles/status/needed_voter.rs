@@ -1,8 +1,8 @@
 //! Keeps a starting metadata node unready while some shard needs it as a voter. A shard needs the node if it has too
 //! few working voters, and the node is not a voter yet.
 //!
-//! A node that replaces a wiped one holds nothing at first. If it were ready, Kubernetes' disruption budget would let a
-//! second voter stop (docs/decisions/950-ready-means-caught-up.md).
+//! A node that replaces a wiped one holds nothing at first. If it reported itself as ready, Kubernetes' disruption
+//! budget would allow a second voter to be stopped (docs/decisions/950-ready-means-caught-up.md).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -89,7 +89,8 @@ mod tests {
 
     use super::{NodeId, NodeStatus, Responses, ShardId, ShardsInNeed, may_need};
 
-    /// Returns the status of a node in a root shard with these voters, which node 1 leads. Node 11 may be a learner.
+    /// Returns the status of `node` as a member of a root shard that has these voters. Node 1 is the leader. Node 11
+    /// may be a learner.
     fn status(node: u64, voters: &[u64]) -> NodeStatus {
         let member =
             |id: &u64| MemberStatus { node: NodeId(*id), is_voter: voters.contains(id), ..MemberStatus::default() };

@@ -1,7 +1,7 @@
 //! Decides whether the cluster accepts writes, and whether a node may stop.
 //!
 //! The nodes are asked directly, because the healer's summary is some seconds old. Within those seconds another node
-//! may have stopped, and the summary would wrongly allow this one to stop too.
+//! may have stopped, and the summary would wrongly allow a second node to stop.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -25,7 +25,7 @@ pub(crate) use self::reference::reference;
 
 static VALUES: LazyLock<Values> = LazyLock::new(Values::default);
 
-/// Starts recording. Components that were built earlier record nothing.
+/// Starts recording metrics. Call this first: a component that was built before this call records nothing.
 pub(crate) fn start(clock: &Clock, role: &'static str) -> Result<()> {
     metrics::set_global_recorder(&*VALUES).map_err(|error| anyhow!("cannot record metrics: {error}"))?;
     gauges::enable();

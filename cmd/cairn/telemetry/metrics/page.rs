@@ -13,7 +13,7 @@ pub(crate) struct Page(BTreeMap<String, BTreeMap<Labels, Value>>);
 
 enum Value {
     Number(f64),
-    /// Each bucket has its upper bound, and the number of values between this bound and the one before.
+    /// Each bucket is a pair: its upper bound, and the number of values between the previous bound and this one.
     Histogram {
         buckets: Vec<(String, u64)>,
         sum: f64,

@@ -1,12 +1,12 @@
-//! The two lists of other buckets that a bucket has, and `replication accept`.
+//! Implements `replication accept`, and the two lists in which a bucket names the other buckets that it trusts.
 //!
-//! A bucket's *sources* may deliver versions to it. The buckets that have its *consent* may also ask it to turn
-//! versioning on and to write the rule for the way back. The second list exists because that rule lets the other region
-//! read the bucket.
+//! The first list holds the bucket's *sources*: they may deliver versions to it. The second list holds the buckets that
+//! have its *consent*: they may also ask it to turn versioning on, and to add a rule that replicates back to them. This
+//! needs a separate permission, because such a rule lets the other region read the bucket.
 //!
 //! # Invariants
-//! A linked region gets a place on these lists in three ways only: this cluster's administrator grants it, the region
-//! creates the bucket, or both buckets belong to the same carried account.
+//! A bucket of a linked region gets on these lists in three ways only: this cluster's administrator adds it, the linked
+//! region creates the bucket that has the lists, or both buckets belong to the same carried account.
 
 use cairn_catalog::command::{SetBucketDocument, VersionCheck};
 use cairn_catalog::reply::Refusal;
@@ -54,8 +54,9 @@ impl Perform for AcceptReplication {
             list_source(gateway, pair, &owner, |_| Acceptance::Agreed).await?;
         } else {
             set_consent(gateway, pair, false).await?;
-            // The rules of a bucket that the region has created are the region's work. They go before the entry of the
-            // creator, which keeps root from mistaking the bucket for its own.
+            // If the other region created this bucket, it also asked for the rules that replicate to it, so remove
+            // them. Do that before removing the `Creator` entry below: as long as that entry exists, root cannot
+            // mistake the bucket for one of its own.
             if bucket.sources().find(&there).is_some_and(|listed| listed.acceptance == Acceptance::Creator) {
                 let remove = |rules: &mut Rules| {
                     rules.remove(&there);
@@ -77,13 +78,13 @@ pub(super) async fn owner_of(gateway: &Gateway, address: &BucketAddress) -> Resu
     described.map(|bucket| bucket.owner).ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
 }
 
-/// Returns whether `other` has the consent of `bucket`. Within one cluster every bucket has, because the
-/// administrator of both buckets is the same.
+/// Returns whether `other` has the consent of `bucket`. Two buckets of the same cluster always have each other's
+/// consent, because they have the same administrator.
 pub(super) fn has_consent(bucket: &LocalBucket, other: &BucketAddress) -> bool {
     other.cluster == bucket.address.cluster || consents_of(bucket).buckets.contains(other)
 }
 
-/// A missing or unreadable document lists nothing.
+/// Reads the buckets that have the consent of `bucket`. A missing or unreadable document counts as an empty list.
 fn consents_of(bucket: &LocalBucket) -> Consents {
     bucket.document(CONSENTS_DOCUMENT).and_then(|bytes| Consents::decode(bytes.clone()).ok()).unwrap_or_default()
 }
@@ -101,7 +102,8 @@ pub(super) async fn set_consent(gateway: &Gateway, pair: Pair<'_>, is_given: boo
     .await
 }
 
-/// Lists `pair.there` as a source of `pair.here`. `acceptance` gets the present acceptance of that bucket and owner.
+/// Lists `pair.there` as a source of `pair.here`. The function `acceptance` chooses the `Acceptance` of the new entry.
+/// Its argument is the present `Acceptance`, if that bucket is already listed with the same owner.
 pub(super) async fn list_source(
     gateway: &Gateway,
     pair: Pair<'_>,
@@ -116,7 +118,7 @@ pub(super) async fn list_source(
 }
 
 /// Lists `pair.there` as a source of `pair.here`, because its region has asked for that. The entry is stored only if
-/// the consent still stands, so it cannot slip in after a revocation.
+/// the consent is still in force, so a request that races with a revocation cannot add the source again.
 pub(super) async fn list_asking_source(
     gateway: &Gateway,
     pair: Pair<'_>,
@@ -125,19 +127,22 @@ pub(super) async fn list_asking_source(
     change_source(gateway, pair, |bucket, _| asked_entry(bucket, pair.there, owner)).await
 }
 
-/// Returns the entry that `other` has among the sources of `bucket` after it has asked for one.
+/// Returns the entry to store when `other` asks to be a source of `bucket`. Without consent, that is the present entry,
+/// if any.
 fn asked_entry(bucket: &LocalBucket, other: &BucketAddress, owner: &CanonicalId) -> Option<AcceptedSource> {
     let known = bucket.sources().find(other).cloned();
     if !has_consent(bucket, other) {
         return known;
     }
-    // A region cannot adopt a bucket that it has created, not even by naming another owner.
+    // If the asking region created this bucket, its entry stays `Creator`, even if it names another owner. The region
+    // must not be able to change its own entry to `Agreed`.
     let is_creator = known.is_some_and(|known| known.acceptance == Acceptance::Creator);
     let acceptance = if is_creator { Acceptance::Creator } else { Acceptance::Agreed };
     Some(AcceptedSource { bucket: other.clone(), owner: owner.clone(), acceptance, ..Default::default() })
 }
 
-/// Gives a standby all rights of a source, because this cluster's administrator hands the bucket over to it.
+/// Turns `there` from a standby (a destination that may send versions back only after a failover) into a full source of
+/// `here`. Called when this cluster's administrator hands the bucket over to the region of `there`.
 pub(crate) async fn agree_to_standby(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -179,7 +184,8 @@ fn stored_list(name: &str, list: &impl Record, length: usize) -> Result<SetBucke
     Ok(SetBucketDocument { sub_resource: name.to_owned(), document, ..Default::default() })
 }
 
-/// Counts `pair.here` among the buckets that the region of `pair.there` creates for root. Each has a region document.
+/// Counts `pair.here` towards the limit on buckets that the region of `pair.there` may create in this cluster's root
+/// account. Each counted bucket is recorded in a region document.
 ///
 /// Near the limit, creations that run at the same time may all be refused. Their documents stay for a while, because
 /// another creation of the same name may depend on them.
@@ -191,11 +197,12 @@ pub(super) async fn count_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<
     let (session, any) = (gateway.objects().session(), VersionCheck::Any);
     let stored = session.put_region_document(&creation_name(pair), any, pair.here.encode(), deadline(gateway)).await;
     stored.map_err(AdminError::Catalog)?;
-    // Of two creations that run at the same time, at least one sees the other now.
+    // Check again, now that our document is stored. If two creations run at the same time, at least one of them sees
+    // the document of the other.
     require_room(gateway, pair).await
 }
 
-/// Checks that the other buckets in the count of [`count_creation`] leave room for `pair.here`.
+/// Checks that the limit allows `pair.here` in addition to the other buckets that [`count_creation`] has counted.
 async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
     let others = gateway.metadata().region_documents(&creations_prefix(pair), deadline(gateway)).await;
     let (mut others, own_name) = (others.map_err(AdminError::Catalog)?, creation_name(pair));
@@ -204,7 +211,8 @@ async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminErro
     if count < CREATED_BUCKETS_MAX {
         return Ok(());
     }
-    // Deleted buckets, and creations that have failed, count no longer. A young entry may belong to a running creation.
+    // Remove the entries whose buckets were deleted or never created. Skip recent entries, because their buckets may be
+    // being created right now.
     let (session, now) = (gateway.objects().session(), gateway.context().clock.wall());
     others.retain(|entry| now.since(entry.row.modified) > CREATION_COUNTED_MIN);
     for entry in others {

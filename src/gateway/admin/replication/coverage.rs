@@ -1,5 +1,5 @@
-//! Tells an administrator what replication does not give to the other region: versions that no rule selects, and
-//! buckets that their owner could not use there.
+//! Finds out what would be missing in the other region after a failover, so that the administrator can be warned:
+//! versions that no rule selects, and buckets that their owner could not use there.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ use crate::admin::error::AdminError;
 use crate::gateway::Gateway;
 use crate::limits::BUCKETS_PER_QUERY;
 
-/// Describes the kinds of versions that the rules leave out. The bucket need not have such versions.
+/// Describes the kinds of versions that the rules leave out. Looks only at the rules, so the bucket may have no such
+/// versions.
 pub(in crate::admin) fn left_out(selection: &Selection) -> Vec<String> {
     let takes_every_key = |filter: &RuleFilter| {
         let RuleFilter { prefixes, tags, excluded_prefixes, excluded_tags, .. } = filter;
@@ -55,15 +56,16 @@ pub(in crate::admin) async fn buckets_of(
     Ok(buckets)
 }
 
-/// Returns the buckets of `region` to which `replication enable` has tied `bucket`. Only `enable` both writes a rule
-/// and accepts the rule's destination as a source.
+/// Returns the buckets of `region` that `replication enable` has made destinations of `bucket`. Such a bucket is both
+/// the destination of a rule and an accepted source, and only `enable` sets up both.
 pub(super) fn enabled_destinations(bucket: &LocalBucket, region: ClusterId) -> Vec<BucketAddress> {
     let sources = bucket.sources().sources.into_iter().map(|source| source.bucket);
     sources.filter(|other| other.cluster == region && bucket.route_to(other).is_some()).collect()
 }
 
-/// Checks that an account will own the replicas of its buckets when it is carried to `region`. Replicas that were made
-/// before belong to another account, and a bucket never changes its owner.
+/// Refuses to carry an account to `region` if `replication enable` has already given one of its buckets a destination
+/// there. That destination belongs to another account, and a bucket never changes its owner. So the carried account
+/// would not own its replicas.
 pub(in crate::admin) async fn require_no_earlier_replicas(
     by: &Administrator,
     account: &NamedAccount,
@@ -100,7 +102,8 @@ pub(in crate::admin) async fn owner_problem(
     explain_other_owner(gateway, pair, &owner.row.name).await.map(Some)
 }
 
-/// As [`owner_problem`], but an account that is not carried has no problem: nobody expects it to work in both regions.
+/// As [`owner_problem`], but returns `None` if the owner is not a carried account: nobody expects such an account to
+/// work in both regions.
 pub(super) async fn carried_owner_problem(
     gateway: &Gateway,
     bucket: &LocalBucket,
@@ -121,7 +124,7 @@ pub(super) async fn carried_owner(gateway: &Gateway, pair: Pair<'_>) -> Result<O
     Ok(is_known_there.then(|| owner.digits.clone()))
 }
 
-/// Returns whether the region of `there` says that this bucket has no rule to `here`.
+/// Asks the region of `there` whether `there` replicates to `here`. Returns true if the region answers no.
 pub(in crate::admin) async fn lacks_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,

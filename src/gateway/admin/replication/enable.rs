@@ -42,7 +42,7 @@ pub(super) struct Preparation {
     object_lock: bool,
     /// Whether the source has turned ACLs off.
     owner_enforced: bool,
-    /// Whether the destination will be asked for the rule back.
+    /// Whether the destination will be asked to add a rule that replicates back to the source.
     two_way: bool,
 }
 
@@ -76,8 +76,8 @@ impl Perform for EnableReplication {
         let paired = pair_prepared(gateway, pair, mode, &options).await;
         paired.map_err(|error| error.after(format!("bucket {destination} is ready to receive")))?;
         if is_remote && is_shared_with(gateway, &source.row.owner, &there).await? {
-            // Copy the bucket's configuration now, or an immediate `verify` would find a difference. If this fails,
-            // the replicator's next round copies it.
+            // Copy the bucket's configuration to the other region now. Otherwise an immediate `verify` would find a
+            // difference. If this fails, the replicator's next round copies it.
             let _ = failover::repair_identities(gateway, there.cluster).await;
         }
         let owner_problem = carried_owner_problem(gateway, &source, &there).await;
@@ -126,8 +126,9 @@ async fn pair_prepared(
     }
 }
 
-/// Returns the address of the bucket that `choice` pairs with `bucket`. Unless the choice names a namespace, the other
-/// bucket is in the same namespace if the other cluster has the same owner, and else in the default namespace.
+/// Returns the address of the bucket that `choice` pairs with `bucket`. The choice may name the other bucket's
+/// namespace. If it does not, the namespace is that of `bucket` if the owner of `bucket` also exists in the other
+/// cluster, and otherwise the default namespace.
 pub(super) async fn other_address(
     gateway: &Gateway,
     bucket: &LocalBucket,
@@ -162,7 +163,7 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
     };
     let is_same_owner = bucket.row.owner == owner && is_shared_with(gateway, &owner, pair.there).await?;
     let has_consent = is_same_owner || has_consent(&bucket, pair.there);
-    // A source without consent gets nothing that it does not have already.
+    // Without consent, the request succeeds only if everything that it asks for is already set up.
     let sources = bucket.sources();
     let has_everything = sources.accepts(pair.there)
         && sources.find(pair.there).is_some_and(|listed| listed.owner == owner)
@@ -175,7 +176,8 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
         let name = bucket_text(pair.here);
         return Err(AdminError::Refused(format!("the source has object lock: turn it on for bucket '{name}' too")));
     }
-    // Any other consent is stored already. Storing it again could undo a revocation that has come in between.
+    // Store the consent only if it follows from having the same owner. In the other cases it is stored already, and
+    // storing it again could undo a revocation that was made meanwhile.
     if is_same_owner {
         set_consent(gateway, pair, true).await?;
     }
@@ -188,13 +190,14 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
     recorded.map(|_| false).map_err(AdminError::Catalog)
 }
 
-/// Returns whether the region of `other` may pair it with `bucket`. A move then makes `bucket` replicate to `other`,
-/// so `bucket` must do that already, or have agreed to it.
+/// Returns whether the region of `other` may pair `other` with `bucket`. Once they are paired, a failover can make
+/// `bucket` replicate to `other`. So `bucket` must replicate to `other` already, or have given its consent.
 pub(crate) fn may_pair(bucket: &LocalBucket, other: &BucketAddress) -> bool {
     bucket.sources().accepts(other) && (has_consent(bucket, other) || bucket.route_to(other).is_some())
 }
 
-/// Keeps the region of `pair.there` from making `pair.here` replicate to it. A source may go on delivering.
+/// Withdraws the consent, so that the region of `pair.there` can no longer make `pair.here` replicate to it. If
+/// `pair.there` is a source, it may still deliver versions.
 pub(super) async fn withdraw_consent(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
     set_consent(gateway, pair, false).await
 }
@@ -210,7 +213,8 @@ async fn consent_needed(gateway: &Gateway, pair: Pair<'_>) -> Result<AdminError,
     )))
 }
 
-/// Creates a destination. It belongs to the source's owner if this cluster shares that account, and else to root.
+/// Creates a destination. It belongs to the source's owner if that account also exists in this cluster, and otherwise
+/// to root.
 async fn create(
     gateway: &Gateway,
     pair: Pair<'_>,
@@ -226,7 +230,8 @@ async fn create(
         let text = format!("bucket '{name}' does not exist, and is outside the namespace of its future owner");
         return Err(AdminError::Refused(text));
     }
-    // The deadline begins before the bucket is counted, so the creation cannot outlast its place in the count.
+    // Fix the deadline before `count_creation` records the bucket. Then the creation ends before that record is old
+    // enough to be removed as a failed creation.
     let deadline = deadline(gateway);
     if !is_shared {
         count_creation(gateway, pair).await?;
@@ -287,8 +292,8 @@ pub(super) async fn add_asked_rule(gateway: &Gateway, pair: Pair<'_>, options: &
 /// Makes a bucket of this cluster replicate its new versions to `there`, unless it has a rule for `there` already. The
 /// other region is not called, so this works during a takeover.
 ///
-/// Returns whether the bucket has a rule now. The other region can cause a move at any time, so a bucket gets a new
-/// rule only if [`may_get_rule`] says so.
+/// Returns whether the bucket has a rule now. The other region can trigger this function at any time, by a handover or
+/// takeover. So the bucket gets a new rule only if [`may_get_rule`] allows it.
 pub(crate) async fn add_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -306,16 +311,16 @@ pub(crate) async fn add_return_rule(
     add_rule_with_consent(gateway, Pair { here, there }, &RuleOptions { deletes, ..RuleOptions::default() }).await
 }
 
-/// Returns whether the region of `other` may make `bucket` replicate to it. A source of the same carried account counts
-/// as having consent, because its region has the account's keys anyway.
+/// Returns whether the region of `other` may make `bucket` replicate to it. A source that belongs to the same carried
+/// account as `bucket` needs no explicit consent, because its region has the account's keys anyway.
 async fn may_get_rule(gateway: &Gateway, bucket: &LocalBucket, other: &BucketAddress) -> Result<bool, AdminError> {
     let owner = &bucket.row.owner;
     let is_same_owner = bucket.sources().find(other).is_some_and(|listed| listed.owner == *owner);
     Ok(has_consent(bucket, other) || (is_same_owner && is_shared_with(gateway, owner, other).await?))
 }
 
-/// Adds a rule if [`may_get_rule`] allows it, and returns whether it does. The rule is stored only if the bucket is
-/// unchanged since the check, so it cannot slip in after a revocation.
+/// Adds a rule if [`may_get_rule`] allows it, and returns whether it was allowed. The rule is stored only if the bucket
+/// is unchanged since the check, so a request that races with a revocation cannot add the rule.
 async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &RuleOptions) -> Result<bool, AdminError> {
     for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
         let bucket = existing_bucket(gateway, pair.here).await?;
@@ -356,7 +361,8 @@ async fn add_rule(gateway: &Gateway, bucket: &LocalBucket, rule: NewRule) -> Res
     change_rules(gateway, bucket, |rules: &mut Rules| insert_rule(rules, bucket, rule.clone())).await
 }
 
-/// The owner of the rule's destination is taken from the list of sources, because the other region may be away.
+/// Adds `rule` to `rules`, with the expected owner of its destination. That owner is taken from the bucket's list of
+/// sources, because the other region may be unreachable.
 fn insert_rule(rules: &mut Rules, bucket: &LocalBucket, rule: NewRule) -> Result<(), S3Error> {
     let destination = rule.destination.clone();
     rules.add(rule)?;
@@ -384,7 +390,8 @@ async fn turn_versioning_on(gateway: &Gateway, address: &BucketAddress) -> Resul
         if settings == bucket.row.settings {
             return Ok(None);
         }
-        // The document of a suspended bucket would go on saying "Suspended".
+        // Also remove the bucket's versioning document. If versioning was suspended, that document would still say
+        // "Suspended".
         let sub_resource = BucketConfiguration::Versioning.parameter().to_owned();
         Ok(Some(SetBucketDocument { sub_resource, settings: Some(settings), ..Default::default() }))
     })

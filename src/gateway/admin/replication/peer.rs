@@ -4,7 +4,8 @@
 //! any number of spaces. The spaces show the caller that a slow request is still being worked on.
 //!
 //! # Invariants
-//! The other bucket of a request is always in the calling region. So a region cannot act for a third one.
+//! A request names two buckets: one in the called region, and one that is always taken to be in the calling region. So
+//! a region cannot act for a third region.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -40,20 +41,21 @@ struct Request {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Task {
-    /// Make the bucket ready to receive. The answer says whether the bucket was created.
+    /// Make the bucket ready to receive replicas. The answer says whether the bucket was created.
     Prepare(Preparation),
-    /// Write the rule that leads to the caller's bucket. The answer is `null`.
+    /// Add a rule that replicates the bucket to the caller's bucket. The answer is `null`.
     AddRule(RuleOptions),
     /// Do one step of comparing the bucket with its replicas in the caller's bucket. The answer is the new progress, or
     /// `null` if there is no such rule.
     Compare { options: ComparisonOptions, progress: Progress },
-    /// The answer is the canonical id of the bucket's owner, or `null` unless that account is carried over the link.
+    /// The answer is the canonical id of the bucket's owner if that account is carried over the link. Otherwise it is
+    /// `null`.
     CarriedOwner,
     /// The answer says whether the bucket replicates to the caller's bucket.
     HasRule,
 }
 
-/// Two buckets of a task.
+/// The two buckets that a task is about.
 #[derive(Clone, Copy)]
 pub(super) struct Pair<'a> {
     /// The bucket of this cluster.
@@ -62,7 +64,7 @@ pub(super) struct Pair<'a> {
     pub(super) there: &'a BucketAddress,
 }
 
-/// Has a task performed for the bucket `pair.there`, by the cluster that holds this bucket.
+/// Asks the cluster that holds the bucket `pair.there` to perform `task` on that bucket.
 pub(super) async fn ask<T: DeserializeOwned>(gateway: &Gateway, pair: Pair<'_>, task: Task) -> Result<T, AdminError> {
     let replication = gateway.replication();
     let answer = if pair.there.cluster == replication.cluster {
@@ -95,7 +97,7 @@ fn not_understood(error: serde_json::Error) -> AdminError {
     AdminError::Link(LinkError::IncompatibleRelease(text))
 }
 
-/// Answers the calls that the administrators of linked regions cause.
+/// Answers the calls that a linked region makes when its administrator runs a `replication` command.
 pub(crate) struct PeerService(Gateway);
 
 impl PeerService {

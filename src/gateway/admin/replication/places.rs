@@ -70,7 +70,8 @@ pub(super) async fn named_bucket(gateway: &Gateway, text: &str) -> Result<Arc<Lo
 }
 
 impl BucketReference {
-    /// Names a bucket. A region that is no longer linked is named by its cluster id.
+    /// Returns the names of a bucket and its region. If the region is no longer linked, its cluster id serves as its
+    /// name.
     pub(super) async fn of(gateway: &Gateway, address: &BucketAddress) -> Result<Self, AdminError> {
         let (replication, bucket) = (gateway.replication(), bucket_text(address));
         if address.cluster == replication.cluster {
@@ -87,7 +88,7 @@ impl BucketReference {
 }
 
 impl RouteChoice {
-    /// Returns the buckets among `others` that this choice names, without repeats.
+    /// Filters `others` by this choice's `region` and `other_bucket`, and removes duplicates.
     pub(super) async fn among(
         &self,
         gateway: &Gateway,

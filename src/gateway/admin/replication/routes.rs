@@ -106,11 +106,12 @@ async fn act(
     match action {
         RouteAction::Pause | RouteAction::Resume => change_rules(gateway, bucket, edit).await,
         RouteAction::Disable => {
-            // The rule goes late: while it exists, the command can be repeated.
+            // Remove the rule only after the consent and the pair. As long as the rule exists, an interrupted command
+            // can be repeated.
             withdraw_consent(gateway, Pair { here: &bucket.address, there: destination }).await?;
             failover::unpair_bucket(gateway, &bucket.address, destination).await?;
             change_rules(gateway, bucket, edit).await?;
-            // While the rule existed, the other region could pair the buckets again.
+            // Unpair a second time: until the rule was removed, the other region could have paired the buckets again.
             Ok(failover::unpair_bucket(gateway, &bucket.address, destination).await?)
         }
         RouteAction::Resync => {
@@ -127,7 +128,8 @@ impl Perform for ListReplicationFailures {
         self.routes.to_string()
     }
 
-    /// Returns one page of the first reader that has rows at or after the position.
+    /// Returns one page of set-aside changes, starting at `self.after`. A page comes from a single reader: the next one
+    /// that has such changes.
     async fn perform(self, by: &Administrator) -> Result<ReplicationFailureList, AdminError> {
         let (gateway, start) = (&by.gateway, self.after.unwrap_or_default());
         let bucket = named_bucket(gateway, &self.routes.bucket).await?;

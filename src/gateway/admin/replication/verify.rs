@@ -1,5 +1,5 @@
 //! `replication verify`. A comparison always runs in the cluster of its source, because only the source knows its rules
-//! and its undelivered changes. So the direction that leads to this cluster is compared by the other region.
+//! and its undelivered changes. So if the source is in another region, that region is asked to do the comparison.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
     bucket.routes.iter().map(|route| route.destination.clone()).collect()
 }
 
-/// Returns the buckets that may have a rule that leads to `bucket`.
+/// Returns the buckets that may replicate to `bucket`.
 fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
     destinations(bucket).into_iter().chain(bucket.sources().sources.into_iter().map(|source| source.bucket)).collect()
 }
@@ -73,7 +73,8 @@ impl Perform for VerifyReplication {
     }
 }
 
-/// Compares one direction from start to end, and changes nothing. Either bucket may be in another region.
+/// Runs a whole comparison of one source with one destination, and changes nothing. Either bucket may be in another
+/// region.
 pub(crate) async fn verify_direction(
     gateway: &Gateway,
     source: &BucketAddress,
@@ -113,7 +114,8 @@ pub(super) enum Asker {
     OtherRegion,
 }
 
-/// Does one step of comparing `pair.here` with its replicas. Returns `None` if no rule leads to `pair.there`.
+/// Does one step of comparing `pair.here` with its replicas. Returns `None` if no rule has `pair.there` as its
+/// destination.
 pub(super) async fn step(
     gateway: &Gateway,
     pair: Pair<'_>,

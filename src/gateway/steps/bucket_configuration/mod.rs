@@ -86,8 +86,8 @@ impl Change {
     }
 
     /// Returns whether clients may make this change even in a region that copies the bucket's configuration from the
-    /// owner's home region. Versioning and the replication rules are exempt, because each region needs its own to
-    /// replicate.
+    /// owner's home region. Versioning and the replication rules are exempt, because each region must set them for
+    /// itself in order to replicate.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
             DocumentChange::SettingsOnly => false,

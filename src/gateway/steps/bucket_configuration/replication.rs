@@ -35,9 +35,9 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
     Ok(Change::rules(rules))
 }
 
-/// Requires the right to replicate into each destination, unless the caller is the account that owns the source, not
-/// one of its users. Rules write with the rights of the source's owner, so another caller could otherwise borrow these
-/// rights.
+/// Checks that the caller has the right to replicate into each destination. Replication writes with the rights of the
+/// source's owner, so another caller could otherwise gain these rights by adding a rule. The owning account itself is
+/// not checked, but its users are.
 async fn require_rights_at_destinations(
     exchange: &Exchange,
     source: &AuthorisedBucket,
@@ -58,8 +58,8 @@ async fn require_rights_at_destinations(
     Ok(())
 }
 
-/// Returns the access configuration of a rule's destination. Only the name of a bucket in another region is known. Such
-/// a bucket is treated as private, so that the caller's own policies decide.
+/// Returns the access configuration of a rule's destination. For a bucket in another region, only its name is known
+/// here. Such a bucket is treated as private, so that the caller's own policies decide.
 async fn access_at_destination(
     exchange: &Exchange,
     source: &AuthorisedBucket,

@@ -1,6 +1,6 @@
 //! Compares the buckets with the history: a few times a second while the clients write, and once more at the end.
 //!
-//! A check of the end alone would be weak. A comparison mends a lost change, and a repeated delete removes a version
+//! A check of the end alone would be weak. A comparison repairs a lost change, and a repeated delete removes a version
 //! that came back. So the audits catch a broken promise while it is broken.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ const VERSIONS_MAX: u32 = 1_000;
 /// the newest version of each key is its latest.
 pub(super) async fn audit_bucket(bucket: &Bucket, history: &SharedHistory) -> Result<(), Failure> {
     let (view, address) = (view_of(bucket).await?, &bucket.address);
-    // Only what was known before the read must show in the read.
+    // The read must show only the facts that the history had before the read began, so copy the history first.
     let before = history.lock().of(address).clone();
     let rows = read_rows(bucket, &view, history).await?;
     for name in before.held.iter().filter(|name| !rows.contains_key(name)) {
@@ -54,7 +54,8 @@ pub(super) async fn audit_bucket(bucket: &Bucket, history: &SharedHistory) -> Re
 /// Checks G1: the destination has every change that the cursor has passed, unless the change is set aside or lies in
 /// a gap. Also checks E9: the feed keeps the rows after the cursor.
 ///
-/// The order of the reads matters. Each one can only show more than the one before it has promised.
+/// The order of the reads matters. Whatever one read says has happened, the later reads must show. They may also show
+/// more.
 pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: &SharedHistory) -> Result<(), Failure> {
     let Some(covers_existing) = history.lock().of(&source.address).rules.get(&destination.address).copied() else {
         return Ok(());

@@ -94,8 +94,8 @@ impl Client<'_> {
         Ok((self.bucket.objects().put(view, put, &staged).await?, body))
     }
 
-    /// Uploads a version that has parts, which makes it travel beside the feed. S3 allows a short part only as the last
-    /// one, so a single part keeps the runs cheap.
+    /// Uploads a version that has parts, so that the replicator sets it aside and ships it on its own. S3 allows a
+    /// short part only as the last one, so a single part keeps the runs cheap.
     async fn put_in_parts(&mut self, view: &BucketView, key: &ObjectKey) -> Result<(Published, Vec<u8>), Failure> {
         let (objects, meta, number) = (self.bucket.objects(), self.meta(), 1 + self.random.below(9) as u16);
         let new = NewUpload { key: key.clone(), initiator: meta.owner.clone(), meta, checksum: None };

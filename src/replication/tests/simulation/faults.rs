@@ -1,5 +1,5 @@
 //! The faults of a run. Each kind has its own timeline, so faults overlap. A seed leaves out some kinds, because one
-//! fault can hide the harm of another: the comparison after a resync, for example, mends every lost change.
+//! fault can hide the harm of another: the comparison after a resync, for example, repairs every lost change.
 
 use std::time::Duration;
 

@@ -66,7 +66,8 @@ impl History {
                     (name, !matches!(item.body, ItemBody::ChangeOnly))
                 }
             };
-            // A bucket may speak about a replica only to its source, and only if a client has changed the replica.
+            // A bucket may send an item about a replica only to the replica's source, and only if a client has changed
+            // the replica.
             if name.order.region != region_of(source) {
                 let is_own_change = !can_create && self.of(source).touched.contains(&name);
                 let goes_to_source = name.order.region == region_of(destination);
@@ -83,7 +84,8 @@ impl History {
 }
 
 impl BucketHistory {
-    /// Expects no more of the bucket than `earlier` does. Returns the versions that clients have deleted since then.
+    /// Resets the expectations about this bucket to those of `earlier`. Returns the versions that clients have deleted
+    /// since then.
     pub(super) fn forget_since(&mut self, earlier: Self) -> BTreeSet<VersionName> {
         let forgotten = &self.deleted - &earlier.deleted;
         *self = Self { touched: std::mem::take(&mut self.touched), ..earlier };

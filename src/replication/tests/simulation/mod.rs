@@ -142,7 +142,8 @@ impl Stage {
     async fn strand_a_replica(&mut self) {
         let (east, archive) = (&self.east, &self.archive);
         east.add_rule(archive).await;
-        // The bug that misses the first writes after a rule must show in the run, and not here.
+        // Wait for the reader, so that the planted bug that misses the first writes after a rule shows later in the
+        // run, and not during this setup.
         Context::current().clock.sleep(2 * PLANTED_READER_DELAY).await;
         let name = east.put("stranded", b"the only copy").await;
         east.shipper(archive).await.ship(&[created(&name)]).await.unwrap();

@@ -53,9 +53,11 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
         audit_bucket(bucket, &stage.history).await.unwrap();
     }
     let (mut east, mut west) = (list(&stage.east).await, list(&stage.west).await);
-    // A comparison does not notice a lost change that gave an attribute the value which it had already.
+    // A comparison does not notice a lost change that set an attribute to the value which it already had. Only the
+    // stamps differ then, so ignore them.
     east.values_mut().chain(west.values_mut()).for_each(|state| state.stamps = Stamps::default());
-    // East has these versions again. A comparison names them, and neither removes them nor sends them to west.
+    // East has forgotten some deletes, and so has those versions again. A comparison reports them, and neither removes
+    // them nor sends them to west.
     for name in east.keys().chain(west.keys()).filter(|name| !forgotten_deletes.contains(name)) {
         assert_eq!(east.get(name), west.get(name), "G2 convergence is broken: east and west differ in {name:?}");
     }

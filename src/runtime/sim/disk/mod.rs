@@ -10,8 +10,9 @@
 //! covers writes that ended before the sync was called, but not writes made during the sync. After a failed sync the
 //! affected data is lost for good, even if a later sync succeeds, as on Linux.
 //!
-//! # Crash A step is a call that writes, syncs or changes a name. [`SimDisk::cut_power_at_step`] cuts the power in the
-//! middle of a step. The effects of this call stay unsynced. The call fails, and so do all later calls until
+//! # Crash
+//! A step is a call that writes, syncs or changes a name. [`SimDisk::cut_power_at_step`] cuts the power in the middle
+//! of a step. The effects of this call stay unsynced. The call fails, and so do all later calls until
 //! [`SimDisk::crash`] decides which data survives. [`SimDisk::fork`] copies the device, so that a test can try every
 //! possible outcome of the same crash.
 

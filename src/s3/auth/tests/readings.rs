@@ -197,7 +197,7 @@ fn check_meaning(
     (request, scheme, changes): (Request, Scheme, Vec<Change>),
     verifies: impl Fn(&Request) -> bool,
 ) -> Result<(), TestCaseError> {
-    // If `Content-Type` was not signed, SigV4 lets the sender add it, so that change is skipped.
+    // SigV4 lets the sender add a `Content-Type` header that was not signed. The test therefore skips this change.
     let is_v4 = matches!(scheme, Scheme::HeaderV4 | Scheme::QueryV4);
     let is_type_free = is_v4 && !request.headers.contains_key("content-type");
     let is_free = |change: &Change| matches!(change, Change::AddHeader("content-type", _)) && is_type_free;

@@ -84,8 +84,8 @@ fn route(
     parameters: RequestParameters<'_>,
 ) -> Result<Routed, S3Error> {
     let mut request = RouteRequest { method: head.method, sub_resource: None, parameters };
-    // A path of the control API could also name an object in the bucket `v20180820`. The header tells the two apart,
-    // because no operation on objects has it.
+    // A path of the control API could also name an object in the bucket `v20180820`. The header `x-amz-account-id`
+    // tells the two apart, because no operation on objects uses that header.
     if parameters.headers.has("x-amz-account-id")
         && let Some(path) = control_path(head.path)
     {
@@ -190,7 +190,8 @@ fn no_route(request: RouteRequest<'_>, path: &RequestPath) -> S3Error {
     if !is_s3_method || request.sub_resource.is_none() {
         return method_not_allowed(method, resource);
     }
-    // Every GET of an object reports a malformed version id first, whatever its sub-resource.
+    // For a GET of an object with any sub-resource, the error for a malformed version id takes precedence over
+    // `NotImplemented`.
     let is_object_get = *method == Method::GET && matches!(resource, Resource::Object { .. });
     match request.parameters.version_id() {
         Err(malformed) if is_object_get => malformed,

@@ -13,7 +13,8 @@ pub enum RequestPath {
 
 /// One kind of path, as an operation's parser receives it.
 pub trait RoutedResource: Sized {
-    /// Takes the path if it is of this kind. Otherwise gives the path back, for the next route.
+    /// Converts the path to `Self` if it is of this kind. Otherwise returns the path as the error, so that the router
+    /// can try the next route.
     fn take(path: RequestPath) -> Result<Self, RequestPath>;
 }
 
@@ -28,8 +29,8 @@ pub struct ObjectName {
 
 /// The decoded path after `/v20180820/`.
 ///
-/// Such paths belong to S3 Control, a separate API of AWS. Cairn serves only its tags of buckets, because Terraform
-/// reads and writes the tags of every bucket there.
+/// Such paths belong to S3 Control, a separate API of AWS. Of this API, Cairn serves only the operations on bucket
+/// tags, because Terraform uses them for every bucket.
 pub struct ControlPath {
     rest: String,
 }

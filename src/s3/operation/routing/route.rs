@@ -59,7 +59,8 @@ impl S3Route {
         Self { sub_resource: SubResource::Named(name), ..self }
     }
 
-    /// Requires the sub-resource of a bucket configuration whose kind passes `accepts`.
+    /// Requires a sub-resource that names a bucket configuration, such as `?cors`. `accepts` decides which kinds of
+    /// configuration match.
     pub(crate) const fn configuration(self, accepts: fn(BucketConfiguration) -> bool) -> Self {
         Self { sub_resource: SubResource::Configuration(accepts), ..self }
     }
@@ -112,7 +113,8 @@ impl S3Route {
         }
     }
 
-    /// Returns whether this route takes requests that are meant for `later`, if both have the same resource.
+    /// Returns whether this route also matches requests that are meant for `later`, a route further down in the table.
+    /// Assumes that both routes are for the same kind of path.
     #[cfg(test)]
     pub(super) fn hides(&self, later: &Self) -> bool {
         let shares_sub_resource = self.sub_resources().any(|name| later.sub_resource.matches(name));

@@ -276,7 +276,8 @@ def make_cgroup(name):
         elif (group / "cpuset.cpus").exists():
             for file in ("cpuset.cpus", "cpuset.mems"):
                 (group / file).write_text((group.parent / file).read_text())
-        # By default, all pods together would get the processor time of one other process. Give them four times that.
+        # By default, all pods together would get the same share of processor time as a single process outside of
+        # Kubernetes. Give them four times that share.
         for file, weight in {"cpu.shares": "4096", "cpu.weight": "400"}.items():
             if (group / file).exists():
                 (group / file).write_text(weight)

@@ -110,8 +110,8 @@ impl Versions {
         let version = self.latest(from).filter(|version| !version.is_locked())?;
         let body = version.body.clone()?;
         let taken = self.without(from, 0);
-        // The whole rename uses one versioning state. So the delete marker at the old key is a null version exactly
-        // when the moved version is.
+        // Versioning cannot be switched in the middle of a rename. So the delete marker at the old key has the id
+        // `null` if and only if the moved version has that id.
         let marker = if name == VersionName::Null { VersionName::Null } else { VersionName::UnknownId };
         let left = match versioning {
             Versioning::Off => taken,

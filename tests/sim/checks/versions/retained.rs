@@ -54,8 +54,8 @@ async fn delete_all(s3: &S3Client, shared: &Shared, bucket: &str) -> Names {
     left
 }
 
-/// Returns the versions that clients tried to put under retention. Includes only the attempts for whose outcome
-/// `is_counted` returns true.
+/// Returns the versions that clients tried to put under retention. An attempt counts only if `is_counted` returns true
+/// for its outcome.
 fn retained(entries: &[VersionEntry], is_counted: fn(VersionOutcome) -> bool) -> Names {
     let acts = entries.iter().filter(|entry| is_counted(entry.outcome));
     let names = acts.filter_map(|entry| match &entry.act {

@@ -30,7 +30,7 @@ pub(crate) const SWITCHED: &str = "switched";
 
 pub(crate) const BUCKETS: &[&str] = &[UNVERSIONED, VERSIONED, SWITCHED];
 
-/// All families. Those with two keys are for renames.
+/// All families. Clients rename objects only in the families that have two keys.
 pub(crate) const FAMILIES: &[Family] = &[
     Family { bucket: UNVERSIONED, versioning: Versioning::Off, keys: &["moved/a", "moved/b"] },
     Family { bucket: VERSIONED, versioning: Versioning::On, keys: &["locked/…"] },

@@ -14,7 +14,7 @@ pub(crate) struct ListedVersion {
     pub(crate) is_latest: bool,
 }
 
-/// A page size large enough for all versions of a bucket. The checks need a consistent snapshot, and a listing is one
+/// A page size large enough for all versions of a bucket. The checks need a consistent snapshot, which a listing gives
 /// only if it fits in a single page.
 const PAGE_MAX: usize = 1_000;
 
