@@ -177,6 +177,10 @@ pub const COMPARED_VERSIONS_AT_ONCE: usize = 1_000;
 pub const COMPARED_BYTES_AT_ONCE: u64 = 256 << 20;
 /// Bodies that a deep comparison reads at once on each side.
 pub const BODIES_COMPARED_AT_ONCE: usize = 8;
+/// The same for small bodies, whose time is mostly the round trip: 64 at once compare 640 a second over 100 ms.
+pub const SMALL_BODIES_COMPARED_AT_ONCE: usize = 64;
+/// Largest body that counts as small in a deep comparison, in bytes.
+pub const SMALL_COMPARED_BODY_BYTES_MAX: u64 = 512 << 10;
 /// Batches or large versions that a comparison has under way at once.
 pub const REPAIRS_AT_ONCE: usize = 4;
 /// Most differences that a comparison lists by name, of those that make the buckets unequal. The rest are only counted.

@@ -13,7 +13,7 @@ use super::delivery::{Cursors, LastChange, Tracked};
 use super::scan::Candidate;
 use super::verdict::{Evidence, Judgement, Remedy};
 use super::{Comparison, DifferenceKind, deadline};
-use crate::limits::BODIES_COMPARED_AT_ONCE;
+use crate::limits::{BODIES_COMPARED_AT_ONCE, SMALL_BODIES_COMPARED_AT_ONCE, SMALL_COMPARED_BODY_BYTES_MAX};
 use crate::ship::Shipper;
 use crate::site::{SiteError, body_digest};
 
@@ -99,8 +99,15 @@ impl Comparison {
     /// Reads the bodies of the versions that are otherwise the same, and changes the verdict where they differ.
     pub(super) async fn compare_bodies(&self, findings: &mut [Finding]) -> Result<(), SiteError> {
         let has_body = |finding: &&mut Finding| finding.verdict == Judgement::Same && !finding.candidate.is_marker;
-        let checks: Vec<_> = findings.iter_mut().filter(has_body).map(|finding| self.compare_body(finding)).collect();
-        stream::iter(checks).buffered(BODIES_COMPARED_AT_ONCE).try_collect().await
+        let is_small = |finding: &&mut Finding| finding.candidate.size <= SMALL_COMPARED_BODY_BYTES_MAX;
+        let (small, large) = findings.iter_mut().filter(has_body).partition(is_small);
+        self.compare_each_body(small, SMALL_BODIES_COMPARED_AT_ONCE).await?;
+        self.compare_each_body(large, BODIES_COMPARED_AT_ONCE).await
+    }
+
+    async fn compare_each_body(&self, findings: Vec<&mut Finding>, at_once: usize) -> Result<(), SiteError> {
+        let checks: Vec<_> = findings.into_iter().map(|finding| self.compare_body(finding)).collect();
+        stream::iter(checks).buffer_unordered(at_once).try_collect().await
     }
 
     async fn compare_body(&self, finding: &mut Finding) -> Result<(), SiteError> {
