@@ -159,7 +159,7 @@ impl Worker {
         expect(&self.send("DELETE", &path, &query, BodyHandling::Keep).await?, 204)
     }
 
-    /// Stores the configuration of the bucket that `query` names.
+    /// Stores one of the bucket's configurations. `query` says which, for example `policy=`.
     async fn configure(&mut self, query: &str, body: String) -> Result<HttpAnswer> {
         let path = format!("/{}", self.signer.bucket());
         let head = self.signer.sign(&UnsignedRequest {

@@ -22,7 +22,7 @@ pub(crate) struct LoadOutcome {
     pub(crate) bytes: u64,
     /// Operations that failed.
     pub(crate) errors: u64,
-    /// Open loop: operations that were due but never started.
+    /// Operations that were due but never started. Only a load with a fixed rate (open loop) has these.
     pub(crate) missed: u64,
     /// Message of the first error.
     pub(crate) first_error: Option<String>,

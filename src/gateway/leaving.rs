@@ -2,8 +2,8 @@
 //!
 //! A request fails if the gateway closes a connection while the request is on its way. So after the stop has begun, the
 //! gateway goes on accepting connections for a time called the *delay*. Every answer now says `Connection: close`, so
-//! that the client sends no further request on that connection. The gateway closes a connection without such an answer
-//! only if the connection has been idle for as long as the delay.
+//! that the client sends no further request on that connection. A connection that sends no request gets no such answer.
+//! The gateway closes it once it has been idle for the length of the delay.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use crate::limits::LAST_ACCEPT_WAIT;
 
 pub(crate) struct Leaving {
     clock: Clock,
-    /// How long the gateway goes on accepting connections. Set when the stop begins. It is not stored in `has_begun`,
-    /// because every answer checks it, and reading that channel takes a lock.
+    /// How long the gateway goes on accepting connections. Set when the stop begins. Every answer checks this field, so
+    /// it is kept outside the channel `has_begun`, which takes a lock on each read.
     delay: OnceLock<Duration>,
     has_begun: watch::Sender<bool>,
 }

@@ -20,7 +20,8 @@ pub const BLOB_BYTES_SCARCE: u64 = 4 * MIB;
 /// Default memory for the stripes of incoming bodies. With it, 256 simultaneous uploads stay well under 1 GiB.
 pub const STAGE_BYTES_DEFAULT: u64 = 384 * MIB;
 
-/// Minimum memory budget for incoming bodies: enough for two short blobs in the most expensive geometry (three copies).
+/// Minimum memory for incoming bodies: two blobs of `BLOB_BYTES_SCARCE` in geometry 1+2, which needs three times a
+/// blob's size.
 pub const STAGE_BYTES_MIN: u64 = 6 * BLOB_BYTES_SCARCE;
 
 /// Length of a blob's *beginning*: its first bytes, for which memory is reserved before they arrive. Memory for the
@@ -61,9 +62,9 @@ pub const HASHERS_MAX: usize = 16;
 /// task's bodies together, takes about 0.2 ms.
 pub const HASHER_TURN_BYTES: usize = 32 * KIB as usize;
 
-/// How long a new upload waits for the memory to begin its first blob. After this time it fails with `Busy`. Long
-/// enough to write the first blobs of 256 bodies to slow disks, and shorter than the time that clients wait for an
-/// answer (60 s in the AWS SDKs).
+/// How long a new upload waits for the memory to begin its first blob. After this time it fails with `Busy`. In this
+/// time, 256 earlier uploads can write their first blobs to slow disks and free their memory. The wait must end before
+/// the client gives up (60 s in the AWS SDKs).
 pub const ADMISSION_WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// How long to wait for memory for the rest of a blob, once its beginning has arrived. If no memory becomes free in
@@ -161,8 +162,8 @@ pub const LOST_QUEUED_MAX: usize = 1_024;
 /// Number of suspect fragments remembered as verified.
 pub const LOST_SEEN_MAX: usize = 8_192;
 
-/// Minimum time between two verifications of the same suspect fragment. After this time, every read that began with the
-/// old manifest has ended. So a new suspicion may mean that the fragment was lost again.
+/// Minimum time between two verifications of the same suspect fragment. Until then, reads that began before the last
+/// verification may still report the same loss. A later report may be a new loss.
 pub const LOST_SEEN_FOR: Duration = Duration::from_secs(600);
 
 /// Time limit for a disk to read back one whole fragment.

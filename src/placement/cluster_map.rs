@@ -102,7 +102,8 @@ impl PlacementGroup {
 }
 
 record! {
-    /// The best placement for new blobs. Smaller geometries are used only while too few domains are up.
+    /// The best placement for new blobs. A blob gets a geometry with fewer fragments only while too few failure domains
+    /// are up for this one.
     #[derive(Copy, Eq)]
     pub struct PlacementTarget without unknown {
         1 => pub geometry: Geometry,

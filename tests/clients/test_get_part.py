@@ -258,6 +258,16 @@ def test_the_tags_of_the_served_version_decide(s3, versioned, allowed):
     assert_denied(secret, reader, number=2)
 
 
+def test_a_policy_can_open_a_single_version(s3, versioned, allowed):
+    public, secret = Upload(s3, versioned, b"public"), Upload(s3, versioned, b"secret")
+    version = public.complete()["VersionId"]
+    secret.complete()
+    assert_denied(public, allowed("s3:PutObject"))
+    reader = allowed(READ_VERSION, Condition={"StringEquals": {"s3:VersionId": version}})
+    assert public.get(by=reader)["Body"] == b"public"
+    assert_denied(secret, reader)
+
+
 def test_an_acl_opens_only_a_completed_upload(store, s3, bucket, other_account):
     rules = {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
     s3.put_bucket_ownership_controls(Bucket=bucket, OwnershipControls=rules)

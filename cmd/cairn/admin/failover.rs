@@ -31,10 +31,10 @@ pub(super) fn commands() -> [Command; 5] {
     let cancel = Arg::new("cancel")
         .long("cancel")
         .action(ArgAction::SetTrue)
-        .help("open this region again after a handover was interrupted");
+        .help("cancel an interrupted handover, so that this region accepts writes again");
     [
         command("carry", "Lets accounts of this region work in a linked region too").arg(accounts),
-        command("homes", "Shows which region holds each carried account and takes each bucket's writes"),
+        command("homes", "Shows the home region of each carried account, and the writing region of each bucket"),
         command("handover", "Moves writes and carried accounts to a linked region, without a loss")
             .args([wait, cancel]),
         command("takeover", "Takes the writes and carried accounts of a region that is lost"),
@@ -52,7 +52,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         }
         "homes" => output.print(&client.call(&ShowHomes { region })?, homes),
         "handover" if matches.get_flag("cancel") => {
-            let note = format!("No handover is open now. To undo one that has ended, run `handover` in {region}.\n");
+            let note = format!("No handover is open now. To reverse a completed one, run `handover` in {region}.\n");
             output.print(&client.call(&CancelHandover { region })?, |list| homes(list) + &note)
         }
         "handover" => {
@@ -83,7 +83,8 @@ fn homes(list: &HomeList) -> String {
     let accounts = list.accounts.iter().map(|line| row("account", line));
     let detached = list.detached.iter().map(|name| ["account", name.as_str(), "no longer carried"].map(str::to_owned));
     let rows: Vec<_> = accounts.chain(detached).chain(list.buckets.iter().map(|line| row("bucket", line))).collect();
-    let frozen = "This region is frozen by a handover. If none is running, repeat it, or end it with --cancel.\n";
+    let frozen = "This region is frozen by a handover. If it was interrupted, run `handover` again to finish it, \
+                  or `handover --cancel` to cancel it.\n";
     table(["KIND", "NAME", "HOME"], &rows)
         + &list.undelivered.as_ref().map(announcement).unwrap_or_default()
         + &staying(&list.stays)
@@ -154,7 +155,7 @@ fn took_over(done: &TookOver) -> String {
     };
     text += &unreplicated(&done.without_rule, "this region");
     text += &match &done.undelivered {
-        Some(last) => announcement(last) + "Anything that it took after its last report is missing here too.\n",
+        Some(last) => announcement(last) + "Writes that it accepted after its last report may be missing here too.\n",
         None => format!("{region} has never announced its backlog, so it is unknown what is missing here.\n"),
     };
     text + &match done.region_knows {

@@ -73,8 +73,8 @@ pub(crate) struct NodeSummary {
 
 #[derive(Serialize, Deserialize, Debug)]
 pub(crate) struct StuckLine {
-    /// The bucket of the object that the blob belongs to. Only administrators and operators may read this page, so the
-    /// server always sets `bucket` and `key`.
+    /// The bucket of the object that the blob belongs to. This server always sets `bucket` and `key`. It need not hide
+    /// them, because only administrators and operators may read this page.
     pub(crate) bucket: Option<String>,
     pub(crate) key: Option<String>,
     /// The object's version id. `None` for a part of an open upload, and for an object that was renamed.

@@ -48,9 +48,9 @@ pub(super) fn record<S: CatalogRead>(
     Ok(())
 }
 
-/// Records that a version written in this bucket was removed while the feed was off, and so has no removal row. A
-/// recovery of the metadata can bring an earlier replication rule back. The comparison for that rule must not conclude
-/// that the recovery has lost this version.
+/// Records that a version written in this bucket was removed and has no removal row, either because the feed was off
+/// or because the row was forgotten. A recovery of the metadata can bring an earlier replication rule back. The
+/// comparison for that rule must not conclude that the recovery has lost this version.
 pub(super) fn note_missing_row(share: &mut Share, order: VersionOrder) {
     if let Some(feed) = &mut share.row.feed {
         feed.removal_rows_since = feed.removal_rows_since.max(UnixMillis(order.time.saturating_add(1)));
@@ -70,7 +70,10 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     } else if is_due {
         let left = share.row.removals.checked_sub(1);
         share.row.removals = left.ok_or_else(|| contradiction(&key, "the share counts no removal rows"))?;
-        if row.source.is_none() && !share.has_readers() {
+        // The janitor did not ask the destinations of deleted rules, which may still hold the version. But while a gap
+        // is open, a comparison may have yet to fetch back older versions, and the note would prevent that.
+        let has_gap = share.row.feed.as_ref().is_some_and(|feed| feed.gaps > 0);
+        if row.source.is_none() && !has_gap {
             note_missing_row(&mut share, command.order);
         }
         draft.delete(key);

@@ -26,8 +26,8 @@ record! {
 }
 
 record! {
-    /// Asks for the parts of an upload that is open or became a version. The answer may include parts that are garbage.
-    /// The version's `PartIndex` says which parts belong to the version.
+    /// Asks for the parts of an upload. It also works after the upload was completed and became a version. The answer
+    /// may include parts that are garbage. The version's `PartIndex` says which parts belong to the version.
     pub struct PartRows {
         1 => pub scope: KeyScope,
         2 => pub upload: UploadId,

@@ -148,8 +148,7 @@ record! {
         8 => pub set_aside: u64,
         /// Number of readers that want rows for changes that arrive from other buckets.
         9 => pub arrival_readers: u32,
-        /// If a version was written in this bucket before this time, it may have been removed while the feed was off.
-        /// Such a removal has left no removal row.
+        /// A version that was written in this bucket before this time may have been removed without a removal row.
         10 => pub removal_rows_since: UnixMillis,
     }
 }

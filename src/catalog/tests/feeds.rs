@@ -278,6 +278,26 @@ fn a_later_reader_learns_of_a_removal_row_that_was_forgotten_while_the_feed_was_
 }
 
 #[test]
+fn a_forgotten_removal_row_is_noted_although_a_reader_stays_unless_that_reader_has_a_gap() {
+    for gap in [None, Some(GapCause::Backfill)] {
+        let mut feed = Feed::with_readers(&["west"]);
+        feed.add(AddReader { gap, ..adding("east") });
+        let order = feed.put("k");
+        feed.remove("west", 2);
+        feed.send(delete("k", VersioningMode::Enabled, VersionSelector::Ordered(order)));
+        let forget = ForgetRemoval { scope: scope("k"), order, ..ForgetRemoval::default() };
+        for _ in 0..2 {
+            assert_eq!(feed.state().removal_rows_since, UnixMillis(0));
+            feed.0.now += REMOVAL_KEPT_MS;
+            feed.send(CommandBody::ForgetRemoval(Box::new(forget.clone())));
+        }
+        feed.add(adding("west"));
+        let since = if gap.is_some() { 0 } else { order.time + 1 };
+        assert_eq!(feed.reader("west").removal_rows_since, UnixMillis(since));
+    }
+}
+
+#[test]
 fn a_gap_is_closed_only_by_a_comparison_that_began_after_it_under_newer_rules() {
     let mut feed = Feed::with_readers(&[]);
     feed.add(AddReader { gap: Some(GapCause::Backfill), ..adding("west") });

@@ -54,8 +54,8 @@ impl<T> From<AdmittedReply<T>> for Answer {
 impl AuthorisedBucket {
     /// Finds a version that is not a delete marker, and decides whether the caller has the request's rights on it.
     ///
-    /// With `DecidedFirst` access, the decision was made earlier, perhaps about another version. Compare with
-    /// [`Self::checked_version`] before relying on the version.
+    /// With `DecidedFirst` access, the decision was made earlier, perhaps about another version. If
+    /// [`Self::checked_version`] returns `Some`, check that it equals the found version's `order`.
     ///
     /// # Errors
     /// `NoSuchKey` or `NoSuchVersion`. A delete marker gives `MethodNotAllowed` if the request names its version id,
@@ -98,7 +98,8 @@ impl AuthorisedBucket {
         request: ReadRequest,
         rights_on: impl FnOnce(&Self, Option<&OpenVersion>) -> Vec<Right>,
     ) -> Result<Admitted, S3Error> {
-        // The cached configuration is current in both cases below. Otherwise the shard would have refused the lookup.
+        // If the shard returns the part or `NoSuchUpload`, it has accepted the cached configuration, so that
+        // configuration is current.
         match retry_on_bucket_change!(self, |view| self.objects().open(&view, request.clone())) {
             Ok(found) => {
                 self.check_rights(&rights_on(self, Some(&found)), &TargetState::of(found.version())?)?;

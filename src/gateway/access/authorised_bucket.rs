@@ -17,7 +17,7 @@ use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UploadId, VersionI
 
 pub(crate) use self::retry::retry_on_bucket_change;
 use super::right::{Right, RightTarget, ServedIn};
-use super::ruling::{TargetState, decide_right, require_allowed};
+use super::ruling::{TargetState, decide_right, is_always_denied, require_allowed};
 use crate::buckets::{Bucket, Freshness, Moment, QualifiedName};
 use crate::failover::require_writable;
 use crate::request::{CallFailure, Exchange, catalog_failed, known_account};
@@ -194,6 +194,22 @@ impl AuthorisedBucket {
         self.authorise().await
     }
 
+    /// Refuses a caller who has none of `rights` on any version. No data shard is asked.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn refuse_if_always_denied(&mut self, rights: &[Right]) -> Result<(), S3Error> {
+        while rights.iter().all(|right| is_always_denied(&self.exchange, &self.bucket, right)) {
+            if self.is_fresh {
+                return Err(S3ErrorCode::AccessDenied.into());
+            }
+            // The cached configuration may be outdated. Look up the current one before refusing.
+            self.look_up_since(self.exchange.began).await?;
+            self.authorise().await?;
+        }
+        Ok(())
+    }
+
     /// Authorises the request again, for a write that takes attributes from a stored object, such as a copy. From now
     /// on, policy conditions see `tags` as the request's tags. They treat a header as absent if its name begins with
     /// one of `ignored_headers`.
@@ -339,8 +355,8 @@ impl AuthorisedBucket {
             return Ok(());
         }
         if self.check_object_rights(&TargetState::Absent).is_err() {
-            // A missing object has no ACL, so the check may have failed only for lack of a grant. Check again as if the
-            // object had an ACL that admits everybody. A caller who passes can still get 404 instead of 403.
+            // A missing object has no ACL that could grant the right. So check again with an ACL that admits everybody.
+            // A caller who passes this and the listing check below gets 404; all others get 403.
             self.check_object_rights(&TargetState::open_to_all(&self.bucket.access.owner))?;
         }
         // A listing with the key as its prefix would also reveal that the object is missing, so the right to list that
@@ -371,14 +387,7 @@ impl AuthorisedBucket {
             if let ObjectCheck::BeforeServing { read } = &mut self.object_check {
                 read.clear();
             }
-            self.object_rights = match self.decide_by_bucket().await {
-                // The cached configuration may be outdated. Look up the current one before refusing.
-                Err(_) if !self.is_fresh => {
-                    self.look_up_since(self.exchange.began).await?;
-                    continue;
-                }
-                rights => rights?,
-            };
+            self.object_rights = self.decide_by_bucket_or_reload().await?;
             if self.object_rights.is_empty() {
                 return Ok(());
             }
@@ -390,8 +399,19 @@ impl AuthorisedBucket {
                 ObjectCheck::WhenFound(Admission::ByBucket) => return Err(S3ErrorCode::OperationAborted.into()),
                 ObjectCheck::BeforeServing { .. } => match self.read_objects_and_check().await? {
                     ObjectDecision::Allowed => return Ok(()),
+                    // Start again, with the new configuration.
                     ObjectDecision::BucketChanged => {}
                 },
+            }
+        }
+    }
+
+    /// Like `decide_by_bucket`, but never refuses because of a cached configuration, which may be outdated.
+    async fn decide_by_bucket_or_reload(&mut self) -> Result<Vec<Right>, S3Error> {
+        loop {
+            match self.decide_by_bucket().await {
+                Err(_) if !self.is_fresh => self.look_up_since(self.exchange.began).await?,
+                rights => return rights,
             }
         }
     }
@@ -411,8 +431,8 @@ impl AuthorisedBucket {
     fn check_bucket_rights(&self) -> Result<Vec<Right>, S3Error> {
         let mut undecided = Vec::new();
         for right in &self.rights {
-            // A caller from the bucket owner's account is almost always allowed. A check now would rarely save the read
-            // of the object, so decide only once, after the operation has read it.
+            // An early check helps only if it denies, because then the object need not be read. The bucket owner's
+            // account is rarely denied, so check it only once, after the read.
             if self.object_check.is_postponed() && self.is_own() && matches!(right.target, RightTarget::Object(..)) {
                 undecided.push(right.clone());
                 continue;

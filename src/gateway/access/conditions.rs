@@ -2,7 +2,7 @@
 //!
 //! A value is computed only when a policy asks for it, because most requests never evaluate a condition.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 
 use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
@@ -31,6 +31,8 @@ pub(super) struct Context<'a> {
     /// The namespace of the bucket that the decision is about.
     pub(super) namespace: &'a str,
     pub(super) version: Option<VersionId>,
+    /// Whether a policy has asked for `version`. If not, another version id would have given the same decision.
+    pub(super) was_version_read: Cell<bool>,
     /// Overrides the condition key `s3:prefix`. For example, a GET of a missing object checks whether the caller may
     /// list that key, and passes the key as the prefix.
     pub(super) prefix: Option<&'a str>,
@@ -150,7 +152,10 @@ impl RequestContext for Context<'_> {
                 let count = request.head().parameter("max-keys").and_then(|text| text.parse().ok());
                 Values::of(count.map(Value::Number))
             }
-            Fact::VersionId => Values::of(self.version.map(|version| version.to_string())),
+            Fact::VersionId => {
+                self.was_version_read.set(true);
+                Values::of(self.version.map(|version| version.to_string()))
+            }
             Fact::SignatureVersion => Values::of(request.signature_version()),
             Fact::AuthType => Values::of(request.auth_type()),
             Fact::SignatureAge => {

@@ -6,9 +6,9 @@ use cairn_types::{AccountId, BucketName};
 
 use super::admitted::AdmittedReply;
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, ObjectCheck};
-use super::further::require_of_new_bucket;
+use super::other_buckets::require_of_new_bucket;
 use super::right::{Right, ServedIn};
-use super::ruling::require_on_account;
+use super::ruling::require_on_resource;
 use crate::buckets::{Freshness, QualifiedName};
 use crate::request::{Answer, Exchange, Reply};
 
@@ -113,7 +113,7 @@ impl Access for OnAccount {
     type Reply<T> = Reply<T>;
 
     async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<(), S3Error> {
-        require_on_account(exchange, self.action, AccessedResource::OwnAccount)
+        require_on_resource(exchange, self.action, AccessedResource::OwnAccount)
     }
 
     fn is_charged((): &()) -> bool {
@@ -167,7 +167,7 @@ impl Access for OnArn {
 
     async fn authorise(self, exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<Self::Granted, S3Error> {
         let Some(bucket) = self.bucket else {
-            return require_on_account(exchange, self.action, AccessedResource::OwnAccount).map(|()| None);
+            return require_on_resource(exchange, self.action, AccessedResource::OwnAccount).map(|()| None);
         };
         let rights = vec![Right::on_bucket(self.action)];
         let access = DecidedFirst { bucket, rights, served_in: ServedIn::AnyRegion, freshness: Freshness::Current };

@@ -11,14 +11,14 @@
 mod admitted;
 mod authorised_bucket;
 mod conditions;
-mod further;
 mod kinds;
+mod other_buckets;
 mod right;
 mod ruling;
 
 pub(crate) use admitted::{Admitted, AdmittedReply, name_missing_key};
 pub(crate) use authorised_bucket::{AuthorisedBucket, retry_on_bucket_change};
-pub(crate) use further::{authorise_copy_source, require_of_all_keys, require_of_new_bucket};
 pub(crate) use kinds::{Access, DecidedFirst, DecidedWhenFound, OnAccount, OnArn, OnNewBucket};
+pub(crate) use other_buckets::{authorise_copy_source, require_of_all_keys, require_of_new_bucket};
 pub(crate) use right::{DELETE, READ, READ_TAGS, Right, ServedIn, VersionActions};
 pub(crate) use ruling::no_version;

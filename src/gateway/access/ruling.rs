@@ -1,6 +1,6 @@
 //! Asks the policy engine for one decision and turns a denial into an S3 error.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 
 use cairn_catalog::rows::VersionRow;
 use cairn_policy::{AccessedResource, Acl, Action, Decision, Denied, ObjectState, Principal, Question, decide};
@@ -98,18 +98,34 @@ pub(super) fn decide_right(
     right: &Right,
     target_state: &TargetState,
 ) -> Decision {
+    decide_in_context(exchange, bucket, right, target_state, &context_of(exchange, bucket, right, target_state))
+}
+
+/// Returns whether `right` is denied for every version of its object, whatever the version's id, ACL and tags.
+pub(super) fn is_always_denied(exchange: &Exchange, bucket: &Bucket, right: &Right) -> bool {
+    let unread = TargetState::Unread;
+    let context = context_of(exchange, bucket, right, &unread);
+    let decision = decide_in_context(exchange, bucket, right, &unread, &context);
+    matches!(decision, Decision::Deny(_)) && !context.was_version_read.get()
+}
+
+fn decide_in_context(
+    exchange: &Exchange,
+    bucket: &Bucket,
+    right: &Right,
+    target_state: &TargetState,
+    context: &Context<'_>,
+) -> Decision {
     let access = &bucket.access;
     if bucket.fault.is_some() && !is_repair(exchange, bucket, right.action) {
         return Decision::Deny(Denied::NoGrant);
     }
-    let (resource, version) = match &right.target {
-        RightTarget::Bucket | RightTarget::Listing(_) => (AccessedResource::Bucket(access), None),
-        RightTarget::Object(key, version) => {
-            (AccessedResource::Object { bucket: access, key, state: target_state.for_policy() }, *version)
+    let resource = match &right.target {
+        RightTarget::Bucket | RightTarget::Listing(_) => AccessedResource::Bucket(access),
+        RightTarget::Object(key, _) => {
+            AccessedResource::Object { bucket: access, key, state: target_state.for_policy() }
         }
-        RightTarget::NewObject(key) => {
-            (AccessedResource::Object { bucket: access, key, state: ObjectState::Absent }, None)
-        }
+        RightTarget::NewObject(key) => AccessedResource::Object { bucket: access, key, state: ObjectState::Absent },
         RightTarget::Upload(key, _) => {
             let state = match target_state {
                 TargetState::Upload(_) => target_state.for_policy(),
@@ -117,25 +133,37 @@ pub(super) fn decide_right(
                     ObjectState::Upload { initiator: None }
                 }
             };
-            (AccessedResource::Object { bucket: access, key, state }, None)
+            AccessedResource::Object { bucket: access, key, state }
         }
     };
-    let context = Context {
+    ask(exchange, right.action, resource, context)
+}
+
+fn context_of<'a>(
+    exchange: &'a Exchange,
+    bucket: &'a Bucket,
+    right: &'a Right,
+    target_state: &'a TargetState,
+) -> Context<'a> {
+    Context {
         request: &exchange.facts,
         user_tags: exchange.caller.tags(),
         own_namespace: exchange.caller.namespace(),
         own_account: exchange.caller.principal().account().map(|(_, number)| number),
         region: exchange.gateway.settings().region(),
-        namespace: &access.namespace,
-        version,
+        namespace: &bucket.access.namespace,
+        version: match &right.target {
+            RightTarget::Object(_, version) => *version,
+            _ => None,
+        },
+        was_version_read: Cell::new(false),
         prefix: match &right.target {
             RightTarget::Listing(key) => Some(key.as_str()),
             _ => None,
         },
         object_tags: target_state.tags(),
         new_tags: OnceCell::new(),
-    };
-    ask(exchange, right.action, resource, &context)
+    }
 }
 
 /// Checks that the caller may perform `action` on a resource other than the request's bucket: the caller's account, a
@@ -143,7 +171,7 @@ pub(super) fn decide_right(
 ///
 /// # Errors
 /// `AccessDenied`
-pub(super) fn require_on_account(
+pub(super) fn require_on_resource(
     exchange: &Exchange,
     action: Action,
     resource: AccessedResource<'_>,
@@ -156,6 +184,7 @@ pub(super) fn require_on_account(
         region: exchange.gateway.settings().region(),
         namespace: exchange.namespace.as_str(),
         version: None,
+        was_version_read: Cell::new(false),
         prefix: None,
         object_tags: &[],
         new_tags: OnceCell::new(),

@@ -11,8 +11,10 @@
 //! Every request must prove that an administrator sent it, before anything is read or changed. The proof is a SigV4
 //! signature in the `Authorization` header. The signature must be for the service [`SERVICE`] and must cover the body.
 //! A request with an operator's certificate needs no signature, and acts as the root account. All other requests get
-//! 403, even if the operation does not exist. X5: a secret is sent only once, in the answer to its creation. It is
-//! stored encrypted with the cluster key.
+//! 403, even if the operation does not exist.
+//!
+//! A secret is sent only once, in the answer to the request that creates it (invariant X5 in `docs/architecture.md`).
+//! It is stored encrypted with the cluster key.
 //!
 //! # Cancel safety
 //! A command that was sent to the root shard takes effect even if the client disconnects.

@@ -37,6 +37,13 @@ pub(crate) enum Writers {
     Both,
 }
 
+/// The region whose administrator asked to begin or end a pair.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AskedBy {
+    ThisRegion,
+    OtherRegion,
+}
+
 record! {
     /// The two buckets of a pair, as the region of `here` sees them.
     pub struct PairAddress {
@@ -111,7 +118,7 @@ pub(crate) async fn pair_bucket(
         ..NewPair::default()
     };
     let Paired { is_paired, .. } = peer.call(HomeCall::Pair(new)).await?;
-    peer.set_partner(&PairAddress::new(here, there), partner.filter(|_| is_paired)).await
+    peer.set_partner(&PairAddress::new(here, there), partner.filter(|_| is_paired), AskedBy::ThisRegion).await
 }
 
 /// Ends a pair: the bucket takes client writes again. The other bucket also takes them again, if its region can be
@@ -132,7 +139,7 @@ pub(crate) async fn unpair_bucket(
         let bucket = here.name.as_str();
         tracing::warn!(bucket, "the other region was not told that replication has ended; disable it there as well");
     }
-    peer.set_partner(&PairAddress::new(here, there), None).await
+    peer.set_partner(&PairAddress::new(here, there), None, AskedBy::ThisRegion).await
 }
 
 impl PairAddress {
@@ -208,10 +215,7 @@ impl PeerRegion {
         };
         let is_accepted = may_pair(&bucket, &address.there);
         if !is_accepted && (partner.is_some() || configuration.is_some()) {
-            return Err(HomeError::Refused(format!(
-                "bucket '{}' does not accept this source: run `cairn admin replication accept` in its region",
-                address.here.name
-            )));
+            return Err(not_accepted(&bucket));
         }
         if let Some(configuration) = configuration.filter(|_| homes.home_of(&bucket.row.owner) == Some(ends.here)) {
             self.fill_blank_configuration(&bucket, &address.there, &configuration).await?;
@@ -221,7 +225,7 @@ impl PeerRegion {
         let partner = partner.filter(|partner| partner.is_exclusive || bucket.route_to(&address.there).is_none());
         let partner = self.as_only_partner(&bucket, partner).await?;
         let is_paired = partner.is_some();
-        self.set_partner(&address, partner).await?;
+        self.set_partner(&address, partner, AskedBy::OtherRegion).await?;
         Ok(Paired { is_paired, ..Paired::default() })
     }
 
@@ -272,7 +276,12 @@ impl PeerRegion {
         found.ok_or_else(|| HomeError::Refused(format!("there is no bucket '{}'", address.name)))
     }
 
-    async fn set_partner(&self, address: &PairAddress, partner: Option<Partner>) -> Result<(), HomeError> {
+    async fn set_partner(
+        &self,
+        address: &PairAddress,
+        partner: Option<Partner>,
+        asked_by: AskedBy,
+    ) -> Result<(), HomeError> {
         let (session, name) = (self.gateway.objects().session(), address.entry_name());
         let any = || VersionCheck::Any;
         let is_paired = partner.is_some();
@@ -281,6 +290,11 @@ impl PeerRegion {
         }
         loop {
             let bucket = self.existing_bucket(&address.here).await?;
+            // `disable` may have removed the rule since the caller's check, and found no pair to end. So check again,
+            // on the same configuration version that the change is based on.
+            if is_paired && asked_by == AskedBy::OtherRegion && !may_pair(&bucket, &address.there) {
+                return Err(not_accepted(&bucket));
+            }
             if self.store_partner(&bucket, &address.there, partner.clone()).await? {
                 break;
             }
@@ -379,6 +393,13 @@ impl PeerRegion {
             Err(error) => Err(error.into()),
         }
     }
+}
+
+fn not_accepted(bucket: &LocalBucket) -> HomeError {
+    HomeError::Refused(format!(
+        "bucket '{}' does not accept this source: run `cairn admin replication accept` in its region",
+        bucket.address.name
+    ))
 }
 
 fn second_partner(bucket: &LocalBucket) -> HomeError {

@@ -20,8 +20,8 @@ pub(crate) const SERVICE: &str = "home";
 
 record_choice! {
     pub enum HomeCall {
-        /// Tells the region the last move (handover or takeover) that the caller knows. The answer is the newer of the
-        /// two regions' moves.
+        /// The regions compare the last move (handover or takeover) that each knows of. The caller sends its own, and
+        /// gets back the newer one.
         1 => ExchangeMoves(Move),
         /// Asks the region to bring its buckets in line with the last move. The answer is a `Settled`.
         2 => Settle,
@@ -37,7 +37,7 @@ record_choice! {
         7 => Differences(CanonicalId),
         /// Pairs or unpairs two buckets. The answer is a `Paired`.
         8 => Pair(NewPair),
-        /// Asks the region that took over for a `StrandedPage`.
+        /// Requests a `StrandedPage` from the region that took over.
         9 => Stranded(StrandedPosition),
     }
 }

@@ -147,7 +147,7 @@ async fn check_and_decrypt(
     stored_parts.unlocked(key).map_err(|error| log_and_convert(&ObjectError::Sealed(error)))
 }
 
-/// Names in the error the value that did not match: a part's ETag, the expected checksum or the precondition.
+/// Adds the mismatched value to the error: a part's ETag, the expected checksum or the precondition.
 fn with_mismatch_details(error: S3Error, request: &CompleteMultipartUpload, parts: &[ListedUploadPart]) -> S3Error {
     match error.code {
         S3ErrorCode::InvalidPart | S3ErrorCode::InvalidPartOrder | S3ErrorCode::EntityTooSmall => {

@@ -30,6 +30,9 @@ impl Serve for GetPart {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
+        // The lookup can be expensive, so first refuse a caller who could not read any version.
+        let reads = [READ.latest, READ.by_id].map(|action| Right::on_object(action, &self.key, None));
+        bucket.refuse_if_always_denied(&reads).await?;
         let found = bucket.find_part(lookup(&self), |bucket, found| rights_to_read(bucket, &self.key, found)).await?;
         refuse_customer_key(&found)?;
         let part = found.found_part().and_then(|part| part.row.clone()).ok_or(S3ErrorCode::NoSuchPart)?;
@@ -46,16 +49,18 @@ fn lookup(get: &GetPart) -> ReadRequest {
     ReadRequest { key: get.key.clone(), target: LookupTarget::Part(Box::new(part)), body }
 }
 
-/// Returns the rights that are needed to read a part. The same rights are needed whether or not the upload exists.
-/// Otherwise `NoSuchUpload` would tell an unauthorised caller which uploads exist.
+/// Returns the rights that are needed to read a part. A missing upload needs the same rights as one in progress.
+/// Otherwise `NoSuchUpload` would tell an unauthorised caller which uploads exist. A completed upload needs only the
+/// right to read its object.
 fn rights_to_read(bucket: &AuthorisedBucket, key: &ObjectKey, found: Option<&OpenVersion>) -> Vec<Right> {
     if let Some(found) = found.filter(|found| status_of(found) == UploadStatus::Completed) {
-        // `s3:GetObject` covers only an object without a version id, and only while no newer version hides it.
-        let is_versioned = !found.version().null || !found.is_latest();
-        return vec![Right::on_version(READ, key, is_versioned.then(|| found.version().id()))];
+        // `s3:GetObject` is enough only if this version is both the null version and the latest. Any other version
+        // needs `s3:GetObjectVersion`.
+        let is_latest_null = found.version().null && found.is_latest();
+        return vec![Right::on_version(READ, key, (!is_latest_null).then(|| found.version().id()))];
     }
-    let is_versioned = bucket.view().versioning_of(&[key]) == VersioningMode::Enabled;
-    let read = if is_versioned { READ.by_id } else { READ.latest };
+    let has_versioning = bucket.view().versioning_of(&[key]) == VersioningMode::Enabled;
+    let read = if has_versioning { READ.by_id } else { READ.latest };
     vec![Right::on_object(read, key, None), Right::on_object(Action::GetIncompleteUpload, key, None)]
 }
 

@@ -62,8 +62,8 @@ impl Serve for ListParts {
 }
 
 /// Returns the data key of an encrypted upload, which is needed to decrypt the checksums of its parts. Returns `None`
-/// if the upload has no encrypted checksums to show. Also returns `None` if the caller could not read the object,
-/// because the SSE-C key or the `GetObject` right is missing.
+/// if the upload has no encrypted checksums to show. Also returns `None` if the caller lacks the SSE-C key or the
+/// `GetObject` right.
 async fn checksum_key(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,

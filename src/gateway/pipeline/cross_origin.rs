@@ -50,8 +50,8 @@ impl<'a> CorsLookup<'a> {
     /// Adds the headers that the bucket's rules allow. `resolved` is the bucket's namespace as found by authentication.
     /// If it is `None`, `claimed_namespace` chooses the namespace.
     pub(super) async fn add_headers(self, gateway: &Gateway, resolved: Option<Namespace>, answer: &mut Answer) {
-        // Cached rules are usually current, because shards reject outdated configurations. But a 400 or 403 may have
-        // occurred before any shard was called, so look the rules up again in that case.
+        // If the request reached a shard, the cached rules are current: the shard would have refused an outdated
+        // configuration. A 400 or 403 can occur before that, so look the rules up again for these.
         let since = match answer.head.status {
             StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN => self.began,
             _ => Moment::ANY_CACHED,

@@ -70,7 +70,8 @@ pub(super) struct AuthorisedRequest<'b, A: Access> {
 impl IncomingRequest<'_> {
     /// Authenticates the sender, decides about `access`, and reads the request's document if it has one.
     ///
-    /// This function is generic over the few kinds of access, not over the many operations, to keep the build short.
+    /// Takes the access, not the operation, so that it is compiled once for each kind of access instead of once for
+    /// each operation.
     pub(super) async fn authorise<'b, A: Access>(
         &'b self,
         access: A,

@@ -25,7 +25,8 @@ impl<'b> Body<'b> {
         Self { unread, headers, proof, document: None }
     }
 
-    /// Reads the body into memory if `kind` says that it is a document. A second call does nothing.
+    /// Reads the body into memory if `kind` says that it is a document. A second call does not read it again. Refuses
+    /// `aws-chunked` if the operation takes a document or no body.
     pub(crate) async fn read_document_once(&mut self, exchange: &Exchange, kind: BodyKind) -> Result<(), S3Error> {
         match kind {
             BodyKind::None => self.refuse_chunks(),

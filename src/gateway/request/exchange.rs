@@ -111,7 +111,8 @@ impl Exchange {
         request_url(&self.facts.head(), &self.facts.client.scheme())
     }
 
-    /// Returns who sent this request, and which operation it is. The rows of a bucket's feed store these facts.
+    /// Returns who sent this request, and which operation it is. These facts are recorded with each change in the
+    /// bucket's feed (its log of changes).
     pub(crate) fn requester(&self) -> Requester {
         Requester {
             operation: self.operation.to_owned(),

@@ -1,5 +1,9 @@
 //! The parts of one request that operations work with: its context ([`Exchange`]), its [`Body`], its [`Reply`], and the
 //! S3 errors with which it can fail.
+//!
+//! An operation returns a [`Reply`], which is an [`Answer`] marked with the type of the output. If the operation
+//! postpones its access decision, it wraps the reply in an `AdmittedReply`. The pipeline takes the `Answer` out and
+//! sends it as the HTTP response.
 
 mod accounts;
 mod answer;

@@ -1,4 +1,4 @@
-//! The facts about a request from which `access::conditions` computes the values that policies test.
+//! Facts about a request. `access::conditions` turns them into the values that policy conditions test.
 
 use std::sync::Arc;
 
@@ -46,8 +46,8 @@ pub(crate) struct ConditionOverrides {
 pub(crate) enum ConditionSource {
     /// In the headers and the query. The body is read only after the request is authorised.
     InHead,
-    /// Also in the document, which is therefore read first. The function extracts the values. It gives no values for a
-    /// malformed document; the operation reports that error later, to callers who may send the document.
+    /// Also in the document, which is therefore read first. The function extracts the values. It returns none for a
+    /// malformed document. The operation reports that error after the access check, so only authorised callers see it.
     InDocument(fn(&[u8]) -> ConditionOverrides),
 }
 

@@ -127,9 +127,8 @@ fn shown_settings(bucket: &AuthorisedBucket, read: &ObjectRead, found: &Admitted
     }
 }
 
-/// Returns the legal hold of a version; `None` if none was set. The row stores only a boolean, which does not tell
-/// "off" from "never set". A lock without a retention exists because a hold was set, so the result is `Off`. A lock
-/// with a retention may never have had a hold, so the result is `None`.
+/// Returns the legal hold of a version; `None` if none was set. The row cannot tell "off" from "never set". So the
+/// result is `Off` only if the lock has no retention: such a lock exists only because a hold was once set.
 fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
     match (lock.legal_hold, lock.retention) {
         (true, _) => Some(LegalHold::On),

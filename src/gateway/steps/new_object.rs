@@ -19,10 +19,10 @@ use crate::access::{AuthorisedBucket, Right, retry_on_bucket_change};
 use crate::buckets::Bucket;
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
-/// Returns `first` and the further rights that a new object needs. Tags, an ACL, a retention and a legal hold each need
-/// one more right if the request sets them.
+/// Returns `write`, the right to write the object, plus one right for each of these that the request sets: tags, ACL,
+/// retention, legal hold.
 pub(crate) fn rights_of_new_object(
-    first: Right,
+    write: Right,
     key: &ObjectKey,
     settings: &ObjectSettings,
     has_tags: bool,
@@ -36,7 +36,7 @@ pub(crate) fn rights_of_new_object(
     ];
     let more =
         wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| Right::on_new_object(action, key));
-    std::iter::once(first).chain(more).collect()
+    std::iter::once(write).chain(more).collect()
 }
 
 /// Builds the metadata of a new object, except for its ACL, lock and encryption.
@@ -78,7 +78,8 @@ pub(crate) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSet
 /// Whether an object's bytes are protected by a checksum.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyIntegrity {
-    /// The client sent a checksum, or the bytes come from another object.
+    /// The client sent a checksum, the bytes come from another object, or the request has no bytes to store
+    /// (CreateMultipartUpload).
     Proved,
     /// The bytes could be damaged without anybody noticing.
     Unproved,

@@ -30,7 +30,7 @@ pub(crate) struct Tracked {
     pub(crate) delivery: LastChange,
     /// When the reader was added.
     pub(crate) reader_added: UnixMillis,
-    /// A version that was removed before this time may have no removal row, because the feed was off then.
+    /// A version that was written before this time may have been removed without a removal row.
     pub(crate) removal_rows_since: UnixMillis,
 }
 

@@ -1,6 +1,6 @@
-//! Carries an answer that may take longer than the link waits for a byte.
+//! Keeps a call alive while its answer is being computed. The link would time out if no byte arrived.
 //!
-//! Such an answer has the head [`SiteAnswer::Slow`]. Its body has one zero byte for each period of waiting, and then
+//! A slow answer has the head [`SiteAnswer::Slow`]. Its body has one zero byte for each period of waiting, and then
 //! the real answer. No record begins with a zero byte.
 
 use bytes::{Bytes, BytesMut};

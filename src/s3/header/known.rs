@@ -38,8 +38,8 @@ pub(crate) fn check_header_names(headers: &RequestHeaders<'_>) -> Result<Vec<Str
     for (name, value) in headers.all() {
         let name = name.as_str();
         if is_read(name) {
-            // Only `global` is supported. An account can get its own namespace only from an administrator, when the
-            // account is created.
+            // `x-amz-bucket-namespace` must be `global`. A request cannot choose the account's own namespace: an
+            // administrator assigns that when creating the account.
             if name == "x-amz-bucket-namespace" && value.as_bytes().trim_ascii() != b"global" {
                 return Err(S3Error::not_implemented_header(name));
             }

@@ -1,6 +1,6 @@
-"""Multipart uploads (rows 68, 76 to 79).
+"""Bad requests for multipart uploads.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+The first argument of `case` is the number of an entry in the list of bad inputs: see table.py.
 """
 
 from harness.raw_http import send

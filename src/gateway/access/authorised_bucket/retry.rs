@@ -62,8 +62,8 @@ impl AuthorisedBucket {
                 self.look_up_after_refusal(refusal).await?;
                 self.authorise().await
             }
-            // The version has been replaced. The operation read the old version itself, so it must read the new one
-            // too. `OperationAborted` tells the operation to start again.
+            // The version was replaced. Only the operation can read the new one, so return `OperationAborted`.
+            // CopyObject and PutObjectAcl start again on that error.
             CallFailure::VersionChanged if self.object_check.is_postponed() => {
                 Err(S3ErrorCode::OperationAborted.into())
             }
@@ -74,8 +74,8 @@ impl AuthorisedBucket {
         }
     }
 
-    /// Looks the bucket up after a shard refused a call, and counts the attempt. If the request has already stored
-    /// bytes (`is_pinned`), fails if the bucket was re-created or its encryption settings have changed.
+    /// Looks the bucket up after a shard refused a call, and counts the attempt. A request that has already stored
+    /// bytes (see `pin`) fails if the bucket was re-created or its encryption settings have changed.
     pub(super) async fn look_up_after_refusal(&mut self, refusal: BucketRefusal) -> Result<(), S3Error> {
         let before = Arc::clone(&self.bucket);
         self.look_up_since(self.found_at).await?;

@@ -43,6 +43,7 @@ fn asked(request: &RequestFacts, key: &str) -> Values<'static> {
         region: "eu-1",
         namespace: "",
         version: Some(VersionId::Null),
+        was_version_read: false.into(),
         prefix: None,
         object_tags: &tags,
         new_tags: OnceCell::new(),

@@ -116,8 +116,8 @@ fn encrypted_append_error() -> S3Error {
     S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }
 
-/// Returns the name prefixes of the request headers that the append ignores. These headers ask for an ACL, storage
-/// class or redirect that differs from the object's, and an append never changes those attributes.
+/// An append never changes the ACL, storage class or redirect. Returns the name prefixes of the headers that ask for a
+/// different value, so that these headers cannot satisfy a policy condition.
 fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static str> {
     let acl = |meta: &ObjectMeta| meta.acl.clone().unwrap_or_else(|| Acl::private(&meta.owner).encode());
     let acl_differs = acl(requested) != acl(stored);

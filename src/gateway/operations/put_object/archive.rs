@@ -123,10 +123,7 @@ impl Upload<'_> {
         let is_inline = size <= objects.settings().inline_bytes() && memory.is_plentiful();
         let inline_bytes = if is_inline { size } else { 0 };
         let context_bytes = encryption.as_ref().map_or(0, |new| new.row.context.len());
-        let text_bytes = (object.text_bytes() + context_bytes) as u64;
-        let blobs_max = size / BLOB_BYTES_SCARCE;
-        let bookkeeping_bytes = ARCHIVE_FILE_BYTES + text_bytes + blobs_max * ARCHIVE_BLOB_BYTES;
-        memory.reserve(bookkeeping_bytes + inline_bytes)?;
+        memory.reserve(bookkeeping_bytes(&object, context_bytes, size) + inline_bytes)?;
 
         let data = stream::try_unfold(archive, |archive| async move {
             Ok::<_, S3Error>(archive.next_data().await?.map(|piece| (piece, archive)))
@@ -150,4 +147,12 @@ impl Upload<'_> {
         let published = self.protection.publish(&mut bucket, &request, &staged).await;
         published.map(drop).map_err(|error| error.element("Key", request.key.as_str()))
     }
+}
+
+/// Returns the most memory that a staged file of `size` bytes needs, apart from inline bytes: a fixed amount, its text
+/// and encryption context, and one entry for each blob.
+fn bookkeeping_bytes(object: &UnpackedObject, context_bytes: usize, size: u64) -> u64 {
+    let text_bytes = (object.text_bytes() + context_bytes) as u64;
+    let blobs_max = size / BLOB_BYTES_SCARCE;
+    ARCHIVE_FILE_BYTES + text_bytes + blobs_max * ARCHIVE_BLOB_BYTES
 }

@@ -85,9 +85,8 @@ impl Change {
         }
     }
 
-    /// Returns whether clients may make this change even in a region that copies the bucket's configuration from the
-    /// owner's home region. Versioning and the replication rules are exempt, because each region must set them for
-    /// itself in order to replicate.
+    /// Most of a bucket's configuration may be changed only in its owner's home region; other regions copy it. Returns
+    /// true for the two exceptions, versioning and replication rules, which each region sets itself.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
             DocumentChange::SettingsOnly => false,

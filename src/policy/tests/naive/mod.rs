@@ -120,8 +120,8 @@ pub(crate) fn may(request: &Request, own_policies: &[Statement], bucket: &Bucket
     resource_allows && (own_allows || requester.account.is_none()) && !of_policy
 }
 
-/// Returns a number for each rule on the resource's side that allows the request: 2 if the rule names the caller or
-/// everybody, 1 if it names the caller's account.
+/// Finds the bucket policy statements, ACL grants and upload ownership that allow the request. Returns the level of
+/// each: 2 if it names the caller or everybody, 1 if it names only the caller's account.
 fn resource_grants(request: &Request, bucket: &Bucket, content: &KeyContent, governor: char) -> Vec<u8> {
     let mut resource_grants = Vec::new();
     let is_outsider = request.requester.account != Some('a');

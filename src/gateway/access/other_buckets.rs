@@ -1,4 +1,5 @@
-//! Further access that an operation asks for while it is served.
+//! Access to other buckets, which an operation asks for while it is served: a copy source, a new bucket, or a
+//! replication destination.
 
 use cairn_policy::{AccessedResource, Action, BucketAccess, BucketRef};
 use cairn_s3::S3Error;
@@ -8,7 +9,7 @@ use cairn_types::{AccountId, BucketName};
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, ObjectCheck};
 use super::kinds::DecidedWhenFound;
 use super::right::{READ, Right, ServedIn};
-use super::ruling::require_on_account;
+use super::ruling::require_on_resource;
 use crate::buckets::QualifiedName;
 use crate::request::Exchange;
 
@@ -18,7 +19,7 @@ use crate::request::Exchange;
 /// `AccessDenied`
 pub(crate) fn require_of_new_bucket(exchange: &Exchange, action: Action, name: &BucketName) -> Result<(), S3Error> {
     let bucket = BucketRef { namespace: exchange.namespace.as_str(), name };
-    require_on_account(exchange, action, AccessedResource::NewBucket(bucket))
+    require_on_resource(exchange, action, AccessedResource::NewBucket(bucket))
 }
 
 /// Requires a right on all keys of another bucket. A `Deny` for any of the keys refuses the right.
@@ -26,7 +27,7 @@ pub(crate) fn require_of_new_bucket(exchange: &Exchange, action: Action, name: &
 /// # Errors
 /// `AccessDenied`
 pub(crate) fn require_of_all_keys(exchange: &Exchange, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
-    require_on_account(exchange, action, AccessedResource::AllKeys(bucket))
+    require_on_resource(exchange, action, AccessedResource::AllKeys(bucket))
 }
 
 /// Looks up the bucket that a copy reads from, and requires the right to read the source. As with [`DecidedWhenFound`],
