@@ -131,7 +131,6 @@ impl Status {
         let members = register::members(client, deadline).await?;
         let (root, map) = (client.format(ShardId::ROOT, deadline).await?, client.refresh_shard_map(deadline).await?);
         let open = client.query(Route::ROOT, GetOpenSessions, deadline).await?;
-        let open = open;
         let answers = client.status(context.clock.now() + STATUS_WAIT_MAX).await;
         let takes_part = |member: &MemberNode| {
             let has_session = open.sessions.iter().any(|session| session.row.node == member.node);

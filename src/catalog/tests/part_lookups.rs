@@ -4,7 +4,7 @@ use cairn_catalog::command::{AbortUpload, Body, CommandBody, CompleteUpload, Cre
 use cairn_catalog::limits::{BLOBS_PER_RUN_MAX, REPEATED_COMPLETE_VERSIONS_MAX};
 use cairn_catalog::query::{Answer, BodyRange, LookupTarget, PartTarget, VersionFound};
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_catalog::rows::{AttemptId, VersioningMode};
+use cairn_catalog::rows::{AttemptId, PartRow, VersioningMode};
 
 use crate::support::{Shard, facts, inline, lookup, publish, put, run, scope, upload};
 
@@ -33,12 +33,17 @@ impl Uploading {
         let (scope, upload, facts) = (scope("k"), upload(1), facts(size, "part"));
         let part = PublishPart { scope, upload, number, facts, body, ..PublishPart::default() };
         self.send(CommandBody::PublishPart(Box::new(part)));
-        self.find(number).unwrap().part.unwrap().row.unwrap().attempt
+        self.part_row(number).attempt
+    }
+
+    fn part_row(&self, number: u16) -> PartRow {
+        let found = self.find(number).expect("the upload exists");
+        found.part.and_then(|part| part.row).expect("the part exists")
     }
 
     /// Completes the upload with a single part.
     fn complete(&mut self, number: u16) {
-        let row = self.find(number).unwrap().part.unwrap().row.unwrap();
+        let row = self.part_row(number);
         let complete = CompleteUpload {
             scope: scope("k"),
             versioning: VersioningMode::Enabled,

@@ -1,7 +1,7 @@
 //! The replication rules of a bucket: S3's configuration, together with the facts that S3's document has no place for.
 //!
 //! # Invariants
-//! Once [`store`] has succeeded, every later write of the bucket is in a feed that the rule's reader will read.
+//! Once [`store()`] has succeeded, every later write of the bucket is in a feed that the rule's reader will read.
 //! Editing a rule never drops a version that both the old and the new rule select.
 
 mod destination;
@@ -48,9 +48,9 @@ pub struct Rule {
     /// shipped to it.
     pub destination_owner: Option<CanonicalId>,
     pub options: ExtraOptions,
-    /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store`].
+    /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store()`].
     filters: Vec<RuleFilter>,
-    /// See [`ReplicationRoute::added`]. Set by [`store`]; `None` for a disabled rule.
+    /// See [`ReplicationRoute::added`]. Set by [`store()`]; `None` for a disabled rule.
     route_added: Option<UnixMillis>,
 }
 

@@ -101,7 +101,7 @@ pub struct GetPartOutput {
 impl GetPartOutput {
     /// Returns the range of the part to send as the response's body.
     pub fn bytes(&self) -> ByteRange {
-        self.range.unwrap_or(ByteRange::whole(self.size))
+        self.range.unwrap_or_else(|| ByteRange::whole(self.size))
     }
 }
 

@@ -10,7 +10,7 @@ use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::response::EmptyOk;
 
-/// Replaces the ACL of a bucket. The new ACL is in the body or in the headers ([`crate::acl::AclChange`]).
+/// Replaces the ACL of a bucket. The new ACL is in the body or in the headers ([`crate::acl::ReplacementAcl`]).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PutBucketAcl {
     pub bucket: BucketName,
