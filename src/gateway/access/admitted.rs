@@ -52,10 +52,10 @@ impl<T> From<AdmittedReply<T>> for Answer {
 }
 
 impl AuthorisedBucket {
-    /// Finds a version that is not a delete marker, and decides whether the caller has the request's rights on it.
-    ///
-    /// With `DecidedFirst` access, the decision was made earlier, perhaps about another version. If
-    /// [`Self::checked_version`] returns `Some`, check that it equals the found version's `order`.
+    /// Finds a version that is not a delete marker. The access check depends on the operation's kind of access:
+    /// - `DecidedWhenFound`: decides whether the caller has the request's rights on the version.
+    /// - `DecidedFirst`: checks nothing. The object may have been replaced since access was decided. To detect this, an
+    ///   operation can compare the version with [`Self::checked_version`], as RenameObject does.
     ///
     /// # Errors
     /// `NoSuchKey` or `NoSuchVersion`. A delete marker gives `MethodNotAllowed` if the request names its version id,

@@ -31,6 +31,8 @@ use crate::request::{CallFailure, Exchange, catalog_failed, known_account};
 /// decision is about the very version that is served.
 ///
 /// # Invariants
+/// The label E5 refers to the list in `docs/architecture.md`.
+///
 /// E5: whenever a shard knows a newer configuration, the request goes on only after it is authorised under that
 /// configuration. No byte of an object is served before the decision about its version.
 #[derive(Clone)]
@@ -91,12 +93,14 @@ impl ObjectCheck {
     }
 }
 
-/// The result of `AuthorisedBucket::admit` for the version that an operation has read.
+/// The state of a postponed decision.
 #[derive(Clone)]
 pub(super) enum Admission {
+    /// `admit` has not allowed a version yet.
     NotYet,
     /// The bucket's configuration alone granted all rights, so the version's ACL and tags were not saved.
     ByBucket,
+    /// `admit` has allowed this version. Its ACL and tags are kept, so that the decision can be repeated.
     Version(Arc<TargetState>),
 }
 
@@ -168,8 +172,8 @@ impl AuthorisedBucket {
         self.exchange.gateway.objects()
     }
 
-    /// Makes the request fail from now on if the bucket is re-created or its encryption settings change. Returns the
-    /// bucket's id, under which the caller can then store bytes.
+    /// Returns the bucket's id, under which the request can store bytes, and ties the request to this bucket. A later
+    /// retry fails if it finds that the bucket was re-created or that its encryption settings have changed.
     pub(crate) fn pin(&mut self) -> BucketId {
         self.is_pinned = true;
         self.bucket.id
@@ -194,7 +198,7 @@ impl AuthorisedBucket {
         self.authorise().await
     }
 
-    /// Refuses a caller who has none of `rights` on any version. No data shard is asked.
+    /// Refuses the request early, without reading the object, if all of `rights` are denied for every possible version.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -338,9 +342,12 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Returns the version that the access check was based on. A write passes this version to the shard, which then
-    /// refuses to modify any other version. Returns `None` if the check did not need the object, so that its result is
-    /// the same for every version. If the object did not exist, returns `no_version()`.
+    /// Returns the version on which the access check was based:
+    /// - `Some(version)` if the check read that version.
+    /// - `Some(no_version())` if the check found that the object does not exist.
+    /// - `None` if the check did not read the object, because it did not need to or because it was postponed.
+    ///
+    /// A write passes the result to the shard. If it is `Some`, the shard refuses to modify any other version.
     pub(crate) fn checked_version(&self, key: &ObjectKey, version_id: Option<VersionId>) -> Option<VersionOrder> {
         let target = RightTarget::Object(key.clone(), version_id);
         self.object_check.state_read(&target).map(TargetState::order)
@@ -355,8 +362,8 @@ impl AuthorisedBucket {
             return Ok(());
         }
         if self.check_object_rights(&TargetState::Absent).is_err() {
-            // A missing object has no ACL that could grant the right. So check again with an ACL that admits everybody.
-            // A caller who passes this and the listing check below gets 404; all others get 403.
+            // A missing object has no ACL, so a caller who relies on object ACLs was just denied. Check again with the
+            // most generous ACL. A caller who is still denied gets 403, just as for an object that exists.
             self.check_object_rights(&TargetState::open_to_all(&self.bucket.access.owner))?;
         }
         // A listing with the key as its prefix would also reveal that the object is missing, so the right to list that
@@ -382,6 +389,8 @@ impl AuthorisedBucket {
 
     /// Decides all rights under the bucket's latest known configuration. Reads objects if a right depends on them and
     /// the operation does not read them itself.
+    ///
+    /// With `DecidedWhenFound` access, `Ok` can leave `object_rights` undecided: `admit` decides them later.
     async fn authorise(&mut self) -> Result<(), S3Error> {
         loop {
             if let ObjectCheck::BeforeServing { read } = &mut self.object_check {
@@ -406,7 +415,7 @@ impl AuthorisedBucket {
         }
     }
 
-    /// Like `decide_by_bucket`, but never refuses because of a cached configuration, which may be outdated.
+    /// Calls `decide_by_bucket`. If that fails under a cached configuration, looks up the current one and tries again.
     async fn decide_by_bucket_or_reload(&mut self) -> Result<Vec<Right>, S3Error> {
         loop {
             match self.decide_by_bucket().await {
@@ -431,8 +440,9 @@ impl AuthorisedBucket {
     fn check_bucket_rights(&self) -> Result<Vec<Right>, S3Error> {
         let mut undecided = Vec::new();
         for right in &self.rights {
-            // An early check helps only if it denies, because then the object need not be read. The bucket owner's
-            // account is rarely denied, so check it only once, after the read.
+            // For a caller from the bucket owner's account, decide rights on the object only once, after the operation
+            // has read it. Asking the policies now as well would allow an early refusal, but such callers are rarely
+            // refused.
             if self.object_check.is_postponed() && self.is_own() && matches!(right.target, RightTarget::Object(..)) {
                 undecided.push(right.clone());
                 continue;

@@ -109,6 +109,8 @@ pub(super) fn is_always_denied(exchange: &Exchange, bucket: &Bucket, right: &Rig
     matches!(decision, Decision::Deny(_)) && !context.was_version_read.get()
 }
 
+/// Decides like `decide_right`, with the condition values in `context`. If a part of the bucket's configuration cannot
+/// be read (`bucket.fault`), denies everything except the owner's attempt to replace such a part (see `is_repair`).
 fn decide_in_context(
     exchange: &Exchange,
     bucket: &Bucket,

@@ -23,7 +23,7 @@ impl Serve for CompleteMultipartUpload {
 
     fn access(&self) -> DecidedFirst {
         let upload = Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id));
-        // The new object replaces the present one, and a policy may protect the present one by its tags.
+        // The upload may overwrite an existing object, and a policy may forbid that because of that object's tags.
         let replace = Right::on_object(Action::PutObject, &self.key, None);
         DecidedFirst {
             bucket: self.bucket.clone(),
@@ -85,8 +85,10 @@ fn listed_part(part: CompletedPart) -> ListedUploadPart {
     }
 }
 
-/// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one. The
-/// returned encryption is `None` if the upload was already complete, because the upload's row no longer exists.
+/// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one.
+///
+/// Also returns the upload's encryption. That is `None` for an unencrypted upload. It is also `None` if an earlier
+/// request has completed the upload, because the upload's row no longer exists then.
 async fn complete_with_current_parts(
     exchange: &Exchange,
     view: BucketView,

@@ -120,8 +120,9 @@ fn first_documents(request: &CreateBucket, tags: &TagSet) -> Vec<(String, Bytes)
     documents.into_iter().filter_map(|(kind, document)| Some((kind.parameter().to_owned(), document?))).collect()
 }
 
-/// Refuses the request if a linked region created the existing bucket. Such a bucket belongs to the account `root` and
-/// replicates to that region, so an application must not mistake the bucket for its own.
+/// Refuses the request if another region created the existing bucket for replication. Such a bucket belongs to the
+/// account `root`, so an application that runs as `root` would take it for its own. The application would then store
+/// objects in it without knowing that they are replicated to the other region.
 async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
     let bucket = match own_bucket(exchange, &request.bucket).await {
         Err(error) if error.code == S3ErrorCode::NoSuchBucket => return Ok(()),

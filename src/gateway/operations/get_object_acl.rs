@@ -30,7 +30,7 @@ impl Serve for GetObjectAcl {
         let found = bucket.find_version(&self.object).await?;
         let (meta, access) = (&found.version().meta, bucket.access());
         let acl = if access.ownership.has_acls() {
-            // An ACL that cannot be decoded gets this far only if the access check did not need it.
+            // Decoding can still fail here: the access check decodes the ACL only if it needs the object to decide.
             let stored = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3ErrorCode::InternalError)?;
             acl_output(exchange, &meta.owner, stored.as_ref()).await
         } else {

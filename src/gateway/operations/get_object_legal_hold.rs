@@ -29,8 +29,8 @@ impl Serve for GetObjectLegalHold {
             return Err(object_lock_off());
         }
         let lock = found.version().meta.lock.as_ref().ok_or_else(no_lock_configuration)?;
-        // A lock with only a retention counts as `Off` here. `GetObject` and `HeadObject` leave their header out
-        // instead.
+        // A version with a retention but no hold is shown as `Off` here. For such a version, `GetObject` and
+        // `HeadObject` send no `x-amz-object-lock-legal-hold` header (see `shown_hold`).
         let legal_hold = if lock.legal_hold { LegalHold::On } else { LegalHold::Off };
         Ok(found.show(GetObjectLegalHoldOutput { legal_hold }))
     }

@@ -49,16 +49,18 @@ fn lookup(get: &GetPart) -> ReadRequest {
     ReadRequest { key: get.key.clone(), target: LookupTarget::Part(Box::new(part)), body }
 }
 
-/// Returns the rights that are needed to read a part. A missing upload needs the same rights as one in progress.
-/// Otherwise `NoSuchUpload` would tell an unauthorised caller which uploads exist. A completed upload needs only the
-/// right to read its object.
+/// Returns the rights that are needed to read a part. For a completed upload, the right to read its object is enough.
+/// For an upload in progress, the caller also needs `s3:GetIncompleteUpload`. A missing upload needs the same rights as
+/// one in progress, so that an unauthorised caller cannot find out which uploads exist.
 fn rights_to_read(bucket: &AuthorisedBucket, key: &ObjectKey, found: Option<&OpenVersion>) -> Vec<Right> {
     if let Some(found) = found.filter(|found| status_of(found) == UploadStatus::Completed) {
-        // `s3:GetObject` is enough only if this version is both the null version and the latest. Any other version
-        // needs `s3:GetObjectVersion`.
+        // `s3:GetObject` is enough only if this is the latest version and its id is "null". For any other version,
+        // pass the id to `on_version`, which then selects `s3:GetObjectVersion`.
         let is_latest_null = found.version().null && found.is_latest();
         return vec![Right::on_version(READ, key, (!is_latest_null).then(|| found.version().id()))];
     }
+    // There is no version yet, so choose the action by the version that the upload would create. With versioning
+    // enabled, that version would have an id of its own and need `s3:GetObjectVersion`.
     let has_versioning = bucket.view().versioning_of(&[key]) == VersioningMode::Enabled;
     let read = if has_versioning { READ.by_id } else { READ.latest };
     vec![Right::on_object(read, key, None), Right::on_object(Action::GetIncompleteUpload, key, None)]

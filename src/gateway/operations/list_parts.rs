@@ -61,9 +61,10 @@ impl Serve for ListParts {
     }
 }
 
-/// Returns the data key of an encrypted upload, which is needed to decrypt the checksums of its parts. Returns `None`
-/// if the upload has no encrypted checksums to show. Also returns `None` if the caller lacks the SSE-C key or the
-/// `GetObject` right.
+/// Returns the data key that decrypts the checksums of an upload's parts. Returns `None` in these cases:
+/// - The upload has no encrypted checksums to show.
+/// - The upload uses SSE-C, and the caller did not send the key.
+/// - The caller lacks the `GetObject` right. A checksum can reveal the bytes of a short part.
 async fn checksum_key(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,
@@ -80,7 +81,8 @@ async fn checksum_key(
     part_key(exchange, Some(encryption), list.customer_key.as_ref()).await
 }
 
-/// Builds the listing entry for a part, including its checksum in the upload's algorithm.
+/// Builds the listing entry for a part, including its checksum in the upload's algorithm. Returns `None` if the stored
+/// number is not a valid S3 part number.
 fn entry(upload: &UploadRow, listed: PartWithNumber, key: Option<&SealingKey>) -> Result<Option<PartEntry>, S3Error> {
     let Some(number) = PartNumber::new(listed.number) else { return Ok(None) };
     let part =

@@ -69,7 +69,7 @@ pub(crate) trait Serve: S3Operation {
     /// The kind of access, which also says when access is decided. `DecidedFirst` is decided before [`Self::serve`] is
     /// called. `DecidedWhenFound` is decided when the operation has found its version.
     type Access: Access;
-    /// Where the request has the values that policy conditions can test.
+    /// Whether policy conditions test only the request's head, or also values in its document.
     const CONDITION_SOURCE: ConditionSource;
 
     /// Returns the access that this request needs, with all its rights.

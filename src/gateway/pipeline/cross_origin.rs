@@ -47,11 +47,12 @@ impl<'a> CorsLookup<'a> {
         Some(Self { cross_origin, head: *head, namespace, bucket, began: gateway.buckets().moment() })
     }
 
-    /// Adds the headers that the bucket's rules allow. `resolved` is the bucket's namespace as found by authentication.
-    /// If it is `None`, `claimed_namespace` chooses the namespace.
+    /// Adds the headers that the bucket's rules allow. `resolved` is the bucket's namespace, or `None` if the request
+    /// failed before it was authenticated. In that case, the function `claimed_namespace` chooses the namespace.
     pub(super) async fn add_headers(self, gateway: &Gateway, resolved: Option<Namespace>, answer: &mut Answer) {
-        // If the request reached a shard, the cached rules are current: the shard would have refused an outdated
-        // configuration. A 400 or 403 can occur before that, so look the rules up again for these.
+        // The cached rules are usually enough: if they were outdated, a shard would have refused the request's call and
+        // the cache would have been refreshed. But a request that failed with 400 or 403 may not have reached a shard,
+        // so its rules are looked up again.
         let since = match answer.head.status {
             StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN => self.began,
             _ => Moment::ANY_CACHED,

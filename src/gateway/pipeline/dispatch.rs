@@ -76,8 +76,8 @@ fn run_boxed<'a>(
     incoming: &'a IncomingRequest<'_>,
     body: &'a mut RequestBody,
 ) -> BoxFuture<'a, Result<Answer, S3Error>> {
-    // Expands to one arm for each operation: `Operation::GetObject(operation) => Box::pin(operation.run(..))`. Of each
-    // line of the table, only `$name` is needed here.
+    // Expands to one arm for each operation: `Operation::GetObject(operation) => Box::pin(operation.run(..))`.
+    // `with_operations!` passes in its table of operations; this macro uses only the `$name` in each line.
     macro_rules! run_any {
         ($($file:ident::{$name:ident $(, $other:ident)*},)+) => {
             match operation {

@@ -68,10 +68,11 @@ pub(super) struct AuthorisedRequest<'b, A: Access> {
 }
 
 impl IncomingRequest<'_> {
-    /// Authenticates the sender, decides about `access`, and reads the request's document if it has one.
+    /// Authenticates the sender, checks that the sender has `access`, and reads the request's document if it has one.
+    /// `source` says whether policy conditions need values from that document.
     ///
-    /// Takes the access, not the operation, so that it is compiled once for each kind of access instead of once for
-    /// each operation.
+    /// This function is generic over the kind of access, not over the operation. So the compiler generates only one
+    /// copy of it for each kind of access.
     pub(super) async fn authorise<'b, A: Access>(
         &'b self,
         access: A,

@@ -35,7 +35,7 @@ const CLOSE: HeaderValue = HeaderValue::from_static("close");
 /// The operation name that logs and metrics show for a request that cannot be parsed.
 const UNKNOWN: &str = "Unknown";
 
-/// The number of received body bytes, for a request that is answered from its head alone.
+/// A request that is answered from its head alone reports that zero body bytes were received.
 const BODY_UNREAD: u64 = 0;
 
 /// Answers one request. Errors of all later steps arrive here and become error documents.
@@ -71,8 +71,9 @@ pub(crate) async fn answer(
     let bucket = parsed.as_ref().ok().and_then(|request| request.operation.bucket()).map(BucketName::as_str);
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
-    // Authentication puts the caller into this slot. The slot is in the notes if the request is logged or traced, and
-    // local otherwise.
+    // Authentication puts the caller into `caller_slot`, for the refusal log and the CORS lookup below. A request that
+    // is logged or traced uses the slot in its `Notes`, where the report can read it too. Other requests use
+    // `own_slot`.
     let own_slot = OnceLock::new();
     let caller_slot = Notes::of(&parts).map_or(&own_slot, |notes| &notes.resolved);
     let served = {
@@ -196,9 +197,9 @@ enum Ending {
 /// Decides whether the connection stays open. Tells the connection to linger if the client may still be sending.
 fn decide_ending(connection: &ConnectionState, request_number: u64, body: &RequestBody) -> Ending {
     if !body.is_finished() {
-        // The client may still be sending the body, so the connection cannot be reused. Read and discard its input
-        // for a while before closing, or the client could lose the answer. Skip this if the connection must close
-        // at once to make room for another.
+        // The client may still be sending the body, so the connection cannot be reused. Closing at once could make the
+        // client lose the answer. So the connection lingers: it reads and discards input for a while. It does not
+        // linger if it was evicted, that is, told to close to make room for a new client.
         if !body.is_evicted() {
             connection.linger();
         }

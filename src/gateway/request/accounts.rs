@@ -25,8 +25,8 @@ pub(crate) enum AccountIdentifier {
     Number(AccountId),
 }
 
-/// The ids whose names `Owners::of` looks up. They are collected beforehand, so that the future of `Owners::of` does
-/// not hold an iterator that borrows from the caller.
+/// The ids whose names `Owners::of` looks up, without duplicates. They are collected first, so that no iterator and its
+/// borrows have to live across the `await`s in `Owners::of`.
 pub(crate) struct DistinctIds(BTreeSet<CanonicalId>);
 
 impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {

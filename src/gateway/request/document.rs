@@ -1,6 +1,8 @@
 //! Reads documents (small XML or JSON bodies) into memory, within a budget.
 //!
 //! # Invariants
+//! The label X2 refers to the list in `docs/architecture.md`.
+//!
 //! X2: memory is reserved as bytes arrive, never for a length that is only announced. Anonymous callers have a budget
 //! of their own and cannot exhaust that of authenticated callers.
 

@@ -49,6 +49,7 @@ impl<'b> FormFile<'b> {
         }
     }
 
+    /// Notes that the sender is authenticated, so that waiting for the file does not count as an idle connection.
     pub(crate) fn trust_sender(&mut self) {
         self.body.trust_sender();
     }

@@ -137,8 +137,8 @@ impl RawBytes<'_> {
     }
 }
 
-/// The payload in a body, decoded and verified. The last item is an error if the whole body does not match its checksum
-/// or signature.
+/// A stream of the decoded bytes of a payload. Its last item is an error if the payload does not match its checksum or
+/// signature.
 struct Decoded<'b> {
     raw: RawBytes<'b>,
     /// `None` once the decoder has finished or failed.

@@ -1,6 +1,8 @@
 //! Logs refused and failed requests, one line each, up to a limit.
 //!
 //! # Invariants
+//! The labels X5 and L2 refer to the list in `docs/architecture.md`.
+//!
 //! X5: the access key id is the only part of the query string or `Authorization` header that is logged.
 //! L2: a flood of refusals does not flood the log. The next line that is logged says how many lines were suppressed.
 
@@ -60,8 +62,8 @@ impl Severity {
 pub(crate) struct RefusalLog {
     refused: Mutex<Window>,
     failed: Mutex<Window>,
-    /// The rate limiter for refusals on the admin port. It is separate, so that a flood on the S3 port cannot hide
-    /// them, or the other way round.
+    /// The rate limiter for refusals on the admin port. It is separate from those of the S3 port, so that a flood on
+    /// one port cannot hide the refusals on the other.
     administrative: Mutex<Window>,
     connections: Mutex<Window>,
 }

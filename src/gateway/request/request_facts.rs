@@ -41,13 +41,14 @@ pub(crate) struct ConditionOverrides {
     pub(crate) stored_headers: Vec<(&'static str, String)>,
 }
 
-/// Says where a request has the values that policy conditions can test, such as new tags.
+/// Says which parts of a request hold the values that policy conditions test, such as new tags.
 #[derive(Clone, Copy)]
 pub(crate) enum ConditionSource {
     /// In the headers and the query. The body is read only after the request is authorised.
     InHead,
-    /// Also in the document, which is therefore read first. The function extracts the values. It returns none for a
-    /// malformed document. The operation reports that error after the access check, so only authorised callers see it.
+    /// Also in the document, which is therefore read before the access check. The function extracts the values. It
+    /// returns none for a malformed document. The operation reports that error later, so that only authorised callers
+    /// see it.
     InDocument(fn(&[u8]) -> ConditionOverrides),
 }
 

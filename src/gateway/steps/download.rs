@@ -127,8 +127,9 @@ fn shown_settings(bucket: &AuthorisedBucket, read: &ObjectRead, found: &Admitted
     }
 }
 
-/// Returns the legal hold of a version; `None` if none was set. The row cannot tell "off" from "never set". So the
-/// result is `Off` only if the lock has no retention: such a lock exists only because a hold was once set.
+/// Returns the legal hold that a download shows. A stored `false` can mean "switched off" or "never set":
+/// - If the lock has no retention, it exists only because a hold was once set. The result is `Off`.
+/// - If the lock has a retention, there is no way to tell. The result is `None`.
 fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
     match (lock.legal_hold, lock.retention) {
         (true, _) => Some(LegalHold::On),
@@ -137,7 +138,7 @@ fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
     }
 }
 
-/// Returns where in a body `range` begins, so that a lookup can also locate these bytes.
+/// Returns the start of `range`. With it, the lookup of a version can also locate the first bytes to send.
 pub(crate) fn lookup_range(range: RequestRange) -> BodyRange {
     match range {
         RequestRange::FromTo(first, _) | RequestRange::From(first) => BodyRange::From(first),

@@ -55,7 +55,7 @@ pub(crate) async fn part_seal(
     upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> Result<Option<BodySeal>, S3Error> {
-    // `part_key` also refuses a wrong SSE-C key, so it is called for an unencrypted upload too.
+    // Call `part_key` even for an unencrypted upload: it refuses a request that sends an SSE-C key for such an upload.
     let key = part_key(exchange, upload_encryption, customer).await?;
     let Some((row, key)) = upload_encryption.zip(key) else { return Ok(None) };
     let salt = PartSalt::Part(exchange.gateway.context().entropy.bytes());

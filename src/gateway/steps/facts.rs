@@ -10,7 +10,7 @@ use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 use crate::access::Admitted;
 use crate::buckets::Bucket;
 
-/// Returns the attributes of a version that need no right other than the right to read the version.
+/// Returns the attributes that every reader of a version may see.
 pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
     let version = found.version();
     ObjectFacts {

@@ -19,8 +19,8 @@ use crate::access::{AuthorisedBucket, Right, retry_on_bucket_change};
 use crate::buckets::Bucket;
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
-/// Returns `write`, the right to write the object, plus one right for each of these that the request sets: tags, ACL,
-/// retention, legal hold.
+/// Returns the rights that a new object needs. The first is always `write`. Tags, an ACL, a retention and a legal hold
+/// each add one right if the request sets them.
 pub(crate) fn rights_of_new_object(
     write: Right,
     key: &ObjectKey,
@@ -50,7 +50,8 @@ pub(crate) fn new_meta(
     with_settings(meta_of_headers(owner, headers, user), tags, settings)
 }
 
-/// Builds the metadata of a new object from the request's headers. Leaves out the options for unpacking archives.
+/// Builds the metadata of a new object from the request's headers. User metadata that only controls the unpacking of an
+/// archive is not stored.
 pub(crate) fn meta_of_headers(owner: &CanonicalId, headers: StandardHeaders, user: UserMetadata) -> ObjectMeta {
     ObjectMeta {
         owner: owner.clone(),
@@ -153,8 +154,9 @@ impl NewLock {
 /// The owner, the ACL and the lock of an uploaded object. All three depend on the bucket's configuration, which can
 /// change while the body arrives. So they are checked before the body is read, and applied when it is published.
 ///
-/// A copy and the start of a multipart upload receive no body. They check the lock only once, and use [`NewLock`] and
-/// [`ResolvedAcl`] directly. An append cannot have a lock.
+/// A copy and the start of a multipart upload do not use this type. They receive no body, so they check the lock only
+/// once, and use [`NewLock`] and [`ResolvedAcl`] directly. An append does not use it either, because an append cannot
+/// have a lock.
 pub(crate) struct Protection {
     pub(crate) writer: CanonicalId,
     acl: ResolvedAcl,

@@ -62,8 +62,9 @@ impl AuthorisedBucket {
                 self.look_up_after_refusal(refusal).await?;
                 self.authorise().await
             }
-            // The version was replaced. Only the operation can read the new one, so return `OperationAborted`.
-            // CopyObject and PutObjectAcl start again on that error.
+            // The version was replaced. With `DecidedWhenFound` access, the new version cannot be checked until the
+            // operation has found it, so give up here. CopyObject and PutObjectAcl catch `OperationAborted` and start
+            // again from the lookup.
             CallFailure::VersionChanged if self.object_check.is_postponed() => {
                 Err(S3ErrorCode::OperationAborted.into())
             }
@@ -104,9 +105,10 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Prepares a retry after a shard refused a call for a bucket that still exists. If the shard does not know the
-    /// bucket, tells all shards about the bucket. Waits for `BUCKET_PAUSE` instead if the bucket is being deleted or
-    /// its configuration is unchanged, because an immediate retry would probably be refused again.
+    /// Prepares a retry after a shard refused a call for a bucket that still exists. The first case that fits applies:
+    /// - The bucket is being deleted: waits for `BUCKET_PAUSE`.
+    /// - The shard does not know the bucket: tells all shards about it.
+    /// - The lookup found no newer configuration: waits too, because an immediate retry would probably be refused.
     async fn announce_bucket_or_pause(&self, refusal: BucketRefusal, before: &Bucket) -> Result<(), S3Error> {
         let gateway = &self.exchange.gateway;
         let (id, config_version) = (self.bucket.id, self.bucket.config_version);

@@ -46,6 +46,7 @@ pub(super) async fn append(
     let mut request = AppendRequest { key: put.key, precondition, offset, meta, checksum, decided: None };
     // `prepare_retry` ends the loop after `BUCKET_ATTEMPTS_MAX` attempts.
     let appended = loop {
+        // The shard must append only to the version that was checked. `no_version` says that the object was missing.
         request.decided = Some(existing.map(|found| found.version().order).unwrap_or_else(no_version));
         match bucket.objects().append(&bucket.view(), request.clone(), &staged).await {
             Ok(appended) => break appended,
@@ -96,8 +97,9 @@ async fn find_existing(
     }
 }
 
-/// Authorises the append a second time, because an append leaves the object's tags and ACL unchanged. This time, policy
-/// conditions see the stored tags, and do not see the headers that the append ignores.
+/// Authorises the append against the attributes that the object will really have. The first check saw the request's
+/// tags and ACL, but an append keeps the stored ones. In this check, policy conditions see the stored tags, and do not
+/// see the headers that the append ignores.
 async fn check_stored_attributes(
     bucket: &AuthorisedBucket,
     requested: &ObjectMeta,
@@ -110,14 +112,15 @@ async fn check_stored_attributes(
     bucket.clone().reauthorise_with_stored_tags(&stored.tags, ignored_headers(requested, stored)).await
 }
 
-/// Returns the error for an append to an encrypted object. Each body is encrypted with its own derived key, so the
-/// appended bytes would need a second one.
+/// Returns the error for an append that involves encryption, of the existing object or of the new bytes. An object's
+/// body is encrypted with one derived key, and the appended bytes would need a key of their own.
 fn encrypted_append_error() -> S3Error {
     S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }
 
-/// An append never changes the ACL, storage class or redirect. Returns the name prefixes of the headers that ask for a
-/// different value, so that these headers cannot satisfy a policy condition.
+/// Returns the name prefixes of the headers that policy conditions must not see: those whose value differs from the
+/// stored one. An append keeps the stored ACL, storage class and redirect, so such a header has no effect and must not
+/// satisfy a condition.
 fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static str> {
     let acl = |meta: &ObjectMeta| meta.acl.clone().unwrap_or_else(|| Acl::private(&meta.owner).encode());
     let acl_differs = acl(requested) != acl(stored);

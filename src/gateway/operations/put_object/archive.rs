@@ -30,6 +30,8 @@ use crate::steps::encryption::{new_encryption, whole_seal};
 use crate::steps::new_object::{BodyIntegrity, NewLock, Protection, new_meta};
 
 /// Stores each file of the archive as an object. The archive itself is not stored.
+///
+/// The steps: check the request, stage all files while hashing the body, verify `Content-MD5`, publish the files.
 pub(super) async fn unpack(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,

@@ -85,8 +85,8 @@ impl Change {
         }
     }
 
-    /// Most of a bucket's configuration may be changed only in its owner's home region; other regions copy it. Returns
-    /// true for the two exceptions, versioning and replication rules, which each region sets itself.
+    /// Returns true for versioning and replication rules, which each region sets itself. Everything else may be changed
+    /// only in the home region of the bucket's owner; other regions copy it.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
             DocumentChange::SettingsOnly => false,

@@ -1,5 +1,5 @@
-//! `?replication`: stored as a document. `cairn-replication` stores the rules, because it must first add a reader to
-//! the bucket's feed of changes for each destination.
+//! `?replication`: stored as a document. Unlike other documents, it is written by `cairn-replication`: before the rules
+//! are stored, each destination must be added as a reader of the bucket's feed of changes.
 
 use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
 use cairn_replication::rules::{self, BaseConfiguration, Rule, Rules, Source};
@@ -36,8 +36,8 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
 }
 
 /// Checks that the caller has the right to replicate into each destination. Replication writes with the rights of the
-/// source's owner, so another caller could otherwise gain these rights by adding a rule. The owning account itself is
-/// not checked, but its users are.
+/// account that owns the source bucket. Without this check, anybody who may add a rule could write wherever that
+/// account can. The owning account itself is not checked, but its users are.
 async fn require_rights_at_destinations(
     exchange: &Exchange,
     source: &AuthorisedBucket,
@@ -50,7 +50,9 @@ async fn require_rights_at_destinations(
     for rule in &rules.rules {
         let access = access_at_destination(exchange, source, rule).await?;
         require_of_all_keys(exchange, Action::ReplicateObject, &access)?;
-        // A rule without `DeleteMarkerReplication` (schema V1) replicates delete markers.
+        // A rule also needs `ReplicateDelete` if it replicates either of these:
+        // - Delete markers. They are replicated unless the rule disables that; a rule of schema V1 cannot disable it.
+        // - Deletions of a version by its id (`removals`).
         if rule.s3.delete_markers != Some(Switch::Disabled) || rule.options.removals {
             require_of_all_keys(exchange, Action::ReplicateDelete, &access)?;
         }
