@@ -1,7 +1,8 @@
 //! The file of a metadata backup: magic bytes and a version, then encrypted blocks (docs/formats/backup.md).
 //!
-//! The metadata contains the bodies of small objects and the names of all objects. So a gateway encrypts each block
-//! before it sends the block. The encryption also lets a reader detect damaged or forged blocks.
+//! The blocks are encrypted because the metadata contains the bodies of small objects and the names of all objects. The
+//! gateway encrypts them, with a key derived from the cluster key. The encryption also lets a reader detect damaged or
+//! forged blocks.
 
 use std::io::{BufRead, ErrorKind, Read as _};
 
@@ -21,7 +22,7 @@ const KEY_PURPOSE: &str = "metadata backup";
 /// much higher, because the last row of a piece may be as large as the largest command to a shard.
 const BLOCK_BYTES_MAX: u32 = 16 << 20;
 
-const CUT_OFF: &str = "the backup is cut off";
+const CUT_OFF: &str = "the backup is cut off: its end is missing";
 
 /// Makes the bytes of a backup file.
 pub(crate) struct BackupEncoder {
@@ -43,13 +44,15 @@ impl BackupEncoder {
         self.block(&[b"piece", &piece.backup.to_le_bytes()], piece)
     }
 
+    /// Encrypts a record, and puts its length in front. The block can be decrypted only with the same `context`. So a
+    /// piece cannot be used as a header, or in another backup.
     fn block(&self, context: &[&[u8]], record: &impl Record) -> Vec<u8> {
         let sealed = self.key.wrap(context, self.entropy.bytes(), &record.encode());
         [&(sealed.len() as u32).to_le_bytes()[..], &sealed].concat()
     }
 }
 
-/// Reads a backup in one pass, so that it may come through a pipe.
+/// Reads a backup in one pass, so that it can come through a pipe.
 pub(crate) struct BackupReader<R> {
     input: R,
     key: WrappingKey,

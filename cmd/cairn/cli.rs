@@ -53,8 +53,8 @@ fn role_command(role: Role) -> Command {
     // Every user of the machine can read the arguments of a process, so secrets have no flag.
     let keys = keys_of(role).filter(|key| !key.secret);
     Command::new(role.name()).about(about).arg(file_argument()).args(keys.map(|key| {
-        // The help names the environment variable, but clap does not read it. `config::resolve` reads it, so that one
-        // place decides whether a flag, a variable or the file wins.
+        // The help names the environment variable, but clap does not read it. `config::resolve` reads it, and is thus
+        // the only place that decides whether a flag, a variable or the file wins.
         let help = match key.default {
             Some(default) if !default.is_empty() => {
                 format!("{} ({}) [env {}, default {default}]", key.purpose, key.value, key.variable())
@@ -91,7 +91,7 @@ fn config_subcommand() -> Command {
                     Arg::new("redacted")
                         .long("redacted")
                         .action(ArgAction::SetTrue)
-                        .help("accepted for clarity: secrets are redacted with and without it"),
+                        .help("has no effect: secrets are always redacted"),
                 ),
         )
         .subcommand(Command::new("reference").about("Prints the description of every key, as in docs/config.md"))

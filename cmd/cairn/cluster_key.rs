@@ -18,7 +18,7 @@ pub(crate) enum ClusterKeySource {
     Value(Secret),
 }
 
-/// Returns the first copy of the cluster key in these directories.
+/// Returns the first file `cluster-key` that exists in these data directories.
 pub(crate) fn known_cluster_key(data: &[PathBuf]) -> Option<ClusterKeySource> {
     let copy = data.iter().map(|directory| directory.join(CLUSTER_KEY_FILE)).find(|copy| copy.exists());
     copy.map(ClusterKeySource::File)

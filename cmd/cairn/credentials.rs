@@ -1,4 +1,4 @@
-//! The root key pair of a new cluster: from the configuration, from a file or generated.
+//! Reads, generates and stores the root key pair: the access key and secret key of the account `root`.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -12,7 +12,7 @@ use cairn_runtime::Entropy;
 /// Name of the file to which a generated pair is written.
 pub(crate) const ROOT_PAIR_FILE: &str = "root-credentials";
 
-/// Secrets that attackers try first: defaults and examples of S3 servers and clients. In lower case.
+/// Secrets that attackers try first, in lower case. S3 servers and clients use them as defaults or in examples.
 const WELL_KNOWN: [&str; 29] = [
     "minioadmin",
     "minioadmin123",
@@ -201,7 +201,8 @@ pub(crate) fn write_private(path: &Path, text: &str) -> Result<()> {
     write().map_err(with_remedy).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Adds the remedy to "Permission denied". The usual cause is a container's volume that belongs to another user.
+/// Adds advice for the operator to a "Permission denied" error. The usual cause is a container's volume that belongs to
+/// another user.
 fn with_remedy(error: std::io::Error) -> anyhow::Error {
     if error.kind() != std::io::ErrorKind::PermissionDenied {
         return error.into();

@@ -1,4 +1,5 @@
-//! The buckets that `minio server` makes before it serves its first client.
+//! Creates buckets at the start, when Cairn is run as `minio server` to replace MinIO. The buckets come from the
+//! variable `MINIO_DEFAULT_BUCKETS`, and from folders in the data directory.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -23,14 +24,15 @@ use crate::s3_client::{Keys, S3Client};
 pub(crate) struct DefaultBuckets {
     wanted: BTreeMap<String, Access>,
     /// The folders in the data directory that become buckets, as they would in MinIO. A folder is removed only after
-    /// its bucket exists, so the next start finds the folder again after a crash.
+    /// its bucket exists. So if the server crashes before that, the next start still finds the folder.
     folders: Vec<PathBuf>,
     access_key: String,
     secret_key: Secret,
 }
 
 impl DefaultBuckets {
-    /// Parses a list such as `a,b:public`. Bitnami's image also accepts semicolons and spaces between the items.
+    /// Parses a list such as `a,b:public`: a private bucket `a` and a public bucket `b`. Semicolons and spaces also
+    /// separate items, as in Bitnami's MinIO image.
     pub(crate) fn parse(list: &str, root: &RootPair) -> Result<Self> {
         let mut wanted = BTreeMap::new();
         for item in list.split([',', ';', ' ']).map(str::trim).filter(|item| !item.is_empty()) {
@@ -45,9 +47,9 @@ impl DefaultBuckets {
         Ok(Self { wanted, folders: Vec::new(), access_key, secret_key })
     }
 
-    /// Adds a bucket for each folder that somebody has made in a data directory. After the first start, only empty
-    /// folders count. The reason is that a folder with files is never removed. If it counted, each start would create
-    /// its bucket again, even after a user has deleted that bucket.
+    /// Adds a bucket for each folder that somebody has made in a data directory. An empty folder is removed once its
+    /// bucket exists. A folder with files is not removed, and it gets a bucket only at the first start. Otherwise each
+    /// start would create the bucket again, even after a user has deleted that bucket.
     pub(crate) fn add_folders(&mut self, directory: &Path) -> Result<()> {
         // Ignore an unreadable directory here. The server reports it when it starts.
         let Ok(entries) = std::fs::read_dir(directory) else { return Ok(()) };
@@ -61,6 +63,8 @@ impl DefaultBuckets {
             if !counts || !path.is_dir() || BucketName::parse(&name).is_err() {
                 continue;
             }
+            // Cairn needs names such as `metadata` for its own files, so remove such a folder before the server starts.
+            // The removal fails unless the folder is empty.
             if is_own {
                 std::fs::remove_dir(&path)
                     .with_context(|| format!("Cairn needs the name {}: move that folder away", path.display()))?;
@@ -72,8 +76,8 @@ impl DefaultBuckets {
         Ok(())
     }
 
-    /// Makes the missing buckets with ordinary S3 requests. They go through a temporary port, because a health check
-    /// on the real port must not succeed before the buckets exist.
+    /// Makes the missing buckets with ordinary S3 requests. The requests go through a temporary port, because a health
+    /// check on the real port must not succeed before the buckets exist.
     pub(crate) async fn make(&self, context: &Context, gateway: &Gateway, tls: &[CertificateFiles]) -> Result<()> {
         let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await?;
         let scheme = if tls.is_empty() { "http" } else { "https" };

@@ -1,17 +1,17 @@
 //! The files of a data directory.
 //!
 //! ```text
-//! fragments/   segments with fragments, the identity of the disk, and `ballast`
+//! fragments/   segments with fragments, the identity of the disk, and `ballast` (a file that reserves space)
 //! index/       index of the fragments
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
 //! restoring/   the member that `cairn admin metadata restore` is building
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
 //! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
-//! given-up     in a storage node: the ids of the metadata members that a recovery gave up, one on each line
+//! given-up     in a storage node: the ids of the metadata members that are excluded for good, one on each line
 //! removed      in a metadata node: a version number of this list, then the names of removed nodes, one on each line
 //! finishing    in a metadata node: exists while `cairn cluster upgrade finish` is incomplete (see `release.rs`)
-//! given-up-below  in a storage node: a node id; a restore has given up all metadata nodes with lower ids
+//! given-up-below  in a storage node: a node id; a restore has excluded all metadata nodes with lower ids
 //! format       the format number of the data, and the name of a release that can read it (see `release.rs`)
 //! claim        16 random bytes by which the cluster recognises the directory, even before it is used as a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
@@ -86,7 +86,8 @@ const TEST_WRITE_BYTES: usize = 1 << 20;
 )]
 pub(crate) struct HoldsMinioData(PathBuf);
 
-/// Fails if MinIO has used a directory. A new cluster in that directory would look as if all objects were lost.
+/// Fails if MinIO has used a directory. Cairn cannot read MinIO's data and would start empty, so the user would think
+/// that all objects were lost.
 pub(crate) fn refuse_minio_data(directory: &Path) -> Result<()> {
     anyhow::ensure!(!directory.join(".minio.sys").exists(), HoldsMinioData(directory.to_owned()));
     Ok(())
@@ -103,7 +104,7 @@ pub(crate) fn open_with_pool(directory: &Path, folder: &str, pool_bytes: usize) 
     std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
     let disk =
         RealDisk::open_with_pool(&path, pool_bytes).with_context(|| format!("cannot open {}", path.display()))?;
-    // The key `disk-memory` applies only to the folder of the fragments.
+    // The gauges show how much of `disk-memory` is in use. That setting applies only to the folder of the fragments.
     if folder == FRAGMENTS {
         disk.register_gauges();
     }
@@ -157,8 +158,8 @@ pub(crate) fn forget_removed(directory: &Path) -> Result<()> {
     }
 }
 
-/// Adds `serials` to the file `revoked`. No entry is ever dropped from the file, because the root shard may lose
-/// revocations in a recovery.
+/// Adds `serials` to the file `revoked`. No entry is ever dropped from the file. The reason: `cairn admin metadata
+/// recover` might lose the root shard's record of a revocation, and the certificate must still be refused afterwards.
 pub(crate) fn keep_revocations(directory: &Path, serials: &BTreeSet<Serial>) -> Result<()> {
     let path = directory.join(REVOKED);
     let stored = read_lines(&path)?;
@@ -175,19 +176,20 @@ pub(crate) fn known_given_up(directory: &Path) -> Result<BTreeSet<NodeId>> {
     Ok(ids.into_iter().map(NodeId).collect())
 }
 
-/// Adds to the stored list of members that were given up.
+/// Adds `members` to the file `given-up`.
 pub(crate) fn keep_given_up(directory: &Path, mut members: BTreeSet<NodeId>) -> Result<()> {
     members.extend(known_given_up(directory)?);
     let lines: String = members.iter().map(|member| member.0.to_string() + "\n").collect();
     credentials::write_private(&directory.join(GIVEN_UP), &lines)
 }
 
-/// Returns the id below which a restore has given up all metadata nodes; 0 if there was no restore.
+/// Returns the id in the file `given-up-below`: a restore has excluded all metadata nodes with lower ids. Returns 0 if
+/// there was no restore.
 pub(crate) fn known_given_up_below(directory: &Path) -> Result<NodeId> {
     Ok(NodeId(read_lines(&directory.join(GIVEN_UP_BELOW))?.pop_last().unwrap_or_default()))
 }
 
-/// Raises the stored id below which all metadata nodes are given up.
+/// Writes `below` to the file `given-up-below`, unless the id in that file is already at least as high.
 pub(crate) fn keep_given_up_below(directory: &Path, below: NodeId) -> Result<()> {
     if below <= known_given_up_below(directory)? {
         return Ok(());
@@ -214,8 +216,8 @@ pub(crate) fn keep_peers(directory: &Path, peers: &BTreeSet<Address>) -> Result<
     credentials::write_private(&directory.join(PEERS), &lines.join("\n"))
 }
 
-/// Renames the folders of a metadata member that an operator has given up, so that a new member can be created in this
-/// directory. The old member never runs again.
+/// Renames the folders of a metadata member that was given up (excluded for good), so that a new member can be created
+/// in this directory. The old member never runs again.
 pub(crate) fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()> {
     rename_metadata(directory, &format!("of-member-{}", member.0))
 }
@@ -252,7 +254,7 @@ pub(crate) fn claim(directory: &Path, entropy: &Entropy) -> Result<Bytes> {
     Ok(claim)
 }
 
-/// Returns the claim (the identifying random bytes) of the process that used this directory last.
+/// Returns the claim (the identifying random bytes) of the process that most recently used this directory.
 pub(crate) fn known_node_claim(directory: &Path) -> Result<Option<Bytes>> {
     read_claim(&directory.join(NODE))
 }

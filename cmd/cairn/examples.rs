@@ -114,7 +114,7 @@ const EXAMPLES: &[&str] = &[
 ];
 
 /// Adds examples to the help of a command and of all its subcommands. `path` is the full name of the command, such as
-/// `cairn admin key`. A command with subcommands shows the first of their examples.
+/// `cairn admin key`. A command with subcommands shows the first example of any of its subcommands.
 pub(crate) fn with_examples(command: Command, path: &str) -> Command {
     let command = command.mut_subcommands(|below| {
         let path = format!("{path} {}", below.get_name());

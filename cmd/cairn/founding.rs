@@ -22,7 +22,7 @@ use crate::{register, root_key};
 pub(crate) struct FounderNode {
     pub(crate) node: NodeId,
     pub(crate) profile: NodeProfile,
-    /// Random bytes by which the cluster recognises the node when it registers again.
+    /// The bytes by which the cluster recognises the node when it registers again.
     pub(crate) claim: Bytes,
 }
 
@@ -61,7 +61,7 @@ pub(crate) async fn found_cluster(
     Ok(cluster)
 }
 
-/// Waits until every shard answers a query.
+/// Waits until every shard has a leader that answers. Sends each shard a cheap query, and ignores the result.
 async fn wait_for_leaders(client: &MetadataClient, deadline: Instant) -> Result<()> {
     let map = client.shard_map(deadline).await?;
     let ask = |shard: &ShardInfo| {

@@ -1,4 +1,4 @@
-//! A minimal HTTP client for requests to an admin listener or to the API of Kubernetes.
+//! A minimal HTTP client for requests to the admin port of a Cairn process or to the API of Kubernetes.
 
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -19,7 +19,7 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) const SYSTEM_AUTHORITIES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 
-/// An admin listener, and the way to connect to it.
+/// The address of a server, and the TLS settings for connecting to it.
 pub(crate) struct Endpoint {
     /// The URL as the user wrote it.
     pub(crate) url: String,
@@ -31,8 +31,9 @@ pub(crate) struct Endpoint {
 struct Tls {
     config: Arc<ClientConfig>,
     host: ServerName<'static>,
-    /// The revoked certificates and removed nodes to check the server against. Set only with an operator's certificate:
-    /// in that case the TLS handshake itself accepts any certificate of the cluster.
+    /// The revoked certificates and removed nodes. Set only when the client uses an operator's certificate. The TLS
+    /// handshake then accepts any certificate of the cluster, so `check_server` compares the server's certificate with
+    /// these lists afterwards.
     refusals: Option<Refusals>,
 }
 
@@ -109,8 +110,8 @@ impl Endpoint {
         let Some(tls) = &self.tls else { return send(stream, &self.address, request) };
         let mut session = ClientConnection::new(Arc::clone(&tls.config), tls.host.clone())?;
         session.complete_io(&mut stream).context(
-            "the TLS handshake failed (--ca-file names a private authority; --certificates does not work with \
-             `cairn server`)",
+            "the TLS handshake failed (to trust a private authority, pass --ca-file; --certificates does not work \
+             with `cairn server`)",
         )?;
         if let Some(refusals) = &tls.refusals {
             check_server(&session, refusals, request)?;
@@ -119,8 +120,9 @@ impl Endpoint {
     }
 }
 
-/// Fails if the server's certificate is revoked or its node was removed. For any request but GET, also fails unless the
-/// server is a gateway. A node of another role could read the secrets in the request, and only pretend to perform it.
+/// Fails if the server's certificate is revoked or its node was removed. If the method is not GET, the server must also
+/// be a gateway. Otherwise a compromised node of another role could read the secrets in the request, and pretend to
+/// perform the request.
 fn check_server(session: &ClientConnection, refusals: &Refusals, request: &Request<'_>) -> Result<()> {
     let certificate =
         session.peer_certificates().unwrap_or_default().first().context("the server has no certificate")?;

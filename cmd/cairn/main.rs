@@ -1,7 +1,7 @@
 //! The `cairn` binary. It runs the roles of a cluster (`server`, `metadata`, `storage`, `gateway`, `replicator`) and
 //! the commands of its operators (`cluster`, `admin`, `config`, `bench`).
 //!
-//! Each module uses only the modules of its own line and of the lines below:
+//! The modules form layers. A module may use its own layer and the layers that follow in this list:
 //!
 //! 1. The command lines: `cli`, `examples`, and `dropin` for the commands of MinIO.
 //! 2. The commands: `admin`, `cluster`, `kubernetes`.

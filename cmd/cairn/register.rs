@@ -1,4 +1,4 @@
-//! Requests to the root shard that read the cluster's identity and members, and that register nodes and disks.
+//! Requests to the root shard. They read the cluster's identity and members, and register nodes and disks.
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
@@ -34,12 +34,12 @@ pub(crate) async fn cluster(context: &Context, client: &MetadataClient, deadline
     }
 }
 
-/// Waits until the root shard has the shard map and, for `MapKind::Groups`, also the map of placement groups. Then
-/// returns the cluster's row.
+/// Waits until the root shard has the shard map, which says where each shard is kept. If `map` is `MapKind::Groups`,
+/// also waits for the map of placement groups. Then returns the cluster's row.
 ///
-/// Nodes must wait for the shard map before they register. Otherwise they could take the id of one of the first
-/// metadata nodes. `cairn cluster init` writes the shard map as its last step, and `cairn cluster grow` writes the map
-/// of placement groups.
+/// `cairn cluster init` registers the first metadata nodes, and writes the shard map as its last step. Other nodes must
+/// wait for that map before they register, or they could take an id that is meant for one of those first nodes. The map
+/// of placement groups is written later, by `cairn cluster grow`.
 pub(crate) async fn cluster_with(map: MapKind, client: &MetadataClient, deadline: Instant) -> Result<ClusterRow> {
     let (context, needs_groups) = (Context::current(), matches!(map, MapKind::Groups));
     loop {
@@ -72,7 +72,7 @@ pub(crate) fn is_metadata(node: &MemberNode) -> bool {
     node.row.profile.has_role("metadata")
 }
 
-/// Returns whether a node holds members of shards, or is one of the hosts on which new members are placed.
+/// Returns whether a node is a member of any shard, or is listed in `map.hosts`, the nodes that can become members.
 pub(crate) fn keeps_metadata(map: &ShardMap, node: NodeId) -> bool {
     map.hosts.contains(&node) || shards_of(map, node).next().is_some()
 }
@@ -90,7 +90,7 @@ pub(crate) async fn node(
     client.submit(Route::ROOT, register, deadline).await.context("cannot register the node")
 }
 
-/// Returns the description under which a node registers.
+/// Returns the description that a node sends when it registers.
 pub(crate) fn profile(name: &str, address: String, roles: &[&str], zone: &str) -> NodeProfile {
     NodeProfile {
         name: name.to_owned(),
@@ -103,11 +103,11 @@ pub(crate) fn profile(name: &str, address: String, roles: &[&str], zone: &str) -
 }
 
 pub(crate) struct NewDisk {
-    /// The cluster that the disk belongs to according to its identity file.
+    /// The cluster id in the disk's identity file.
     pub(crate) cluster: ClusterId,
     /// The random bytes that identify the disk's directory.
     pub(crate) claim: Bytes,
-    /// The id in its identity file, or 0 for a new disk.
+    /// The disk id in the identity file, or 0 for a new disk.
     pub(crate) known: DiskId,
     pub(crate) node: NodeId,
     /// In bytes.
@@ -118,7 +118,7 @@ pub(crate) struct NewDisk {
     pub(crate) is_mount_point: bool,
 }
 
-/// Registers a disk, or updates where a known one is mounted.
+/// Registers a disk. For a known disk, updates its location.
 pub(crate) async fn disk(client: &MetadataClient, disk: NewDisk, deadline: Instant) -> Result<DiskId> {
     let register = RegisterDisk {
         cluster: disk.cluster,

@@ -1,12 +1,13 @@
-//! The release of this binary, and the checks that stop it from using data in an incompatible format.
+//! The release of this binary, and the checks that prevent the binary from using data in an incompatible format.
 //!
-//! Each data directory has a file `format` with one line: a format number and a release that knows it, such as
-//! `1 0.1.0`. A process reads this file before it opens anything else in the directory. The line never changes its
-//! layout, because the oldest release must understand the file of the newest.
+//! Each data directory has a file `format` with one line: a format number and the name of a release that can read this
+//! format, such as `1 0.1.0`. A process reads this file before it opens anything else in the directory. The layout of
+//! the line never changes, because the oldest release must understand a file that the newest release wrote.
 //!
 //! During `cairn cluster upgrade finish`, a metadata node writes the new format N + 1 into the file `format` while the
 //! cluster still has format N. Until the cluster has N + 1, the node also keeps the number N in the file `finishing`.
-//! This file stops a release with format N + 2 from starting there, which would skip a format.
+//! Without that file, a release with format N + 2 could start in the directory, although it is two formats ahead of the
+//! cluster.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -23,8 +24,8 @@ use crate::{credentials, directories};
 
 const FINISHING_FILE: &str = "finishing";
 
-/// Returns the release that this process acts as. Tests can make a debug build act as the next release. An optimised
-/// build ignores the environment variable that the tests set for this.
+/// Returns the release of this process. Tests can set an environment variable so that a debug build acts as the next
+/// release. An optimised build ignores that variable.
 pub(crate) fn own() -> Release {
     #[cfg(debug_assertions)]
     match std::env::var("TEST_CAIRN_RELEASE").as_deref() {
@@ -49,7 +50,8 @@ pub(crate) enum WrongRelease {
     TooNew { running: String, found: FormatNumber, next: String },
 }
 
-/// Returns the release whose format every process must know. `root` is the format row of the root shard.
+/// Returns the oldest release that the cluster still accepts. Every process must be able to read that release's format.
+/// `root` is the format row of the root shard.
 pub(crate) fn required_by(root: &FormatRow) -> ReleaseInfo {
     root.required.clone().or_else(|| first_release_of(FIRST_FORMAT)).expect("every release knows the first format")
 }
@@ -94,7 +96,7 @@ pub(crate) fn mark_directory(directory: &Path, required: &ReleaseInfo) -> Result
 }
 
 /// Checks that a metadata node of release `running` may open its directory. The check uses only the files in the
-/// directory, because the root shard may need this node before it can answer.
+/// directory. It cannot ask the root shard, because that shard might have no majority until this node runs.
 pub(crate) fn check_metadata_directory(running: &ReleaseInfo, directory: &Path) -> Result<()> {
     let Some(mark) = read_mark(directory)? else { return Ok(()) };
     check_knows(running, &mark).with_context(|| format!("cannot use {}", directory.display()))?;
@@ -115,17 +117,18 @@ pub(crate) fn mark_metadata_directory(directory: &Path, root: &FormatRow) -> Res
     mark_directory(directory, &required)
 }
 
-/// Returns the release that the next `cairn cluster upgrade finish` leads to. After an interrupted `finish`, this is
-/// the same release as before. It is never more than one format ahead of the cluster.
+/// Returns the target release of the next `cairn cluster upgrade finish`. If a `finish` was interrupted, the target
+/// stays the same. The result is never more than one format ahead of the cluster.
 pub(crate) fn upgrade_target<'a>(root: &FormatRow, mut running: impl Iterator<Item = &'a ReleaseInfo>) -> ReleaseInfo {
     let required = required_by(root);
     let next = running.find(|release| release.format == root.format.next() && release.format > required.format);
     next.cloned().unwrap_or(required)
 }
 
-/// Returns the release of each process that runs as this node. Several gateways may share one node name, so the result
-/// has an entry for each of their sessions. A metadata node registers its release only some seconds after its start, so
-/// the status that it has just sent (`answer`) is preferred to its row.
+/// Returns the release of each process that uses the node `member`. Several gateways may share one node name, so the
+/// result has an entry for each of their sessions. For a metadata node, `answer` is the status that the node has just
+/// sent. That status is preferred to the node's row, because the row stays out of date for some seconds after the node
+/// starts.
 pub(crate) fn running_on(member: &MemberNode, answer: Option<&NodeStatus>, open: &OpenSessions) -> Vec<ReleaseInfo> {
     if member.row.profile.has_role("gateway") {
         let own = open.sessions.iter().filter(|session| session.row.node == member.node);
@@ -134,6 +137,7 @@ pub(crate) fn running_on(member: &MemberNode, answer: Option<&NodeStatus>, open:
     vec![answer.map_or(&member.row.profile.release, |answer| &answer.release).clone()]
 }
 
+/// Reads the file `format` of a data directory. Returns `None` if there is no such file.
 fn read_mark(directory: &Path) -> Result<Option<ReleaseInfo>> {
     let path = directory.join(FORMAT_FILE);
     let text = match std::fs::read_to_string(&path) {

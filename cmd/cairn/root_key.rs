@@ -65,6 +65,7 @@ pub(crate) struct StoredPairs {
     pub(crate) disabled: Vec<RootPair>,
 }
 
+/// Returns the key pairs of `account` with their decrypted secrets. Skips keys whose secret cannot be decrypted.
 pub(crate) async fn stored_pairs(
     client: &MetadataClient,
     key: &ClusterKey,
@@ -80,8 +81,8 @@ pub(crate) async fn stored_pairs(
     Ok(stored)
 }
 
-/// Stores `pair` as an active key pair of the root account. Of the account's other active keys, the newest
-/// `others_kept` stay active. Returns the ids of the keys that were disabled or deleted.
+/// Stores `pair` as an active key pair of the root account. `others_kept` says how many of the account's other keys
+/// stay active. The newest ones are kept. Returns the ids of the keys that were disabled or deleted.
 async fn store(
     context: &Context,
     client: &MetadataClient,

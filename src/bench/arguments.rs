@@ -105,7 +105,7 @@ pub(crate) struct TableArguments {
     /// Number of keys to list.
     #[arg(long, default_value_t = 100_000)]
     pub(crate) list_keys: u64,
-    /// Show only the rows whose name contains this text. Rows that create objects for them still run.
+    /// Show only the rows whose name contains this text. Hidden rows still run if they create objects.
     #[arg(long)]
     pub(crate) only: Option<String>,
     /// The way in which request bodies are signed.
@@ -136,7 +136,8 @@ pub(crate) struct HealingArguments {
     /// The server's binary. By default, the running one.
     #[arg(long)]
     pub(crate) binary: Option<PathBuf>,
-    /// Number of objects of 4 MiB to store first. The time left can only be judged if a rebuild takes 15 s or more.
+    /// Number of objects of 4 MiB to store first. A rebuild must take at least 15 s, or the predicted remaining time
+    /// cannot be checked.
     #[arg(long, default_value_t = 3_500)]
     pub(crate) objects: u64,
 }
@@ -150,7 +151,7 @@ pub(crate) struct ReplicationArguments {
     /// The servers' binary. By default, the running one.
     #[arg(long)]
     pub(crate) binary: Option<PathBuf>,
-    /// Most seconds for each load. The most objects that a load writes grow in proportion.
+    /// Time limit for each load, in seconds. The limit on the number of objects grows in proportion.
     #[arg(long, default_value = "10", value_parser = seconds)]
     pub(crate) seconds: Duration,
     /// Number of versions that the row "verify" compares.

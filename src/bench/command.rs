@@ -1,4 +1,4 @@
-//! Runs `cairn bench`, from the arguments to the printed report.
+//! Runs `cairn bench`: turns its arguments into loads (streams of S3 requests), runs them, and prints the report.
 
 use std::fs;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use crate::server_use::ServerProbe;
 use crate::table::{Plan, TableRow, canonical_rows, fail_on_errors, render};
 use crate::target::BenchTarget;
 
-/// Runs `cairn bench` and prints its report. Blocks the thread. If any operation failed, still prints the report and
-/// then returns an error.
+/// Runs `cairn bench` and prints its report. Blocks the thread. If an operation fails, the function still prints the
+/// report, and then returns an error.
 pub fn run(arguments: BenchArguments) -> Result<()> {
     match arguments.command {
         BenchCommand::Run(arguments) => run_one(&arguments),
@@ -89,7 +89,7 @@ fn prepare(load: &Load, objects: u64, target: &BenchTarget) -> Result<()> {
     }
 }
 
-/// Runs a load and measures what it cost the server.
+/// Runs a load and measures the server's CPU time, memory and disk writes during it.
 fn measured(load: &Load, target: &BenchTarget, probe: &ServerProbe) -> Result<TableRow> {
     probe.reset_peak();
     let before = probe.snapshot()?;
@@ -126,7 +126,8 @@ fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Ve
     }
     let mut rows = Vec::new();
     for load in &loads {
-        // Rows that store objects always run, because later rows need their keys.
+        // Each load is one row of the printed table. A load that stores objects always runs, because later loads need
+        // these objects.
         if !wanted(&load.name) && load.workload != Workload::Put {
             continue;
         }
@@ -148,9 +149,10 @@ fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Ve
     Ok(rows)
 }
 
-/// Number of objects that a mixed load reads.
+/// Number of objects that are stored before a load with `Workload::Mixed`, so that it has something to read.
 const MIXED_OBJECTS: u64 = 50;
 
+/// Measures and prints the peak rates of this machine's CPU and disk (the "floor").
 fn run_floor(arguments: &FloorArguments) -> Result<()> {
     let floor = measure_floor(&arguments.dir, arguments.seconds)?;
     print!("{}", floor.render());

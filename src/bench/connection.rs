@@ -1,9 +1,9 @@
-//! One keep-alive connection. It implements only the part of HTTP/1.1 that S3 needs. This keeps the client's CPU use
-//! low, which matters because the server runs on the same machine.
+//! One keep-alive connection from the benchmark to the server. It implements only the part of HTTP/1.1 that S3 needs.
+//! This keeps the client's CPU use low, which matters because the server runs on the same machine.
 //!
 //! # Cancel safety
-//! Cancelling [`Connection::exchange`] can leave a request half sent. This is harmless: the socket is taken out of the
-//! connection during an exchange, so the next exchange opens a new socket.
+//! Cancelling [`Connection::exchange`] can leave a request half sent. This is harmless: `exchange` takes the socket out
+//! of the `Connection` and puts it back only at the end. So after a cancellation, the next exchange opens a new socket.
 
 use anyhow::{Context, Result, bail};
 use bytes::{Buf, Bytes, BytesMut};
@@ -14,7 +14,7 @@ use crate::limits::{HEAD_BYTES_MAX, KEPT_BODY_BYTES_MAX, READ_BYTES};
 use crate::pieces::Pieces;
 use crate::target::Endpoint;
 
-/// What to do with the body of a response.
+/// The ways to handle the body of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyHandling {
     /// The response has no body (HEAD).
@@ -75,7 +75,8 @@ impl Connection {
         socket.stream.flush().await.context("could not send the request")?;
         let (head, mut head_bytes) = socket.final_head().await?;
         if handling != BodyHandling::Absent {
-            // These bytes are a part of the socket's buffer, which cannot be reused while they are held.
+            // Callers read headers only after a HEAD request. In all other cases, drop the header bytes now: they share
+            // memory with the socket's buffer, and would prevent the reuse of that memory.
             head_bytes = Bytes::new();
         }
         let mut kept = Vec::new();
@@ -109,7 +110,7 @@ impl Socket {
         Ok(Self { stream, ahead: BytesMut::with_capacity(READ_BYTES), scratch: Vec::new() })
     }
 
-    /// Returns the head of the final response, parsed and as bytes. Skips interim ones (`100 Continue`).
+    /// Returns the response's head (status line and headers), both parsed and as bytes. Skips `100 Continue`.
     async fn final_head(&mut self) -> Result<(Head, Bytes)> {
         loop {
             let bytes = self.head_bytes().await?;
@@ -131,6 +132,7 @@ impl Socket {
             if self.ahead.len() > HEAD_BYTES_MAX {
                 bail!("the response has a head of more than {HEAD_BYTES_MAX} bytes");
             }
+            // The 4 bytes that end the head may be split between two reads. So search the last 3 bytes again.
             searched = self.ahead.len().saturating_sub(3);
             self.read_ahead().await.context("could not receive the head of the response")?;
         }
@@ -143,6 +145,7 @@ impl Socket {
         Ok(())
     }
 
+    /// Reads a body to its end and returns its length. If `kept` is given, appends the bytes to it.
     async fn body(&mut self, head: Head, mut kept: Option<&mut Vec<u8>>) -> Result<u64> {
         match head.framing {
             Framing::Length(length) => self.take(length, &mut kept).await.map(|()| length),
@@ -159,6 +162,7 @@ impl Socket {
             let length =
                 u64::from_str_radix(digits, 16).with_context(|| format!("{digits:?} is not the length of a chunk"))?;
             if length == 0 {
+                // The body has ended. Skip any trailers (headers after the body), up to the empty line.
                 while !self.line().await?.is_empty() {}
                 return Ok(total);
             }
@@ -250,14 +254,14 @@ enum Framing {
     UntilClose,
 }
 
-/// The head of a response.
+/// The head of a response: its status line, and the headers that matter here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Head {
     /// The status code.
     pub(crate) status: u16,
     /// How to find the end of the body, if there is a body.
     pub(crate) framing: Framing,
-    /// Value of `Content-Length`. May be set even if no body follows (HEAD).
+    /// Value of `Content-Length`. The answer to a HEAD request has this header but no body.
     pub(crate) content_length: Option<u64>,
     /// Whether the server will close the connection.
     pub(crate) closes: bool,

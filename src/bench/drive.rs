@@ -1,8 +1,12 @@
-//! Runs a load on several threads. Each thread has a single-threaded runtime and its share of the connections.
+//! Runs a load (a stream of S3 requests) on several threads. Each thread has its own async runtime and some of the
+//! connections. A `Worker` sends the requests of one connection.
+//!
+//! In a *closed loop*, a worker starts its next operation when the previous one has ended. In an *open loop*,
+//! operations are due at a fixed rate, however slow the server is.
 //!
 //! # Invariants
 //! All connections are open before the clock starts. Every operation that was due or started is counted exactly once:
-//! as done, failed or missed.
+//! as done, failed or missed (due, but never started).
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -60,7 +64,7 @@ pub(crate) fn set_policy(load: &Load, policy: PolicyChoice, target: &BenchTarget
     run_request(load, target, async move |worker| worker.set_policy(policy).await)
 }
 
-/// Sends requests that do not belong to a load, over one connection.
+/// Runs `request` with one worker, without measuring it. The worker takes its object keys and its payload from `load`.
 pub(crate) fn run_request<T: Send>(
     load: &Load,
     target: &BenchTarget,
@@ -77,8 +81,10 @@ pub(crate) fn run_request<T: Send>(
 /// State that the threads of a load share.
 struct Shared {
     threads: usize,
+    /// Each thread waits here until all threads have opened their connections.
     connected: Barrier,
     start: OnceLock<Instant>,
+    /// Counts started operations, for a load that stops after a number of operations.
     started: AtomicU64,
 }
 
@@ -158,8 +164,8 @@ async fn closed_loop(
     sum(load, tasks).await
 }
 
-/// Runs this thread's part of a load with a fixed rate. A helper thread puts the scheduled start time of each operation
-/// into a queue when that time has come. Each free worker takes the next time from the queue and runs one operation.
+/// Runs this thread's part of a load with a fixed rate. Whenever an operation becomes due, a helper thread puts its
+/// scheduled start time into a queue. Each free worker takes the next time from the queue and runs one operation.
 fn open_loop(
     runtime: &Runtime,
     load: &Arc<Load>,
@@ -176,8 +182,8 @@ fn open_loop(
 }
 
 /// Sends the times at which operations are due, one every `interval`, from `start` until `end`. Needs a thread of its
-/// own, because the async timer only counts whole milliseconds. If the queue is full, this function waits. Waiting does
-/// not postpone the due times that follow.
+/// own, because the async timer only counts whole milliseconds. If the queue is full, this function waits. The wait
+/// does not change the scheduled times, so it counts as part of the latencies.
 fn send_due_times(start: Instant, end: Instant, interval: Duration, queue: &mpsc::Sender<Instant>) {
     let mut number: u32 = 0;
     loop {
@@ -196,11 +202,12 @@ fn send_due_times(start: Instant, end: Instant, interval: Duration, queue: &mpsc
     }
 }
 
-/// Returns the time between two operations of one thread.
+/// Returns the time between two operations of one thread, if all threads together start `per_second` operations.
 fn interval(per_second: f64, threads: usize) -> Duration {
     Duration::from_secs_f64(threads as f64 / per_second.max(0.001))
 }
 
+/// Returns the duration of an open loop. No operation becomes due after this time.
 fn run_time(load: &Load, interval: Duration) -> Duration {
     match load.stop {
         Stop::After(time) => time,

@@ -1,5 +1,5 @@
-//! Keeps track of the object keys that exist. Keys are numbered, so two counters are enough to describe even a million
-//! keys.
+//! Keeps track of the object keys that the benchmark has created and deleted. The keys are numbered, so two counters
+//! are enough to describe even a million keys.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::random::Random;
 
-/// Number of prefixes over which the keys are spread, for listings with a delimiter.
+/// The keys are spread over this many prefixes, so that a listing with a delimiter returns many entries.
 pub(crate) const PREFIXES: u64 = 1_000;
 
 /// A set of numbered keys with the prefix `name`. Keys `0..made` were created, and keys `0..taken` were handed out for
@@ -59,14 +59,15 @@ impl KeySet {
         (made > 0).then(|| random.below(made))
     }
 
-    /// Gives out up to `count` keys for deletion.
+    /// Returns the numbers of up to `count` keys for the caller to delete, or `None` if no key is left. Each key is
+    /// handed out only once.
     pub(crate) fn take(&self, count: u64) -> Option<std::ops::Range<u64>> {
         let made = self.made();
         let first = self.taken.fetch_add(count, Ordering::Relaxed);
         (first < made).then(|| first..made.min(first + count))
     }
 
-    /// Remembers a key that a mixed load created, so that the load can delete it later.
+    /// Remembers a key that a load with `Workload::Mixed` created, so that the load can delete it later.
     pub(crate) fn remember(&self, number: u64) {
         self.remembered.lock().expect("no thread panics while it holds this lock").push_back(number);
     }

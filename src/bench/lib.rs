@@ -1,10 +1,13 @@
-//! A load generator for any S3 endpoint, and the standard table of Cairn's own performance.
+//! A load generator for any S3 endpoint, and the benchmarks that measure Cairn's own performance
+//! (`docs/performance.md`).
 //!
 //! # Invariants
 //! In an open loop (a fixed request rate), the latency of an operation is measured from its scheduled start, even if it
-//! had to wait for a free connection. So a server that stalls cannot hide the requests that it delayed (no "coordinated
-//! omission"). The status of every answer is checked. So are the length of each object that is read, and the number of
-//! keys in each complete listing. A wrong answer counts as an error and not as an operation.
+//! had to wait for a free connection. So if the server stalls, the latency of every request that was due meanwhile
+//! includes the stall. (Leaving those delays out is a common mistake, known as "coordinated omission".)
+//!
+//! The client checks the status of every answer, the length of each object that it reads, and the number of keys in
+//! each complete listing. A wrong answer counts as an error and not as an operation.
 //!
 //! # Limits
 //! See [`limits`]. The client must use little CPU, because it shares a machine with the server. So it uses one thread

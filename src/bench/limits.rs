@@ -17,10 +17,11 @@ pub const LATENCY_MICROS_MAX: u64 = 600_000_000;
 pub const RUN_TIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 /// Time after which a request without an answer counts as an error.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// Open loop: length of the queue of operations that are due. When the queue is full, the thread that fills it waits.
-/// Latencies are still measured from the original due times.
+/// In a load with a fixed rate (open loop), due operations wait in a queue of this length. When the queue is full, the
+/// thread that fills it waits. Latencies are still measured from the original due times.
 pub const DUE_QUEUE_MAX: usize = 4_096;
-/// Open loop: grace period after the end of a run. Overdue operations that have not started by then count as missed.
+/// Extra time after the end of a load with a fixed rate. Overdue operations can still start during this time. The
+/// remaining ones count as missed.
 pub const OVERRUN: Duration = Duration::from_secs(10);
 /// Keys per DeleteObjects request: the most that S3 allows.
 pub const DELETE_KEYS: u64 = 1_000;
@@ -32,5 +33,6 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 pub const HEAL_TIMEOUT: Duration = Duration::from_secs(900);
 /// Longest wait until a region has delivered all its changes. There may be a million of them.
 pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1_800);
-/// Number of replicas that are deleted before `verify` runs.
+/// Number of replicas that the replication benchmark deletes, so that `cairn admin replication verify` has differences
+/// to find.
 pub(crate) const DIFFERENCES: u64 = 10;

@@ -1,4 +1,4 @@
-//! The description of a load: which operations, how fast, for how long.
+//! Describes a load: a stream of S3 requests that the benchmark sends. It says which operations, how fast and how long.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub(crate) struct Load {
     pub(crate) workload: Workload,
     /// The keys that the load creates, reads or deletes.
     pub(crate) keys: Arc<KeySet>,
-    /// The body that PUT sends and GET must return.
+    /// The body that each PUT sends. Each GET must return a body of the same length.
     pub(crate) payload: LoadPayload,
     /// Number of connections. Each has at most one request in flight.
     pub(crate) connections: usize,

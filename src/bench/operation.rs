@@ -1,4 +1,4 @@
-//! Runs single operations: signs a request, sends it, and checks the answer.
+//! Runs single S3 operations for the benchmark: signs a request, sends it, and checks the answer.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -59,7 +59,8 @@ struct Walk {
 }
 
 impl Worker {
-    /// Creates a worker for the load. `number` must be different for each worker.
+    /// Creates a worker for the load. `number` seeds its random choice of keys, so each worker needs a different
+    /// number.
     pub(crate) fn new(load: &Arc<Load>, target: &BenchTarget, number: u64) -> Self {
         Self {
             load: Arc::clone(load),
@@ -89,8 +90,9 @@ impl Worker {
         }
     }
 
-    /// Chooses an operation at random: 45 % GET, 30 % HEAD, 15 % PUT, 10 % DELETE. Keys that existed before the load
-    /// are read and never deleted, so that a read never races with a delete.
+    /// Chooses an operation at random: 45 % GET, 30 % HEAD, 15 % PUT, 10 % DELETE. A GET or HEAD uses a key that
+    /// existed before the load. A DELETE uses a key that the load has written. So a read never races with a delete. If
+    /// there is nothing to delete, a PUT replaces the DELETE.
     fn next_mixed(&mut self) -> Option<Operation> {
         let share = self.random.below(100);
         match share {
@@ -152,7 +154,7 @@ impl Worker {
         Ok(answer)
     }
 
-    /// Deletes the latest version of an object by its id.
+    /// Deletes the latest version of an object by its version id.
     pub(crate) async fn delete_version(&mut self, number: u64) -> Result<()> {
         let query = format!("versionId={}", self.describe(number).await?.header("x-amz-version-id")?);
         let path = self.path(number);
@@ -338,8 +340,8 @@ fn list_query(keys: &KeySet, token: Option<&str>, by_prefix: bool) -> String {
     query + "list-type=2&max-keys=1000&prefix=" + &uri_encode(keys.prefix().as_bytes())
 }
 
-/// The number of keys and the continuation token of a ListObjectsV2 page. They are found by a search for tags instead
-/// of an XML parser, because the client must use little CPU.
+/// The number of keys and the continuation token of a ListObjectsV2 page. `parse` only searches the text for XML tags,
+/// because a real XML parser would take too much CPU time.
 #[derive(Debug, PartialEq, Eq)]
 struct Page {
     pub(crate) keys: u64,

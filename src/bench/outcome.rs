@@ -1,4 +1,4 @@
-//! The results of a load.
+//! The results of a load (a stream of S3 requests that the benchmark sends): counts, rates and latencies.
 
 use std::time::Duration;
 

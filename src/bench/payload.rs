@@ -71,7 +71,8 @@ impl LoadPayload {
         (chunks + framed(0)) as u64
     }
 
-    /// Adds the body to a request. `seed` is the signature of the request's head.
+    /// Adds the body to a request. In a chunked body, the signature of each chunk is computed from the signature before
+    /// it. For the first chunk, that is `seed`: the signature of the request's headers.
     pub(crate) fn push_to(&self, request: &mut Pieces, signer: &Signer, seed: String) {
         if self.mode != PayloadSigning::Chunked {
             request.push(self.bytes.clone());

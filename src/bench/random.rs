@@ -16,7 +16,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Returns a number below `bound`, which must not be 0. The bias is negligible here.
+    /// Returns a number below `bound`, which must not be 0. `%` slightly favours small numbers, which is harmless.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }

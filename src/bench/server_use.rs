@@ -1,4 +1,5 @@
-//! Measures what a load costs the server. Reads `/proc` and the server's metrics before and after the load.
+//! Measures the CPU time, memory and disk writes that a benchmark causes in the server. Reads `/proc` and the server's
+//! metrics before and after each measurement.
 
 use std::fs;
 use std::time::Duration;
@@ -49,7 +50,7 @@ pub(crate) struct ServerSnapshot {
     pub(crate) written_bytes: Option<f64>,
     /// Bytes of payloads and commands that the server copied before writing them to disks.
     pub(crate) copied_bytes: Option<f64>,
-    /// Number of Raft heartbeat rounds that reads waited for.
+    /// Number of Raft heartbeat rounds for read requests. In a round, a shard's leader checks that it still leads.
     pub(crate) read_rounds: Option<f64>,
 }
 
@@ -63,7 +64,7 @@ pub(crate) struct ServerUse {
     pub(crate) syncs: Option<f64>,
     /// Bytes of payloads and commands that the server copied before writing them to disks.
     pub(crate) copied_bytes: Option<f64>,
-    /// Number of Raft heartbeat rounds that reads waited for.
+    /// Number of Raft heartbeat rounds for read requests.
     pub(crate) read_rounds: Option<f64>,
     /// Resident memory at the end, in bytes.
     pub(crate) resident_bytes: Option<u64>,
@@ -85,8 +86,8 @@ impl std::str::FromStr for MetricsAddress {
 }
 
 impl ServerProbe {
-    /// Resets the server's peak memory counter, so that each row of the table shows its own peak. If the kernel
-    /// refuses, the row shows the peak since the server started, which may be higher.
+    /// Resets the server's peak memory counter, so that each row of the benchmark's table shows its own peak. If the
+    /// kernel refuses the reset, the row shows the peak since the server started, which may be higher.
     pub(crate) fn reset_peak(&self) {
         if let Some(pid) = self.pid {
             // Writing "5" resets the high-water mark of resident memory.
@@ -121,12 +122,13 @@ impl ServerSnapshot {
         let status = read("status")?;
         self.resident_bytes = kib_field(&status, "VmRSS:");
         self.peak_bytes = kib_field(&status, "VmHWM:");
-        // Only the owner of the process may read this file. If the read fails, the server's own counter is used.
+        // Only the owner of the process may read this file. If the read fails, the method `since` uses the counter from
+        // the server's metrics instead.
         self.kernel_written_bytes = read("io").ok().and_then(|io| field(&io, "write_bytes:"));
         Ok(())
     }
 
-    /// Returns the resources used since an earlier snapshot of the same process.
+    /// Returns the resources that the process used between the snapshot `earlier` and this one.
     pub(crate) fn since(&self, earlier: &Self) -> ServerUse {
         let difference = |now: Option<f64>, before: Option<f64>| Some(now? - before?);
         let as_float = |bytes: Option<u64>| bytes.map(|bytes| bytes as f64);
@@ -144,7 +146,7 @@ impl ServerSnapshot {
 }
 
 /// Returns the CPU time in seconds from `/proc/<pid>/stat`: the sum of `utime` and `stime`, fields 14 and 15. The
-/// process name (field 2) may contain spaces and parentheses, so the fields are counted from the end of the name.
+/// process name (field 2) may contain spaces and parentheses, so the fields are counted from the last `)`.
 fn cpu_seconds(stat: &str) -> Result<f64> {
     let (_, after_name) = stat.rsplit_once(')').context("/proc/<pid>/stat has no process name in parentheses")?;
     let mut times = after_name.split_whitespace().skip(11).take(2).map(str::parse::<u64>);

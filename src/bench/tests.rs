@@ -1,4 +1,4 @@
-//! Runs loads against a small fake server.
+//! Tests the load generator against a small fake S3 server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,8 +110,9 @@ fn a_server_that_is_not_there_is_an_error() {
     assert!(drive(&load(Workload::Put, Stop::Operations(1)), &target).is_err());
 }
 
-/// A server that answers after 20 ms can answer 50 requests per second on one connection. A closed loop measures 20 ms.
-/// In an open loop with 100 operations per second, each operation waits longer than the one before.
+/// A server that answers after 20 ms can answer 50 requests per second on one connection. A closed loop sends each
+/// request after the previous answer, so it measures a latency of 20 ms. An open loop schedules requests at a fixed
+/// rate, here 100 per second. So each request waits longer than the one before.
 #[test]
 fn open_loop_latency_counts_the_time_in_the_queue() {
     let server = FakeServer::start(Duration::from_millis(20));

@@ -36,7 +36,8 @@ pub(crate) fn run(arguments: &TlsArguments) -> Result<()> {
     fs::create_dir_all(dir).with_context(|| format!("could not create {}", dir.display()))?;
     let binary = binary.clone().map_or_else(std::env::current_exe, Ok)?;
     let floor = aes_gcm(FLOOR_TIME);
-    // Both rows of a pair send the same unsigned payloads, so that SHA-256 does not hide the cost of TLS.
+    // The bodies are not signed. Otherwise the server would spend so much time on SHA-256 that the cost of TLS would be
+    // hard to see.
     let plan = Plan { time: Duration::from_secs(*seconds), list_keys: 0, payload: PayloadSigning::Unsigned };
     let bench = Bench { directory: dir.clone(), plan };
     let mut rows = in_pairs(bench.plain_server(&binary)?, bench.tls_server(&binary)?);

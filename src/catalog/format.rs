@@ -23,7 +23,7 @@ pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u3
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);
 
-/// The release that a process acts as. Only debug builds, which tests use, can act as another release than `Current`.
+/// The release of a process. Only debug builds, which tests use, can act as another release than `Current`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Release {
     #[default]

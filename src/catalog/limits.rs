@@ -17,7 +17,8 @@ pub const PAGES_PER_RUN_MAX: usize = BLOBS_PER_RUN_MAX / BLOBS_PER_PAGE - 1;
 /// because publishing a long run touches almost every group.
 pub const GROUPS_PER_COUNTS_ROW: u32 = 16;
 
-/// Longest inline body in bytes. The configured inline limit is always lower.
+/// Longest body that can be stored in the metadata itself ("inline"), in bytes. The limit in Cairn's configuration is
+/// always lower.
 pub const INLINE_BYTES_MAX: usize = MIB as usize;
 
 /// Highest part number (S3).
@@ -26,16 +27,16 @@ pub const PART_NUMBER_MAX: u16 = 10_000;
 /// Maximum number of appends to one object (S3: `TooManyParts`).
 pub const APPENDS_MAX: u32 = 10_000;
 
-/// Part number of the first append. Appends are numbered above all parts of an upload, so that collecting the unused
-/// parts of the upload never removes an append.
+/// Part number of the first append. Appends get higher numbers than all parts of an upload. So the garbage collector
+/// cannot remove an append when it deletes the upload's unused parts.
 pub const APPENDED_PART_FIRST: u16 = PART_NUMBER_MAX + 1;
 
 /// Highest part number, including the parts that appends create.
 pub const PART_ROW_NUMBER_MAX: u16 = PART_NUMBER_MAX + APPENDS_MAX as u16;
 
-/// A repeated CompleteMultipartUpload searches this many versions of the key, newest first, for the version that the
-/// first call made. We assume that fewer versions than this are written before the client retries. GetPart uses the
-/// same search to find a completed upload.
+/// A repeated CompleteMultipartUpload looks for the version that the first call made. It searches this many versions
+/// of the key, newest first. We assume that fewer versions than this are written before the client retries. GetPart
+/// uses the same search to find a completed upload.
 pub const REPEATED_COMPLETE_VERSIONS_MAX: usize = 64;
 
 /// Maximum number of changes to a version in one command. This is enough for one change of every kind.
@@ -69,7 +70,8 @@ pub const GARBAGE_DONE_MAX: usize = 32;
 pub const UNROLL_STEP: usize = 64;
 
 /// A step of [`UnrollGarbage`](crate::command::UnrollGarbage) takes no further part once it has processed this many
-/// blobs. The limit is needed because the step reads every blob's entry to update the placement group counts.
+/// blobs. The step must read every blob's entry to update the counts of the placement groups, and this limit bounds
+/// that work.
 pub const UNROLL_STEP_BLOBS: usize = BLOBS_PER_RUN_MAX;
 
 /// Number of lanes of a feed. Up to this many replicators can share the work on one bucket in one shard. Each lane adds
@@ -79,11 +81,12 @@ pub const LANES: u8 = 8;
 /// Maximum number of readers of one feed, which is the number of destinations of one bucket. AWS allows 28.
 pub const READERS_PER_BUCKET_MAX: usize = 32;
 
-/// A command deletes up to this many feed rows one by one, and more rows as one range. Ranges must stay rare, because
-/// each deleted range slows the engine's reads down until the next flush.
+/// A command deletes up to this many feed rows one by one. If there are more, it deletes them all as one range. Ranges
+/// must stay rare, because each deleted range slows down the key-value engine's reads until its next flush to disk.
 pub const FEED_ROW_DELETES_MAX: u64 = 3_072;
 
-/// Maximum number of set-aside rows of one reader in one shard, about 20 MB. A reader that needs more gets a gap.
+/// Maximum number of set-aside rows of one reader in one shard, about 20 MB. If a reader needs more, the bucket must be
+/// compared with its destination instead (the reader gets a "gap").
 pub const SET_ASIDE_PER_READER_MAX: u64 = 100_000;
 
 /// Maximum number of set-aside rows that one command writes or removes.
@@ -96,20 +99,21 @@ pub const FAILURE_REASON_BYTES_MAX: usize = 256;
 /// few numbers.
 pub const COMPARISON_RESUME_BYTES_MAX: usize = 8_192;
 
-/// Maximum number of readers in one answer. Each may cost [`LAG_ROWS_MAX`] reads.
+/// Maximum number of feed readers in one answer. Computing how far one reader is behind can take [`LAG_ROWS_MAX`]
+/// reads.
 pub const READERS_PER_ANSWER_MAX: usize = 256;
 
-/// Number of feed rows that are searched for a reader's oldest undelivered change. If that change comes later, the time
-/// of the last searched row is reported instead.
+/// To report how far a reader is behind, a query looks for the reader's oldest undelivered change. It reads up to this
+/// many feed rows. If the change is not among them, the query reports the time of the last of these rows instead.
 pub const LAG_ROWS_MAX: usize = 32;
 
-/// Maximum number of running replicators. Each one rewrites the roster once a second.
+/// Maximum number of running replicators. Each one rewrites the list of replicators (the "roster") once a second.
 pub const REPLICATORS_MAX: usize = 256;
 
 /// A replicator is dropped from the roster after this many milliseconds without a report. It reports once a second.
 pub const REPLICATOR_SILENCE_MILLIS: u64 = 3_000;
 
-/// Longest region document, in bytes.
+/// Longest region document (a row with facts about linked regions), in bytes.
 pub const REGION_DOCUMENT_BYTES_MAX: usize = MIB as usize;
 
 /// Longest name of a region document, in bytes. A name may contain several ids and bucket names.
@@ -129,7 +133,7 @@ pub const REVOKED_CERTIFICATES_MAX: usize = 1_024;
 pub const SERIAL_BYTES_MAX: usize = 40;
 
 /// Maximum number of rows that one command writes. The worst cases are fencing every session, and overwriting a
-/// maximum-length run with another. In the second case, each blob may change a different row of placement group counts.
+/// maximum-length run with another. In the second case, each blob might be counted in a different row.
 pub const WRITES_PER_COMMAND_MAX: usize = 2 * BLOBS_PER_RUN_MAX + REPLIES_PER_SESSION_MAX + 512;
 
 /// Rows that one query reads before it returns a partial answer. The caller continues from there.
@@ -152,20 +156,21 @@ pub const STRETCHES_PER_ANSWER_MAX: usize = 16;
 /// Maximum number of blobs in one [`CheckBlobs`](crate::query::CheckBlobs).
 pub const BLOBS_PER_CHECK_MAX: usize = 1_024;
 
-/// A version or change from another bucket may be this many milliseconds ahead of the shard's clock. If it is further
-/// ahead, it is refused, and the sender tries again later.
+/// A version or change from another bucket is refused if its time is more than this many milliseconds ahead of the
+/// shard's clock. The sender then tries again later.
 pub const ARRIVAL_AHEAD_MAX_MS: u64 = 60_000;
 
-/// An arrival is refused if its sender read the version more than this many milliseconds ago. This bounds the time for
-/// which a removal row is needed after the sender has removed its copy.
+/// A version or change from another bucket (an "arrival") is refused if its sender read the version more than this many
+/// milliseconds ago. So a removal row is needed only for a limited time after the sender has removed its copy.
 pub const ARRIVAL_AGE_MAX_MS: u64 = 10 * 60_000;
 
-/// Milliseconds for which a removal row is kept after it was marked as unneeded. Well above twice
-/// [`ARRIVAL_AGE_MAX_MS`], because the sender's clock may be ahead by that much.
+/// Milliseconds for which a removal row is kept after it was marked as unneeded. By then, delayed arrivals of the
+/// version must be too old to be accepted. That takes [`ARRIVAL_AGE_MAX_MS`], or twice as long if the sender's clock is
+/// ahead. An hour is well above both.
 pub const REMOVAL_KEPT_MS: u64 = 60 * 60_000;
 
-/// Limit on the namespace and name of an arrival's source together, in bytes. Every replica stores both. Real names are
-/// far shorter.
+/// Limit on the length of a source bucket's namespace plus its name, in bytes. Every replica stores both. Real names
+/// are far shorter.
 pub const SOURCE_NAME_BYTES_MAX: usize = 512;
 
 /// Limit on the encoded metadata of an arriving version, in bytes. The headers, tags and ACL that S3 accepts are far
@@ -175,11 +180,11 @@ pub const ARRIVING_METADATA_BYTES_MAX: usize = 128 * 1_024;
 /// Limit on the encoded ETag, checksums and salt of an arriving part, in bytes. They take about 300 bytes.
 pub const ARRIVING_PART_METADATA_BYTES_MAX: usize = 2_048;
 
-/// An export, or a list of removal rows, takes no further entry once it has this many bytes. With one more entry, the
-/// answer still fits in one message.
+/// An answer to `ExportVersions` or `ListRemovals` ends once it has this many bytes. The last entry may exceed the
+/// limit, but the answer still fits in one message.
 pub const EXPORT_BYTES_MAX: usize = 2 * MIB as usize;
 
-/// Longest document in the root shard, in bytes. The placement maps are the largest.
+/// Longest document in the root shard, in bytes. The cluster maps are the largest.
 pub const DOCUMENT_BYTES_MAX: usize = 4 * MIB as usize;
 
 const _: () = assert!(GARBAGE_DONE_MAX * (PAGES_PER_RUN_MAX + 3) + REPLIES_PER_SESSION_MAX <= WRITES_PER_COMMAND_MAX);

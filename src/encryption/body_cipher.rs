@@ -1,5 +1,5 @@
-//! Encrypts and decrypts one body. A [`BodyCipher`] works on single segments; a [`Sealer`] or an [`Opener`] uses it for
-//! a body that arrives in pieces.
+//! Encrypts and decrypts one body. The body is cut into *segments* of 64 KiB, and a [`BodyCipher`] works on one segment
+//! at a time. A [`Sealer`] encrypts ("seals") a body that arrives in pieces of any size, and an [`Opener`] decrypts it.
 
 use std::fmt;
 
@@ -16,7 +16,8 @@ type DerivedKey = Zeroizing<[u8; KEY_BYTES]>;
 /// The encryption keys and the segment lengths of one body.
 #[derive(Clone)]
 pub struct BodyCipher {
-    /// One cipher for each layer. The first one encrypts the plain bytes.
+    /// One cipher for each layer of encryption. The first encrypts the plain bytes. The second, if there is one,
+    /// encrypts the result again.
     layers: Vec<Aes256Gcm>,
     /// The key from which `entity_tag` computes the ETag. It is not used for authentication tags.
     tag_key: DerivedKey,
@@ -32,8 +33,8 @@ pub(crate) struct SegmentPlace {
 }
 
 impl SegmentPlace {
-    /// Returns the segment's nonce. A nonce never repeats under one key: each body has its own keys, and each of its
-    /// segments has a different number.
+    /// Returns the segment's nonce (the cipher's single-use input). No nonce is used twice with the same key: each body
+    /// has its own keys, and each of its segments has a different number.
     fn nonce(self) -> [u8; 12] {
         let mut nonce = [0; 12];
         nonce[3] = u8::from(self.is_last);
@@ -65,12 +66,12 @@ impl BodyCipher {
         let nonce = Nonce::from(place.nonce());
         for layer in &self.layers {
             let tag = layer.encrypt_inout_detached(&nonce, &[], segment.as_mut_slice().into());
-            segment.extend_from_slice(&tag.expect("a segment is far below AES-GCM's bound"));
+            segment.extend_from_slice(&tag.expect("a segment is far below AES-GCM's size limit"));
         }
     }
 
-    /// Decrypts a segment in place, and removes its authentication tags. Returns whether the segment is authentic;
-    /// otherwise its bytes must not be used.
+    /// Decrypts a segment in place, and removes its authentication tags. Returns whether the segment is authentic.
+    /// If it is not, the caller must not use its bytes.
     pub(crate) fn open(&self, place: SegmentPlace, segment: &mut Vec<u8>) -> bool {
         let nonce = Nonce::from(place.nonce());
         self.layers.iter().rev().all(|layer| {
@@ -90,8 +91,10 @@ impl fmt::Debug for BodyCipher {
     }
 }
 
-/// Encrypts a body that arrives in pieces. The last segment is encrypted with a special nonce. So a full segment is
-/// encrypted only when more bytes arrive or the body ends: only then is it known whether the segment is the last one.
+/// Encrypts a body that arrives in pieces.
+///
+/// The last segment has a flag in its nonce, so that a truncated body fails to decrypt. The sealer must know whether a
+/// segment is the last one. So it holds back a full segment until more bytes arrive or the body ends.
 pub struct Sealer {
     cipher: BodyCipher,
     number: u64,
@@ -154,7 +157,8 @@ pub struct Opener {
 }
 
 impl Opener {
-    /// Begins at the offset `position` in a body with the stored length `length`.
+    /// Creates an opener that begins at the offset `position` in the stored (encrypted) body. `length` is the length of
+    /// the whole stored body.
     ///
     /// # Errors
     /// [`Damaged`] if no segment begins at `position`, or if `length` is impossible for an encrypted body.

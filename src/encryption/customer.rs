@@ -22,8 +22,8 @@ pub struct DerivedCustomerKey {
 }
 
 impl DerivedCustomerKey {
-    /// Derives both values. The object's encryption id is the salt, so two objects with the same customer key have
-    /// different verifiers.
+    /// Derives both values from `customer_key` and `id`. Each object has its own random `id`. So two objects with the
+    /// same customer key have different verifiers.
     pub fn new(customer_key: &[u8; KEY_BYTES], id: EncryptionId) -> Self {
         Self {
             wrapping: WrappingKey::new(derive(customer_key, &id.0, &[b"cairn customer key"])),

@@ -1,4 +1,4 @@
-//! Computes the lengths and positions of segments from the length of a body.
+//! A body is encrypted in pieces of 64 KiB, called *segments*. This module computes their lengths and positions.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ pub const SEGMENT_BYTES: u64 = 64 * 1024;
 /// Length of the authentication tag that each layer adds to a segment.
 pub(crate) const TAG_BYTES: usize = 16;
 
-/// Number of encryption layers.
+/// Number of times that a body is encrypted. S3's dual-layer encryption (DSSE-KMS) uses two layers.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Layers {
     One,
@@ -26,7 +26,7 @@ impl Layers {
         }
     }
 
-    /// Returns the length of all data keys together.
+    /// Returns the total length of an object's data keys in bytes. There is one random key for each layer.
     pub fn secret_bytes(self) -> usize {
         self.count() as usize * KEY_BYTES
     }
@@ -61,6 +61,7 @@ impl SegmentLengths {
     /// Returns the plaintext length for the stored length `sealed`, or `None` if encryption cannot produce that length.
     pub fn plain(self, sealed: u64) -> Option<u64> {
         let rest = sealed % self.segment();
+        // A short last segment must hold its authentication tags and at least one byte of the body.
         let is_whole = rest == 0 || rest > self.overhead;
         is_whole.then(|| sealed - sealed.div_ceil(self.segment()) * self.overhead)
     }

@@ -1,11 +1,14 @@
-//! Encryption at rest, without any I/O. Encrypts and decrypts bodies in segments, and encrypts ("wraps") keys with
-//! other keys.
+//! Encryption at rest, without any I/O. Encrypts and decrypts bodies in segments of 64 KiB, and encrypts ("wraps") keys
+//! with other keys.
 //!
 //! # Invariants
-//! X4: a [`Sealer`] outputs only ciphertext. A segment decrypts only with the data key, encryption id and salt of its
-//! body. The segment's number and its last-segment flag must match too (`docs/formats/encryption.md`, golden vectors in
-//! the tests). Bucket, object key and version are not inputs to the encryption. As long as every body has its own data
-//! key or salt, no nonce is used twice with the same encryption key.
+//! The ids refer to `docs/architecture.md`.
+//!
+//! X4: a [`Sealer`] outputs only ciphertext. Each object has a random *data key* and a random *encryption id*, and each
+//! part has a random *salt*. A segment decrypts only with the values that it was encrypted with. The segment's number
+//! and its last-segment flag must match too (`docs/formats/encryption.md`, golden vectors in the tests). Bucket, object
+//! key and version are not inputs to the encryption. As long as every body has its own data key or salt, no nonce is
+//! used twice with the same encryption key.
 //!
 //! X5: `Debug` never shows an encryption key, and encryption keys are wiped from memory when dropped.
 //!

@@ -1,4 +1,5 @@
-//! The data keys of an object, and the keys derived from them for each body.
+//! The *data keys* of an object are random. All other encryption keys of the object are derived from them. Each body of
+//! the object gets its own derived keys. A multipart object has one body for each part.
 
 use std::fmt;
 
@@ -66,7 +67,7 @@ impl SealingKey {
         if secret.len() == layers.secret_bytes() { Ok(Self { secret, id, layers }) } else { Err(SecretError) }
     }
 
-    /// Returns the concatenated data keys, so that the caller can wrap them.
+    /// Returns the concatenated data keys, so that the caller can encrypt ("wrap") them before storing them.
     pub fn secret(&self) -> &[u8] {
         &self.secret
     }
@@ -116,7 +117,7 @@ impl ChecksumKey {
         self.wrapping.wrap(&[&self.salt.to_bytes()], nonce, checksums)
     }
 
-    /// Decrypts checksums from [`ChecksumKey::seal`].
+    /// Decrypts the result of [`ChecksumKey::seal`].
     pub fn open(&self, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, Damaged> {
         self.wrapping.unwrap(&[&self.salt.to_bytes()], sealed).map_err(|_| Damaged)
     }

@@ -1,4 +1,4 @@
-//! Keys that wrap other keys.
+//! Keys that encrypt ("wrap") other keys.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::derive::{KEY_BYTES, derive};
 
-/// The first byte of a wrapped secret, which is the version of its format.
+/// The version of the format. It is the first byte of a wrapped secret.
 const VERSION: u8 = 1;
 const KEY_ID_BYTES: usize = 8;
 pub const WRAP_NONCE_BYTES: usize = 12;
@@ -59,11 +59,11 @@ impl WrappingKey {
     pub fn wrap(&self, context: &[&[u8]], nonce: [u8; WRAP_NONCE_BYTES], secret: &[u8]) -> Bytes {
         let payload = Payload { msg: secret, aad: b"" };
         let sealed =
-            self.cipher(context).encrypt(&nonce.into(), payload).expect("a secret is far below AES-GCM's bound");
+            self.cipher(context).encrypt(&nonce.into(), payload).expect("a secret is far below AES-GCM's size limit");
         [&[VERSION][..], &self.id, &nonce, &sealed].concat().into()
     }
 
-    /// Decrypts a secret from [`WrappingKey::wrap`].
+    /// Decrypts the result of [`WrappingKey::wrap`].
     pub fn unwrap(&self, context: &[&[u8]], wrapped: &[u8]) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
         let (version, rest) = wrapped.split_first().ok_or(UnwrapError::Form)?;
         let (id, rest) = rest.split_first_chunk::<KEY_ID_BYTES>().ok_or(UnwrapError::Form)?;
@@ -78,9 +78,9 @@ impl WrappingKey {
         opened.map(Zeroizing::new).map_err(|_| UnwrapError::Damaged)
     }
 
-    /// Derives the cipher for one `context`. Each context has its own key, so a nonce collision between two contexts is
-    /// harmless. The length of each piece of `context` is an input too, so that the pieces "ab", "c" give another key
-    /// than "a", "bc".
+    /// Derives the cipher for one `context`. Each context has its own key, so it is harmless if two contexts happen to
+    /// use the same nonce. The length of each piece of `context` is an input too, so that the pieces "ab", "c" give
+    /// another key than "a", "bc".
     fn cipher(&self, context: &[&[u8]]) -> Aes256Gcm {
         let lengths: Vec<[u8; 8]> = context.iter().map(|piece| (piece.len() as u64).to_be_bytes()).collect();
         let mut info: Vec<&[u8]> = vec![b"cairn wrap"];

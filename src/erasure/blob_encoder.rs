@@ -1,8 +1,8 @@
 //! Encodes a blob into fragments. Each byte is copied once, into the buffer that is later written to disk.
 //!
 //! # Invariants
-//! Parity and digests of a stripe are computed once, as soon as the stripe is full and while it is still in the
-//! processor's cache.
+//! Parity and digests of a stripe are computed once, as soon as the stripe is full. At that time the stripe is still in
+//! the processor's cache.
 //! # Limits
 //! The caller provides the memory: one buffer per fragment. To save memory, the caller can provide smaller buffers and
 //! encode a few stripes at a time. Each such range of stripes is called a *stretch* ([`BlobEncoder::resume`]).
@@ -21,8 +21,9 @@ use crate::reed_solomon::codec;
 ///
 /// [`BlobLayout`] defines where each byte goes in the buffers. Full stripes are never moved. The bytes of the last
 /// stripe may have to move, because its cells are shorter and their length depends on the blob's length. The encoder
-/// assumes that `len_max` bytes will come. If that is true (a body with `Content-Length`), no byte moves. Otherwise
-/// [`BlobEncoder::finish`] moves the bytes of the last stripe once, in place.
+/// expects `len_max` bytes (an argument of the constructor). If it gets exactly that many, as for a body with
+/// `Content-Length`, no byte moves. If it gets fewer, [`BlobEncoder::finish`] moves the bytes of the last stripe once,
+/// within the same buffers.
 pub struct BlobEncoder<B> {
     blob: BlobId,
     codec: &'static dyn Codec,
@@ -95,7 +96,7 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
     }
 
     /// Creates an encoder for the next stretch of `blob`: up to `len_max` bytes, beginning with stripe `first_stripe`.
-    /// Only the last stretch of a blob may end within a stripe.
+    /// Every stretch except the last one of the blob must consist of full stripes.
     pub fn resume(
         blob: BlobId,
         geometry: Geometry,
@@ -104,6 +105,7 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
         mut buffers: PerFragment<B>,
     ) -> Result<Self, EncoderError> {
         let full_layout = BlobLayout::new(geometry, len_max)?;
+        // Check that the whole blob, including the earlier stretches, is not too long.
         BlobLayout::new(geometry, bytes_before(geometry, first_stripe).saturating_add(len_max))?;
         assert_eq!(buffers.iter().len(), usize::from(geometry.fragments()), "one buffer per index of the geometry");
         let needed = Self::buffer_bytes(geometry, len_max)?;
@@ -118,7 +120,7 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
         Ok(Self { blob, codec, first_stripe, full_layout, buffers, digests, stripe, filled: 0 })
     }
 
-    /// Consumes bytes from the front of `bytes` and returns their number. Stops early only when the total reaches
+    /// Consumes bytes from the front of `bytes` and returns how many it took. Stops early only when the total reaches
     /// `len_max`.
     pub fn push(&mut self, bytes: &[u8]) -> usize {
         // At most BLOB_BYTES_MAX bytes are left, which fits in a usize.
@@ -126,6 +128,7 @@ impl<B: AsMut<[u8]>> BlobEncoder<B> {
         let mut bytes = &bytes[..taken];
         while !bytes.is_empty() {
             let stride = self.full_layout.cell_len(self.stripe);
+            // The data cells of a stripe are filled one after the other. `stride` is the length of one cell.
             let (index, offset) = (self.filled / stride, self.filled % stride);
             let (head, rest) = bytes.split_at(bytes.len().min(stride - offset));
             let start = self.start() + offset;

@@ -4,12 +4,12 @@ use cairn_types::{BlobId, Digest128, FragmentIndex};
 
 use crate::layout::StripeNumber;
 
-/// Returns the seed for a cell's digest. The seed depends on the cell's position: blob, stripe and index. A cell that
-/// is written to or read from the wrong position therefore fails verification, even if its bytes are intact.
+/// Returns the seed for a cell's digest. The seed depends on the cell's position: blob, stripe and index. So a cell at
+/// the wrong position fails verification, even if its bytes are intact.
 ///
-/// The seed is `mix(mix(blob seed) ^ (stripe << 8 | index))`, where `mix` is the finaliser of SplitMix64. Within a
-/// blob, no two cells share a seed. The blob seeds of neighbouring blobs are multiples of one constant. The inner `mix`
-/// removes this pattern, which could otherwise give cells of different blobs the same seed.
+/// The seed is `mix(mix(blob seed) ^ (stripe << 8 | index))`, where `mix` scrambles the bits of a number. Within a
+/// blob, each cell has a different seed. The inner `mix` is needed because the blob seeds of consecutive blobs follow a
+/// regular pattern. Without it, the XOR could give the same seed to cells of different blobs.
 pub fn cell_seed(blob: BlobId, stripe: StripeNumber, index: FragmentIndex) -> u64 {
     mix(mix(blob.digest_seed()) ^ (u64::from(stripe.0) << 8 | u64::from(index.get())))
 }
@@ -19,7 +19,8 @@ pub fn cell_digest(blob: BlobId, stripe: StripeNumber, index: FragmentIndex, cel
     Digest128::of(cell_seed(blob, stripe, index), cell)
 }
 
-/// The finaliser of SplitMix64: a bijection of 64 bits in which every input bit changes about half of the output bits.
+/// Scrambles 64 bits with the last step of the random number generator SplitMix64. Different inputs give different
+/// outputs, and flipping one input bit changes about half of the output bits.
 const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -3,10 +3,10 @@
 use cairn_types::{ErrorKind, FragmentIndex, Geometry, HasKind};
 
 /// Computes the parity of a stripe, and reconstructs lost cells from any `k` other cells. A codec belongs to one
-/// geometry.
+/// geometry, with `k` data cells and `m` parity cells.
 ///
-/// All implementations give the same bytes: Reed–Solomon over GF(2⁸) with the polynomial 0x11D and the systematic
-/// Vandermonde matrix of `docs/formats/erasure.md`. No call allocates.
+/// All implementations give the same bytes: Reed–Solomon over GF(2⁸) with the polynomial 0x11D.
+/// `docs/formats/erasure.md` defines the code's matrix. No call allocates memory.
 pub trait Codec: Send + Sync {
     fn geometry(&self) -> Geometry;
 

@@ -1,4 +1,6 @@
-//! Computes the coefficients for reconstructing lost cells, by inverting `k` rows of the encoding matrix. Nothing is
+//! Computes the coefficients for reconstructing lost cells. Each cell of a stripe is a linear combination of the
+//! stripe's `k` data cells. The coefficients of that combination are one row of the *encoding matrix*. The rows of any
+//! `k` available cells form a square matrix. Its inverse computes the data cells from these available cells. Nothing is
 //! allocated: the two matrices take 2 KiB of the stack.
 
 use cairn_types::FRAGMENTS_MAX;
@@ -26,7 +28,8 @@ impl DecodeMatrix {
         }
         for column in 0..size {
             let pivot = (column..size).find(|row| rows[*row][column] != 0);
-            // A pivot always exists, because any k rows of a systematic Vandermonde matrix are independent.
+            // A pivot always exists, because any k rows of the encoding matrix are linearly independent. (That matrix
+            // is a Vandermonde matrix in systematic form.)
             let pivot = pivot.expect("any k rows of the encoding matrix can be inverted");
             rows.swap(column, pivot);
             inverse.swap(column, pivot);
@@ -66,6 +69,7 @@ fn scale(row: &mut Row, divisor: u8) {
     }
 }
 
+/// Subtracts `factor` × `rows[column]` from `rows[row]`. In GF(2⁸), subtraction is XOR.
 fn eliminate(rows: &mut [Row; ROWS_MAX], row: usize, column: usize, factor: u8) {
     if factor != 0 {
         let subtrahend = rows[column];

@@ -1,8 +1,9 @@
-//! The field GF(2^8) of reed-solomon-erasure, made safe for processors without AVX2.
+//! Arithmetic on bytes in the finite field GF(2^8). Wraps the library reed-solomon-erasure, so that Cairn also works on
+//! processors without AVX2 instructions.
 //!
-//! On x86-64 the library compiles its SIMD functions ("kernels") for Haswell and calls them without a check, so the
-//! program would crash on an older processor. `Field` first checks which instructions the processor supports. If any
-//! are missing, it uses the library's multiplication table instead.
+//! On x86-64 the library compiles its SIMD functions ("kernels") for Intel Haswell processors. It calls them without
+//! checking the processor, so the program would crash on an older processor. `Field` first checks which instructions
+//! the processor supports. If any are missing, it uses the library's multiplication table instead.
 
 use std::sync::LazyLock;
 
@@ -70,7 +71,7 @@ fn add_products_from_table(factor: u8, cell: &[u8], out: &mut [u8]) {
     }
 }
 
-/// Returns whether the processor supports the instruction sets that `-march=haswell` allows a compiler to use.
+/// Returns whether the processor can run code that was compiled with `-march=haswell`.
 #[cfg(target_arch = "x86_64")]
 fn can_run_kernels() -> bool {
     is_x86_feature_detected!("avx2")

@@ -26,9 +26,10 @@ impl fmt::Display for StripeNumber {
 /// The geometry and length of one blob, and every offset that follows from them. Invariant:
 /// `1 <= blob_len <= BLOB_BYTES_MAX`.
 ///
-/// The blob is cut into stripes of `k` × 64 KiB. In a stripe, the bytes fill data cell 0, then data cell 1, and so on.
-/// All `k + m` cells of a stripe have the same length: 64 KiB, or ⌈remaining bytes / k⌉ in the last (or only) stripe.
-/// The last stripe is padded with up to `k - 1` zero bytes to fill its data cells.
+/// With `k` data and `m` parity fragments, the blob is cut into stripes of `k` × 64 KiB. In a stripe, the bytes fill
+/// data cell 0, then data cell 1, and so on. All `k + m` cells of a stripe have the same length: 64 KiB, or ⌈remaining
+/// bytes / k⌉ in the last (or only) stripe. The last stripe is padded with up to `k - 1` zero bytes to fill its data
+/// cells.
 ///
 /// The payload of fragment `i` consists of cell `i` of every stripe, one after the other. So all fragments of a blob
 /// have the same length.
@@ -93,8 +94,8 @@ impl BlobLayout {
         if cell < CELL_BYTES as u64 { cell as usize } else { CELL_BYTES }
     }
 
-    /// Returns the range of each fragment's payload that holds the cell of `stripe`. The range is empty beyond the
-    /// blob's end.
+    /// Returns where the cell of `stripe` lies in a fragment's payload. The range is the same for all fragments. It is
+    /// empty if `stripe` is beyond the blob's end.
     pub const fn cell_in_payload(&self, stripe: StripeNumber) -> Range<usize> {
         let start = if stripe.0 < self.stripe_count() { stripe.0 as usize * CELL_BYTES } else { self.payload_len() };
         start..start + self.cell_len(stripe)
@@ -117,8 +118,8 @@ impl BlobLayout {
         start.min(self.blob_len)..(start + cell).min(self.blob_len)
     }
 
-    /// Returns the parts of data cells that hold `range` of the blob, in the order of the bytes. The part of `range`
-    /// beyond the blob's end is ignored.
+    /// Finds the blob's bytes `range` in the data cells. Returns one slice for each cell that holds some of these
+    /// bytes, in order. Bytes beyond the blob's end are ignored.
     pub fn slices(&self, range: Range<u64>) -> CellSlices {
         CellSlices { layout: *self, rest: range.start..range.end.min(self.blob_len) }
     }

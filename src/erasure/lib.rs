@@ -1,5 +1,5 @@
-//! Turns a blob into fragments, and any `k` of the fragments back into the blob: stripes, Reed–Solomon and cell
-//! digests.
+//! Encodes a blob into `k` data fragments and `m` parity fragments with a Reed–Solomon code, and restores the blob from
+//! any `k` of them. Also computes the digests of cells.
 //!
 //! # Invariants
 //! The same blob id, geometry and bytes give the same fragments and digests on every machine and in every version

@@ -2,8 +2,8 @@
 
 use cairn_types::{FRAGMENTS_MAX, KIB, MIB};
 
-/// Size of a cell, except in a blob's last stripe. A read within one cell fetches at most this much, from one disk. The
-/// cell's 16-byte digest adds 0.02 % of overhead.
+/// Size of a cell, except in a blob's last stripe. A read within one cell fetches at most this many bytes, and uses
+/// only one disk. The cell's 16-byte digest adds 0.02 % of overhead.
 pub const CELL_BYTES: usize = 64 * KIB as usize;
 
 /// Usual size of a blob. Blobs are smaller when memory is scarce.
@@ -13,7 +13,7 @@ pub const BLOB_BYTES_DEFAULT: u64 = 16 * MIB;
 /// needs to write one fragment.
 pub const BLOB_BYTES_MAX: u64 = 64 * MIB;
 
-/// Maximum number of stripes in a blob. The largest blob reaches it when `k` is 1.
+/// Maximum number of stripes in a blob. The largest blob has this many stripes if it has only one data fragment.
 pub const STRIPES_MAX: u32 = (BLOB_BYTES_MAX / CELL_BYTES as u64) as u32;
 
 // A fragment's payload starts on a 4 KiB boundary on disk. Each full cell in the payload must start on a 4 KiB boundary

@@ -1,4 +1,5 @@
-//! The codec implementation. Runs the SIMD kernels of the reed-solomon-erasure crate directly on the caller's slices.
+//! The codec implementation. Runs the SIMD functions ("kernels") of the reed-solomon-erasure crate directly on the
+//! caller's slices.
 //!
 //! Encoding uses the library's encoder. Decoding uses the library's kernels with our own matrix. The library's decoder
 //! does not fit, for two reasons. It needs mutable cells, but the cells that we receive are immutable. And it rebuilds
@@ -27,8 +28,8 @@ pub fn codec(geometry: Geometry) -> &'static dyn Codec {
 
 struct ReedSolomonCodec {
     geometry: Geometry,
-    /// The library's encoder. `None` if no arithmetic is needed: either `m` is 0, or `k` is 1 and the parity cells are
-    /// copies of the data cell.
+    /// The library's encoder. `None` if no arithmetic is needed: either there is no parity, or there is only one data
+    /// cell. In the second case, the parity cells are copies of the data cell.
     encoder: Option<ReedSolomon<Field>>,
     /// Row `j` holds the coefficients for computing parity cell `j` from the data cells.
     parity_rows: [Row; INDEXES],
@@ -79,6 +80,7 @@ impl ReedSolomonCodec {
         if have.len() < usize::from(needed) {
             return Err(ReconstructError::TooFewCells { have: have.len() as u8, needed });
         }
+        // All cells must be as long as the first one. `max(1)` makes empty cells fail this check too.
         let expected = have[0].1.len().max(1);
         check_cells(self.geometry, expected, have.iter().map(|(index, cell)| (*index, cell.len())))?;
         check_cells(self.geometry, expected, want.iter().map(|(index, cell)| (*index, cell.len())))

@@ -1,13 +1,14 @@
 //! The *applier* is the only task that changes the fragment index of a disk. It applies changes in the order in which
-//! their records became durable.
+//! their records became durable in the segment files.
 //!
 //! # Invariants
-//! After a write to the index has failed, the applier refuses all further changes until the next restart. A later
-//! change would mark the segment as indexed beyond the record that is missing from the index. The restart would then
-//! skip that record when it replays the segment. Changes are also refused if the task ends before the queue is closed.
+//! After a write to the index has failed, the applier refuses all further changes until the next restart. The reason:
+//! the index stores how far each segment is indexed, and a restart reads only the records after that position. If
+//! record 5 failed and record 6 were indexed, the restart would never find record 5. Changes are also refused after the
+//! applier task has panicked or was aborted.
 //!
-//! A full disk is different: changes stay queued in order until the index has space for them, and new work is refused
-//! before anything is written.
+//! A write that fails because the disk is full is an exception. The changes stay in the queue, in order, until the
+//! index has space for them. Meanwhile, new requests are refused before they write anything.
 
 use std::collections::VecDeque;
 use std::io;
@@ -24,7 +25,7 @@ use crate::index::Index;
 use crate::lead_cache::LeadCache;
 use crate::limits::BATCH_CHANGES_MAX;
 
-/// Receives the result once the index has the changes, or has refused them.
+/// Tells a caller whether its changes were written to the index.
 pub(crate) type Waiter = oneshot::Sender<Result<(), WriteError>>;
 
 struct Work {
@@ -51,7 +52,8 @@ pub(crate) struct ApplierQueue {
 }
 
 impl ApplierQueue {
-    /// Queues changes. `waiter` gets the result when the index has them.
+    /// Queues changes. `waiter` gets the result once they are in the index. If the index has no space, `waiter` gets an
+    /// error at once, but the changes are still queued: their records may already be on disk.
     pub(crate) fn push(&self, changes: Vec<Change>, waiter: Waiter) {
         let refused = {
             let mut state = self.state.lock();
@@ -165,8 +167,8 @@ fn notify_all(waiters: impl IntoIterator<Item = Waiter>, result: &Result<(), Wri
     }
 }
 
-/// The applier task's end of the queue. Dropping it calls `ApplierQueue::stop` first, and only then drops `waiters`. So
-/// the queue has already stopped when these waiters see an error.
+/// The side of the queue that the applier task holds. When this value is dropped, `ApplierQueue::stop` runs before
+/// `waiters` is dropped. So the queue has already stopped when these waiters see an error.
 struct Applier {
     queue: Arc<ApplierQueue>,
     /// Waiters for the changes that are being applied right now.

@@ -1,12 +1,14 @@
-//! Computes how records change the index, as a pure function of rows and records.
+//! Computes how the records in the segment files change the rows of the fragment index. This module does no I/O.
 //!
 //! # Invariants
-//! S2: a fragment may have several records. The index points to the record with the highest sequence number, which is
-//! called *live*. If a tombstone has an even higher number, the fragment is deleted. A copy made by compaction has the
-//! same number as its original. Of two records with the same number, the one at the later position in the segments
-//! wins. So segments can be applied in any order, and a record can be applied twice.
+//! A fragment can have several records in the segments. Each record has a sequence number. The index points to the
+//! record with the highest number, which is called *live* (invariant S2 in `docs/architecture.md`). A *tombstone* is
+//! the record of a delete. It deletes the fragment's records with lower numbers. A copy made by compaction has the same
+//! number as its original. If two records have the same number, the one at the later position in the segments wins. So
+//! segments can be applied in any order, and a record can be applied twice.
 //!
-//! A tombstone keeps its row as long as an existing segment may hold a record that the tombstone deletes.
+//! A tombstone must be kept while any segment might still hold a record that the tombstone deletes. Otherwise a rebuild
+//! of the index would bring the deleted fragment back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +40,7 @@ pub(crate) enum Change {
     /// The index has every record of this segment.
     Complete(FileId),
     Damaged(FileId),
-    /// All live records of this segment are damaged.
+    /// Compaction has moved the good records out of this segment. All remaining live records are damaged.
     AllDamaged(FileId),
     /// The fragment record at this position is damaged.
     BadFragment(FragmentId, Position),
@@ -57,7 +59,7 @@ pub(crate) enum Change {
 }
 
 impl Change {
-    /// Returns the fragments whose rows [`Batch`] needs to apply this change.
+    /// Returns the fragments that this change affects. [`Batch`] needs their rows.
     pub(crate) fn ids(&self) -> Vec<FragmentId> {
         match self {
             Self::Fragment(_, lead) => vec![lead.id()],
@@ -92,7 +94,7 @@ pub(crate) struct Batch<'a> {
     tables: &'a Tables,
     states: BTreeMap<FragmentId, FragmentState>,
     touched: BTreeSet<FragmentId>,
-    /// Fragments that were moved or deleted. Their cached leads are outdated.
+    /// Fragments that were moved or deleted. Their cached record headers (leads) are outdated.
     stale: Vec<FragmentId>,
     segments: BTreeMap<FileId, SegmentRow>,
     groups: BTreeMap<GroupId, GroupRow>,
@@ -140,7 +142,7 @@ impl TablesChange {
 }
 
 impl<'a> Batch<'a> {
-    /// Starts a batch. `states` must hold the rows of every fragment that the changes name.
+    /// Starts a batch. `states` must hold the rows of every fragment that will be changed.
     pub(crate) fn new(disk: DiskId, tables: &'a Tables, states: BTreeMap<FragmentId, FragmentState>) -> Self {
         Self {
             disk,
@@ -198,7 +200,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Returns the writes for the key-value engine and the matching changes of the in-memory tables.
+    /// Returns the writes for the key-value engine, and the same changes for the in-memory tables.
     pub(crate) fn finish(self) -> PreparedBatch {
         let mut writes = Vec::with_capacity(self.touched.len() * 2 + self.segments.len() + 2);
         for id in &self.touched {
@@ -233,8 +235,8 @@ impl<'a> Batch<'a> {
     }
 
     /// Indexes a fragment record. The record becomes the live one, unless the index already has a newer record or a
-    /// newer tombstone. The segment of a record that is not live is remembered in a list `older`. These lists decide
-    /// how long a tombstone must be kept.
+    /// newer tombstone. The segment of the losing record is added to the list `older` in the winner's row. That list
+    /// decides how long a tombstone must be kept: until all listed segments are gone.
     fn fragment(&mut self, place: RecordPlace, lead: &Lead) {
         let id = lead.id();
         let mut state = self.take(id);
@@ -267,6 +269,8 @@ impl<'a> Batch<'a> {
         self.put(id, state);
     }
 
+    /// Indexes a tombstone, unless the index already has a newer one. Removes the fragment's live record from the index
+    /// if that record is older than the tombstone.
     fn tombstone(&mut self, place: RecordPlace, tombstone: &Tombstone) {
         let id = tombstone.id();
         let mut state = self.take(id);
@@ -331,6 +335,8 @@ impl<'a> Batch<'a> {
         self.put(id, state);
     }
 
+    /// Removes the segment's row. Its highest sequence number is kept in `sequence_gone`, so that a restart does not
+    /// reuse sequence numbers.
     fn remove_segment(&mut self, file: FileId) {
         let sequence_max = self.segment(file).sequence_max;
         self.sequence_gone = self.sequence_gone.max(sequence_max);

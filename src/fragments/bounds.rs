@@ -9,8 +9,9 @@ use crate::lead::Bounds;
 use crate::limits::BOUNDS_ENTRIES_MAX;
 use crate::store::FragmentStore;
 
-/// The lowest blob number that a disk accepts from a session. The disk refuses new fragments of blobs with lower
-/// numbers, so a sweep finds all orphans among those blobs.
+/// The lowest blob number that a disk accepts from a session. A *sweep* is a search of the disk for orphans (fragments
+/// that nothing references). The sweep sets this floor first, and the disk then refuses new fragments below it. So no
+/// orphan below the floor can arrive after the sweep has begun.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SweptFloor {
     pub session: SessionId,
@@ -19,12 +20,12 @@ pub struct SweptFloor {
 }
 
 impl FragmentStore {
-    /// Makes the disk refuse every fragment whose blob number is below its session's floor, even after a restart. When
-    /// this returns, [`FragmentStore::list`] shows every fragment below the floors that was accepted earlier. A sweep
-    /// that begins now therefore misses none.
+    /// Makes the disk refuse every fragment whose blob number is below its session's floor, even after a restart. The
+    /// disk may have accepted such fragments earlier. When this method returns, [`FragmentStore::list`] shows all of
+    /// them. So a sweep that begins now misses none.
     ///
-    /// If a session's id is below `horizon` and the session has no floor, all its fragments are refused. This avoids
-    /// storing a floor for every old session.
+    /// If a session's id is below `horizon` and the disk stores no floor for the session, all its fragments are
+    /// refused. This avoids storing a floor for every old session.
     pub async fn raise_floors(&self, horizon: SessionId, floors: &[SweptFloor]) -> Result<(), WriteError> {
         self.raise(|bounds| raise_floors(bounds, horizon, floors)).await
     }
@@ -68,7 +69,7 @@ fn raise_floors(bounds: &mut Bounds, horizon: SessionId, floors: &[SweptFloor]) 
         let known = bounds.floors.entry(floor.session).or_default();
         *known = (*known).max(floor.floor);
     }
-    // A session below the horizon is refused completely if it has no floor. So its floor of `u64::MAX` can be removed.
+    // For a session below the horizon, a missing floor means the same as a floor of `u64::MAX`. So remove such floors.
     let horizon = bounds.horizon;
     bounds.floors.retain(|session, floor| *session >= horizon || *floor < u64::MAX);
     debug_assert!(bounds.floors.len() <= BOUNDS_ENTRIES_MAX, "the root shard limits the number of sessions");

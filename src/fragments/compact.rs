@@ -2,9 +2,9 @@
 //! points to it.
 //!
 //! # Crash
-//! The copies are synced first, then indexed, then the index is flushed, and only then is the segment deleted. So at
-//! every moment each fragment has a valid record. A copy keeps the sequence number of its original, so a tombstone
-//! written meanwhile deletes both.
+//! The order is: sync the copies, add them to the index, flush the index, and only then delete the segment. So at
+//! every moment each fragment has a valid record. A copy keeps the sequence number of its original. So if the fragment
+//! is deleted during the compaction, the tombstone (the record of the delete) deletes both the original and the copy.
 //!
 //! # Concurrency
 //! One compaction runs at a time. Puts, reads and deletes continue and get at least half of the disk's time.
@@ -47,7 +47,8 @@ struct Compaction<'a> {
     resumed: Instant,
     completions: Vec<Completion>,
     bytes_in_flight: u64,
-    /// Fragments with records in the segment. Their index rows may name the segment.
+    /// The fragments that have records in the segment. After the segment is deleted, the index rows of these fragments
+    /// must no longer refer to it.
     ids: Vec<FragmentId>,
     damage: Vec<Damage>,
     /// The last error from reading a live record.
@@ -57,15 +58,15 @@ struct Compaction<'a> {
 
 impl FragmentStore {
     /// Returns the current threshold for compaction: a segment is worth compacting if at most this percentage of its
-    /// bytes is live. The percentage is higher while the disk has space for less than one more segment of new
-    /// fragments.
+    /// bytes is live. The percentage is higher while the disk is nearly full. That is the case if less than one
+    /// segment of space is left for new fragments.
     pub async fn compaction_live_percent(&self) -> u64 {
         let is_short = self.journal.is_nearly_full().await.unwrap_or(false);
         if is_short { COMPACTION_LIVE_PERCENT_WHEN_SHORT } else { COMPACTION_LIVE_PERCENT }
     }
 
-    /// Returns the segments worth compacting, sorted by their percentage of live bytes, lowest first. A segment whose
-    /// live records are all damaged is left out until the damaged fragments are deleted or written again.
+    /// Returns the segments worth compacting, sorted by their percentage of live bytes, lowest first. If all live
+    /// records of a segment are damaged, the segment is left out until these fragments are deleted or written again.
     pub async fn compaction_candidates(&self) -> Vec<FileId> {
         let percent = self.compaction_live_percent().await;
         let worth = |segment: &SegmentUsage| {
@@ -221,8 +222,8 @@ impl Compaction<'_> {
         Ok(())
     }
 
-    /// Waits until the copies are durable and indexed, then sleeps for as long as the work since the last sleep took.
-    /// This leaves at least half of the disk's time to other requests.
+    /// Waits until the copies are durable and indexed, then sleeps. After 100 ms of work, for example, it sleeps for
+    /// 100 ms. This leaves at least half of the disk's time to other requests.
     async fn settle(&mut self) -> Result<(), CompactError> {
         for completion in std::mem::take(&mut self.completions) {
             completion.await.unwrap_or(Err(WriteError::Closed)).map_err(CompactError::Write)?;

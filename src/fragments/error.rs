@@ -1,4 +1,5 @@
-//! One error type for each operation.
+//! The errors of a disk's fragment store: one type for each operation. A *live* record is a record in a segment that
+//! the index still points to.
 
 use std::io;
 use std::sync::Arc;
@@ -57,7 +58,7 @@ impl HasKind for FragmentError {
 /// Writing to a disk failed, or its result is unknown.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum WriteError {
-    /// Only the reserved space is left.
+    /// The index has no space, or the remaining space is reserved for deletes, compaction and the index.
     #[error("the disk is full")]
     Full,
     /// The disk could not create the next segment file. Nothing was written, and a later attempt may succeed.
@@ -67,7 +68,7 @@ pub enum WriteError {
     #[error("the write queue of the disk is full")]
     Busy,
     /// An earlier write or sync failed, so the disk refuses all writes. Nothing was written.
-    #[error("the disk refuses writes because an earlier one failed")]
+    #[error("the disk refuses writes because an earlier write failed")]
     Fenced(#[source] Arc<io::Error>),
     /// The write failed. The record may or may not be durable.
     #[error("cannot write to a segment")]
@@ -115,9 +116,9 @@ pub enum PutError {
     /// The disk has this fragment with different bytes.
     #[error("the disk already has different bytes for fragment {index} of blob {blob}")]
     Different { blob: BlobId, index: FragmentIndex },
-    /// The blob's number is lower than the lowest number that the disk still accepts from its session (`SweptFloor`).
-    /// The blob can never be published.
-    #[error("blob {0} is below the swept floor of its session")]
+    /// The blob's number is below the floor of the blob's session (`SweptFloor`). The disk no longer accepts such a
+    /// blob, because it can never be published.
+    #[error("the fragment came too late: garbage collection has already given up blob {0}")]
     FloorRefused(BlobId),
     #[error("the fragment was sent under epoch {sent} of group {group}, but the disk knows epoch {known}")]
     StaleEpoch { group: GroupId, known: Epoch, sent: Epoch },
@@ -204,8 +205,8 @@ impl CompactError {
     /// Returns whether the error affects only this segment, so that other segments can still be compacted.
     pub fn is_of_segment(&self) -> bool {
         match self {
-            // `TooLarge` is in this list because a record that was written before `segment-size` was reduced may not
-            // fit into a new segment.
+            // `TooLarge` is in this list because the setting `segment-size` can be reduced. An old record may then be
+            // too large for a new segment.
             Self::Read(_)
             | Self::Release(_)
             | Self::Damaged(_)

@@ -9,7 +9,7 @@ use crate::error::FragmentError;
 /// One cell from each stripe of a blob, with everything a disk must know about these cells.
 #[derive(Clone, Debug)]
 pub struct Fragment {
-    /// Identifies the metadata row of the blob's run.
+    /// The bucket, object key and run that the blob was written for.
     pub label: Label,
     pub blob: BlobId,
     /// The fragment's number within the blob, from 0 to `k + m - 1`.

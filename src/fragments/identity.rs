@@ -11,7 +11,7 @@ use cairn_types::{ClusterId, Digest128, DiskId, ErrorKind, HasKind, NodeId};
 const NAME: &str = "identity";
 const MAGIC: &[u8; 8] = b"CAIRNDSK";
 const VERSION: u32 = 1;
-/// Magic, version and length of the record.
+/// Size of the file's header: magic bytes, format version and the length of the encoded identity.
 const HEAD_BYTES: usize = 16;
 const DIGEST_BYTES: usize = 16;
 
@@ -90,10 +90,10 @@ impl DiskIdentity {
 /// The identity file of a directory is missing or wrong.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    #[error("the directory has no identity file: it is no disk of this cluster")]
+    #[error("the directory has no identity file: it is not a disk of this cluster")]
     Missing,
     /// The directory belongs to another disk or another cluster.
-    #[error("the directory is {found:?}, not {expected:?}")]
+    #[error("the directory belongs to another disk or cluster: found {found:?}, expected {expected:?}")]
     Foreign { found: DiskIdentity, expected: DiskIdentity },
     #[error("the identity file of the directory is damaged")]
     Damaged,

@@ -1,4 +1,5 @@
-//! The fragment index, stored in a key-value engine that runs without a write-ahead log.
+//! The fragment index, which says where each fragment is in the segments. Its key-value engine runs without a
+//! write-ahead log, so a crash can lose the newest rows. Recovery restores them from the segments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -88,7 +89,8 @@ impl Index {
         }
     }
 
-    /// Returns the tombstone row of a deleted fragment. The row exists only as long as the tombstone is needed.
+    /// Returns the row of a fragment's tombstone (the record that deletes the fragment). The row is kept while a
+    /// segment might still hold the deleted fragment.
     pub(crate) async fn tombstone(&self, id: FragmentId) -> io::Result<Option<TombstoneRow>> {
         self.row(keys::tombstone_row(id)).await
     }
@@ -106,8 +108,8 @@ impl Index {
         Ok(rows)
     }
 
-    /// Returns the locations of all live records in `segment`. Scans the whole index, so use it only when a sequential
-    /// read of the segment has failed.
+    /// Returns the locations of all live (still needed) records in `segment`. Scans the whole index, so use it
+    /// only when a sequential read of the segment has failed.
     pub(crate) async fn places_in(&self, segment: FileId) -> io::Result<Vec<RecordPlace>> {
         let read = self.read(move |view| {
             let mut places = read_places(view, keys::FRAGMENTS, segment, |row: FragmentRow| row.place)?;
@@ -121,8 +123,8 @@ impl Index {
         Ok(places)
     }
 
-    /// Applies `changes` in one batch. Returns the fragments that were moved or deleted. Their entries in the
-    /// `LeadCache` are now outdated.
+    /// Applies `changes` in one batch. Returns the fragments that were moved or deleted. Their cached record headers
+    /// (`LeadCache`) are now outdated.
     pub(crate) async fn apply(&self, changes: Vec<Change>) -> io::Result<Vec<FragmentId>> {
         let prepared = self.prepare(changes).await?;
         self.write(&prepared).await?;
@@ -139,7 +141,7 @@ impl Index {
         Ok(batch.finish())
     }
 
-    /// Writes a prepared batch. After an error the same batch may be written again, if nothing else was written since.
+    /// Writes a prepared batch. After an error the caller may retry it, but must not write another batch in between.
     pub(crate) async fn write(&self, prepared: &PreparedBatch) -> io::Result<()> {
         let written = match self.kv.try_write(&prepared.writes) {
             Ok(false) => self.kv.write(prepared.writes.clone()).await,
@@ -182,8 +184,9 @@ impl Index {
         Ok(Some(FragmentState { live, dead }))
     }
 
-    /// Looks a row up in the engine's cache. The outer `None` means a cache miss. A row that cannot be decoded also
-    /// counts as a cache miss. The caller then reads the row from disk, and that read reports the damage.
+    /// Looks a row up in the engine's cache. The outer `None` means a cache miss. `Some(None)` means that the row does
+    /// not exist. A row that cannot be decoded also counts as a cache miss. The caller then reads the row from disk,
+    /// and that read reports the damage.
     fn cached_row<R: Record>(&self, key: &[u8]) -> io::Result<Option<Option<R>>> {
         Ok(match self.kv.get_cached(key)? {
             CachedRead::Found(value) => decode(value).ok().map(Some),

@@ -12,7 +12,7 @@ pub(crate) const SEGMENTS: u8 = b's';
 pub(crate) const GROUPS: u8 = b'g';
 /// The table that lists the fragments of each placement group. Its rows have empty values.
 pub(crate) const PLACED: u8 = b'p';
-/// Key of the single row that stores the lowest blob numbers and epochs that the disk accepts (`Bounds`).
+/// Key of the single row with the `Bounds`: the lowest blob numbers and epochs that the disk accepts.
 pub(crate) const BOUNDS: &[u8] = b"b";
 /// Key of the single row that stores the scrub's progress.
 pub(crate) const SCRUB: &[u8] = b"c";

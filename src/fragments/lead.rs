@@ -1,4 +1,5 @@
-//! The headers ("heads") of the records in segments. The head of a fragment record is called its *lead*.
+//! Each record in a segment has a *head*, which describes the record, and may have a payload. This module defines the
+//! heads. The head of a fragment record is called its *lead*.
 #![allow(unreachable_pub, reason = "the record macro declares its types as pub")]
 
 use bytes::Bytes;
@@ -27,7 +28,7 @@ record! {
     pub struct Lead {
         /// Sequence number of the record on this disk. If a fragment has several records, the highest number wins.
         1 => pub sequence: u64,
-        /// Identifies the metadata row of the blob's run.
+        /// The bucket, object key and run that the blob was written for.
         2 => pub label: Label,
         3 => pub blob: BlobId,
         4 => pub index: FragmentIndex,
@@ -43,7 +44,7 @@ record! {
 }
 
 record! {
-    /// Deletes a fragment: cancels all of its records with a lower sequence number than the tombstone's.
+    /// Deletes a fragment. The tombstone cancels all of the fragment's records with lower sequence numbers.
     pub struct Tombstone {
         /// Sequence number of the record on this disk.
         1 => pub sequence: u64,
@@ -58,12 +59,12 @@ record! {
     pub struct Bounds {
         /// Sequence number of the record on this disk.
         1 => pub sequence: u64,
-        /// The disk refuses all fragments of a session whose id is lower than this one, unless `floors` has an entry
-        /// for that session.
+        /// If a session's id is below this horizon, the disk refuses all fragments of the session, unless `floors` has
+        /// an entry for that session.
         2 => pub horizon: SessionId,
-        /// For each session the lowest blob number that is accepted.
+        /// The lowest accepted blob number of each session.
         3 => pub floors: std::collections::BTreeMap<SessionId, u64>,
-        /// For each group the oldest epoch that is accepted.
+        /// The oldest accepted epoch of each group.
         4 => pub epochs: std::collections::BTreeMap<GroupId, Epoch>,
     }
 }

@@ -1,4 +1,4 @@
-//! Caches leads (the headers of fragment records) in memory, so that reading a cell costs one disk read instead of two.
+//! A cache for *leads*, the headers of fragment records. With it, reading a cell costs one disk read instead of two.
 //!
 //! # Limits
 //! Bounded in bytes. The least recently used entry is evicted first.
@@ -34,6 +34,7 @@ impl CachedLead {
 
 #[derive(Default)]
 struct Entries {
+    /// Each lead, with the time of its last use. The counter `uses` serves as the clock.
     by_id: BTreeMap<FragmentId, (Arc<CachedLead>, u64)>,
     by_use: BTreeMap<u64, FragmentId>,
     uses: u64,
@@ -73,8 +74,8 @@ impl LeadCache {
         self.entries.lock().generation
     }
 
-    /// Caches a lead. Does nothing if entries were invalidated since `generation` was taken, because this lead may be
-    /// one of them.
+    /// Caches a lead. Does nothing if any entry was invalidated after the caller got `generation`, because this lead
+    /// may then be outdated too.
     pub(crate) fn insert(&self, id: FragmentId, lead: &Arc<CachedLead>, generation: u64) {
         let mut entries = self.entries.lock();
         if entries.generation != generation {

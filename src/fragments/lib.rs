@@ -1,5 +1,5 @@
 //! Stores the fragments of one disk as records in segment files, and keeps an index of these records. Also compacts and
-//! scrubs the segments.
+//! scrubs the segments. Ids such as S1 name invariants in `docs/architecture.md`.
 //!
 //! # Invariants
 //! - S1: an acknowledged fragment survives a crash; an unacknowledged fragment is either absent or complete.
@@ -9,8 +9,8 @@
 //! - S5: a full disk refuses puts but still accepts deletes.
 //! - S6: damage is always reported.
 //! - P2: a fragment that is sent with an outdated epoch of its placement group is refused.
-//! - D5 (this crate's part): a sweep for orphans sets the lowest blob number that the disk accepts from a session
-//!   (`SweptFloor`). From then on, the disk refuses the session's blobs with lower numbers.
+//! - D5 (this crate's part): before a search for orphans (fragments that nothing references), the caller sets a lowest
+//!   blob number for each session (`SweptFloor`). From then on, the disk refuses blobs with lower numbers.
 //!
 //! # Crash
 //! The segments are the source of truth; the index is derived from them. An index row is written only after its record

@@ -9,41 +9,41 @@ pub const SEGMENT_BYTES_DEFAULT: u64 = GIB;
 /// end marker (the seal).
 pub const SEGMENT_BYTES_MIN: u64 = 128 * KIB;
 
-/// Disk space reserved for the index. Space for two segments is reserved on top of this.
+/// Disk space reserved for the index. Space for two segments is reserved on top of this, for deletes and compaction.
 pub const INDEX_RESERVE_BYTES: u64 = 256 * MIB;
 
 /// Default memory for cached leads (the headers of fragment records). A lead takes 16 bytes for each cell and about 150
-/// more.
+/// bytes for its other fields.
 pub const LEAD_CACHE_BYTES_DEFAULT: usize = 32 * MIB as usize;
 
-/// Bytes that are read at once when a fragment is verified. A device needs long reads to reach its bandwidth.
+/// Length of each read while a fragment is verified. A device needs long reads to reach its bandwidth.
 pub const VERIFY_READ_BYTES: usize = 16 * cairn_erasure::limits::CELL_BYTES;
 
-/// Reads up to this length use the page cache, longer ones bypass it.
+/// A read of at most this length uses the page cache. A longer read bypasses the cache.
 pub const CACHED_READ_BYTES_MAX: usize = 256 * KIB as usize;
 
 /// Maximum number of changes in one index batch.
 pub const BATCH_CHANGES_MAX: usize = 1_024;
 
-/// Maximum number of tombstones in one append.
+/// Maximum number of tombstones (records that delete a fragment) in one append.
 pub const DELETES_PER_APPEND: usize = 4_096;
 
-/// Bytes that compaction appends at once, unless a single record is longer. A client's write has at most this much
-/// compaction data queued ahead of it.
+/// Maximum number of bytes that compaction has in the write queue, unless a single record is longer. This limits how
+/// long a client's write waits behind compaction.
 pub const COMPACTION_BYTES_IN_FLIGHT: u64 = MIB;
 
 /// A compaction gives up on a segment after this many unreadable records. A failing device may need seconds for each
 /// failed read.
 pub const COMPACTION_FAILED_READS_MAX: u32 = 16;
 
-/// Compaction considers a segment when at most this percentage of its record bytes is live.
+/// A segment is worth compacting if at most this percentage of its record bytes is live (still needed).
 pub const COMPACTION_LIVE_PERCENT: u64 = 50;
 
 /// Replaces `COMPACTION_LIVE_PERCENT` while the disk is short of space. Compaction then copies up to nine bytes to free
 /// one byte.
 pub const COMPACTION_LIVE_PERCENT_WHEN_SHORT: u64 = 90;
 
-/// Number of index rows that a scrub scans in one read, when it looks for the fragments in a damaged range.
+/// A scrub searches the index for the fragments in a damaged range. It reads this many rows at a time.
 pub const SCRUB_ROWS_PER_READ: usize = 4_096;
 
 /// Maximum number of attempts to read a fragment. A read is retried if compaction moves the fragment meanwhile.

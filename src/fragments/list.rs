@@ -1,5 +1,6 @@
-//! Lists the fragments of a disk, either all of them or those of one placement group. A sweep for orphans needs all of
-//! them. The list of one group is needed to copy or rebuild that group's fragments onto another disk.
+//! Lists the fragments of a disk, either all of them or those of one placement group. The search for orphans (fragments
+//! that nothing references) needs all of them. The list of one group is needed to copy or rebuild that group's
+//! fragments onto another disk.
 
 use std::io;
 
@@ -17,7 +18,7 @@ record! {
     /// An entry in the list of a disk's fragments. Storage nodes send it as it is (docs/formats/storage-messages.md).
     #[derive(Eq)]
     pub struct ListedFragment without unknown {
-        /// Identifies the metadata row of the blob's run.
+        /// The bucket, object key and run that the blob was written for.
         1 => pub label: Label,
         2 => pub id: FragmentId,
         /// Length of the payload.

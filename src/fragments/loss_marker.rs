@@ -1,7 +1,7 @@
 //! Remembers across restarts that a disk may have lost fragments and cannot tell which ones.
 //!
-//! After a segment has vanished, the rebuilt index looks healthy. Only a comparison with the metadata finds the lost
-//! fragments, and the process may crash before that comparison ends.
+//! For example, if a segment file vanishes, the index is rebuilt from the other segments and then looks healthy. Only a
+//! comparison with the metadata finds the lost fragments, and the process may crash before that comparison ends.
 //!
 //! # Crash
 //! The marker is an empty file. It is made durable before the index is rebuilt or updated, because the updated index no
@@ -49,7 +49,7 @@ impl LossMarker {
 
     pub(crate) async fn clear(&self) {
         self.is_set.store(false, Ordering::Relaxed);
-        // Ignore an error: if the file stays, the disk is only compared with the metadata again after the next start.
+        // Ignore an error: if the file stays, the only cost is one more comparison after the next start.
         let _ = self.directory.remove(NAME).await;
     }
 }

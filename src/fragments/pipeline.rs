@@ -1,10 +1,10 @@
 //! Appends records to the segments and hands them to the index once they are durable.
 //!
 //! # Invariants
-//! The order of sequence numbers equals the order of the records in the segments. A put holds one lock while it checks
-//! the disk's `Bounds` (the lowest accepted blob numbers and epochs), takes a sequence number and queues its record.
-//! New bounds are queued under the same lock. So when the new bounds are indexed, every fragment that was accepted
-//! under the old bounds is indexed too.
+//! Each new record gets the next sequence number, and the records are written in that order. (Copies made by compaction
+//! keep their old numbers.) A put holds one lock while it checks the disk's `Bounds` (the lowest accepted blob numbers
+//! and epochs), takes a sequence number and queues its record. New bounds are queued under the same lock. So when the
+//! new bounds are indexed, every fragment that was accepted under the old bounds is indexed too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -60,8 +60,8 @@ impl Order {
     }
 }
 
-/// Counts the appends since the disk was opened. If `ended` is below `begun` and does not grow, the device has stopped
-/// writing.
+/// Counts a disk's appends. Both counters are 0 when the disk is opened. If `ended` is below `begun` and does not grow,
+/// the device has stopped writing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Appends {
     pub begun: u64,
@@ -111,8 +111,9 @@ impl Pipeline {
         self.append(prepared, Reserve::Use)
     }
 
-    /// Applies `change` to the bounds and appends the result. Returns `None` if nothing changed and the present bounds
-    /// are already durable. `indexed` is the sequence number of the bounds record in the index.
+    /// Applies `change` to the bounds and appends the result. `indexed` is the sequence number of the bounds record in
+    /// the index. That record is durable. Returns `None` and writes nothing if the bounds are unchanged and already
+    /// durable.
     pub(crate) fn raise(
         &self,
         indexed: u64,
@@ -127,13 +128,14 @@ impl Pipeline {
         bounds.sequence = order.next();
         let record = JournalRecord::of_head(kind::BOUNDS, bounds.encode());
         let completion = self.append(vec![(record, PendingChange::Bounds(bounds.clone()))], Reserve::Use)?;
-        // Keep the new bounds even if this append fails later. After a failed write the disk refuses all writes anyway,
-        // so stricter bounds do no harm.
+        // Enforce the new bounds at once, before they are durable. They stay in force even if the append fails. That
+        // does no harm, because after a failed write the disk refuses all writes anyway.
         order.bounds = bounds;
         Ok(Some(completion))
     }
 
-    /// Appends a copy of a record for compaction. Head and payload stay the same; `kind` may differ.
+    /// Appends a copy of a record for compaction. Head and payload stay the same. The kind can change: the copy of a
+    /// fragment has `kind::MOVED`.
     pub(crate) fn copy(
         &self,
         kind: u16,
@@ -182,8 +184,8 @@ fn check_bounds(bounds: &Bounds, fragment: &Fragment) -> Result<(), PutError> {
     }
 }
 
-/// Returns whether the blob's number is lower than the lowest number that the disk still accepts from its session. Such
-/// a blob can never be published.
+/// Returns whether the blob's number is below the *floor* of the blob's session: the lowest number that the disk still
+/// accepts. Such a blob can never be published.
 fn is_below_floor(bounds: &Bounds, blob: BlobId) -> bool {
     match bounds.floors.get(&blob.session) {
         Some(floor) => blob.sequence.0 < *floor,

@@ -2,7 +2,7 @@
 //!
 //! # Crash
 //! Each atomic write to the index stores new rows together with the position up to which each segment is indexed. After
-//! a crash, replay resumes at these positions.
+//! a crash, the records from these positions on are read and indexed again ("replayed").
 
 use std::collections::BTreeSet;
 use std::io;
@@ -29,7 +29,7 @@ pub(crate) struct CaughtUp {
 }
 
 /// Loads the index, then reads the records that are missing from it and adds them. Starts with an empty index if there
-/// is no usable one, or if a segment that the index lists has vanished.
+/// is no usable one, or if one of the indexed segments has vanished.
 pub(crate) async fn catch_up(
     journal: &Journal,
     disk: DiskId,
@@ -116,7 +116,7 @@ impl CaughtUp {
     }
 }
 
-/// Returns the index change that a record stands for, or `None` if its head is damaged.
+/// Returns the index change that a record stands for, or `None` if the record's header (`head`) is damaged.
 pub(crate) fn change_of(record: &ReplayedRecord) -> Option<Change> {
     let (place, head) = (record.place, record.head.clone());
     match record.kind {

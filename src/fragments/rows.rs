@@ -1,4 +1,8 @@
-//! Rows of the index. The index is derived from the segments, so it is rebuilt if a row cannot be decoded.
+//! Rows of a disk's fragment index. The index is derived from the segments, so it is rebuilt if a row cannot be
+//! decoded.
+//!
+//! A *flush* is one synced write to a segment, and holds one or more records. A *tombstone* is a record that deletes a
+//! fragment. A record is *live* while the index points to it.
 #![allow(unreachable_pub, reason = "the record macro declares its types as pub")]
 
 use std::collections::BTreeMap;
@@ -56,7 +60,7 @@ record! {
         /// Sequence number of the fragment's live record.
         1 => pub sequence: u64,
         2 => pub place: StoredPlace,
-        /// Identifies the metadata row of the blob's run.
+        /// The bucket, object key and run that the blob was written for.
         3 => pub label: Label,
         4 => pub geometry: Geometry,
         5 => pub group: GroupId,
@@ -150,10 +154,11 @@ record! {
     }
 }
 
-/// Hashes a blob id for the sum in `GroupRow::set`. The fragment index is left out, so that disks of one group can
-/// compare their digests. A blob counts once for each of its fragments on the disk. If this disk still holds fragments
-/// from a place that it used to have in the group, those blobs count twice. Its sum then differs from the other disks'
-/// sums until the old fragments are swept.
+/// Hashes a blob id for the sum in `GroupRow::set`. The hash leaves out the fragment's number, so two disks with
+/// fragments of the same blobs have the same sum.
+///
+/// A disk can hold two fragments of one blob after the cluster map has given the disk another place in the group. That
+/// blob counts twice, so the disk's sum differs from the others until the old fragment is deleted.
 pub(crate) fn set_member(blob: BlobId) -> u128 {
     Digest128::of(0x6361_6972_6e20_7365, &blob.to_be_bytes()).0
 }
@@ -226,8 +231,8 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Returns whether the index has every record of the sealed segment `file`. Segments are indexed in order, so
-    /// `file` is complete once the index contains a later segment.
+    /// Returns whether the index has every record of the sealed (finished) segment `file`. Segments are indexed in
+    /// order, so `file` is complete once the index contains a later segment.
     pub(crate) fn has_all_of(&self, file: FileId) -> bool {
         let is_complete = self.segments.get(&file).is_some_and(|segment| segment.is_complete);
         is_complete || self.segments.last_key_value().is_some_and(|(last, _)| *last > file)

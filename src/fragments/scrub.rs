@@ -1,11 +1,11 @@
 //! Scrub: reads every record of the disk and verifies it.
 //!
 //! # Invariants
-//! S6: all damage is reported. If a header is damaged, the segment's bytes no longer show which fragments are affected.
-//! The scrub then looks up the fragments of the damaged range in the index and reads each of them separately. A damaged
-//! record is reported only if the fragment has no newer record.
+//! All damage is reported (invariant S6 in `docs/architecture.md`). If a header is damaged, the segment's bytes no
+//! longer show which fragments are affected. The scrub then asks the index which fragments are in the damaged range,
+//! and reads each of them separately. A damaged record is reported only if the fragment has no newer record.
 //!
-//! A read error may be transient, so a fragment that cannot be read counts as damaged only after a second failure.
+//! A read error may be transient, so a fragment counts as damaged only after a second read has failed too.
 //!
 //! # Crash
 //! The progress is stored in the index. After a crash the scrub may read some records again.
@@ -28,14 +28,14 @@ use crate::store::FragmentStore;
 /// Result of one step, which reads and verifies one record. The caller may pause between steps.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ScrubStep {
-    /// The record is either undamaged or no longer live.
+    /// The record is either undamaged or no longer needed.
     Good {
         /// Bytes that were read.
         bytes: u64,
     },
     /// A fragment that the disk should have is damaged.
     BadFragment {
-        /// Identifies the metadata row of the blob's run.
+        /// The bucket, object key and run that the blob was written for.
         label: Label,
         id: FragmentId,
     },
@@ -68,7 +68,8 @@ pub struct Scrub<'a> {
     segment: FileId,
     replay: Replay,
     next: Position,
-    /// The most recently replayed record. Kept because the replay reports a damaged payload one step after its record.
+    /// The record that `replay` returned last. If its payload is damaged, `replay` reports that only in the next step,
+    /// without saying which fragment is affected.
     last: Option<Change>,
     /// Results that the caller has not fetched yet.
     ready: VecDeque<ScrubStep>,
@@ -146,7 +147,7 @@ impl FragmentStore {
         Ok(index.map(|_| ScrubStep::BadFragment { label: row.label.clone(), id }))
     }
 
-    /// Returns the fragments of a segment whose current records begin in `range`.
+    /// Returns the fragments whose current records are in `segment` and begin in `range`.
     async fn fragments_in(
         &self,
         segment: FileId,
@@ -235,7 +236,8 @@ impl Scrub<'_> {
         }
     }
 
-    /// Returns the position just after the last flush that was read completely. A later scrub may continue there.
+    /// Returns the end of the last flush that was read completely. (A flush is a group of records that were written
+    /// together.) A later scrub may continue there.
     pub fn next_flush(&self) -> Position {
         self.next
     }
@@ -253,14 +255,14 @@ impl Scrub<'_> {
         Ok(())
     }
 
-    /// Reports damage, then every fragment in the damaged range that cannot be read.
+    /// Reports the damage. Then reads every fragment in the damaged range, and reports those that are bad.
     async fn damaged(&mut self, damage: Damage) -> Result<(), GetError> {
         let range = range_of(&damage);
         self.ready.push_back(ScrubStep::Damage(damage));
         self.examine_all(range).await
     }
 
-    /// Looks up in the index which fragments begin in `range` of the segment, and verifies them one by one.
+    /// Asks the index which fragments begin in `range` of the segment, and verifies them one by one.
     async fn examine_all(&mut self, range: Range<u64>) -> Result<(), GetError> {
         for (id, row) in self.store.fragments_in(self.segment, range).await? {
             self.ready.extend(self.store.examine(id, &row).await?);

@@ -35,10 +35,10 @@ pub struct StoreOptions {
     /// Disk space reserved for the index. Space for two segments is reserved on top of this, for deletes and
     /// compaction.
     pub index_reserve_bytes: u64,
-    /// Number of empty segment files kept for reuse, because their disk space is already allocated.
+    /// Maximum number of empty segment files to keep for reuse. Reusing a file avoids allocating its disk space again.
     pub spares_max: usize,
-    /// Whether to accept writes again on a disk that was fenced after a failed write or sync. Pass `OnFence::Lift` only
-    /// after the root shard has allowed the disk to take writes again.
+    /// After a failed write or sync, a disk is *fenced*: it refuses all writes. This field says whether opening the
+    /// store lifts the fence. Pass `OnFence::Lift` only after the root shard has allowed that.
     pub on_fence: OnFence,
 }
 
@@ -162,13 +162,14 @@ impl FragmentStore {
         completion.await.unwrap_or(Err(WriteError::Closed)).map_err(PutError::Write)
     }
 
-    /// Returns for each of `fragments` whether the disk has it undamaged, in the order given.
+    /// Returns one result for each of `fragments`, in order: whether the disk has it, with no known damage.
     pub async fn contains(&self, fragments: &[FragmentId]) -> Result<Vec<bool>, GetError> {
         let rows = self.index.fragments(fragments).await.map_err(GetError::Index)?;
         Ok(rows.iter().map(|row| row.as_ref().is_some_and(|row| !row.is_damaged)).collect())
     }
 
-    /// Deletes fragments and returns when their tombstones are durable. Missing fragments are skipped.
+    /// Deletes fragments and returns when the records of the deletion (tombstones) are durable. Missing fragments are
+    /// skipped.
     ///
     /// # Cancel safety
     /// Dropping the future does not cancel the deletion; only its result is lost.
@@ -190,8 +191,8 @@ impl FragmentStore {
         Ok(())
     }
 
-    /// Returns whether the disk accepts writes. This is `false` after a failed write, or if the disk is still fenced
-    /// from before a restart.
+    /// Returns whether the disk accepts writes. This is `false` after a failed write or sync. After a failure in a
+    /// segment, it stays `false` across restarts (see `StoreOptions::on_fence`).
     pub fn is_writable(&self) -> bool {
         self.journal.fenced().is_none() && self.applier.failed().is_none()
     }
@@ -212,19 +213,19 @@ impl FragmentStore {
         self.journal.fenced().or_else(|| self.applier.failed())
     }
 
-    /// Returns whether the disk may have lost fragments that the metadata does not know about. This becomes true when
-    /// opening the store rebuilds the index or finds damage. It stays true, also across restarts, until the disk has
-    /// been compared with the metadata.
+    /// Returns whether the disk might have lost fragments that the metadata does not list as lost yet. This becomes
+    /// true if `open` rebuilds the index or finds damage. It stays true, also across restarts, until the disk has been
+    /// compared with the metadata.
     pub fn may_have_unknown_losses(&self) -> bool {
         self.loss_marker.is_set()
     }
 
-    /// Notes that all fragments that the disk has lost are now recorded in the metadata.
+    /// Notes that the metadata now lists every lost fragment of this disk.
     pub async fn note_losses_known(&self) {
         self.loss_marker.clear().await;
     }
 
-    /// Shuts down cleanly: writes and indexes everything queued, seals the open segment and flushes the index.
+    /// Shuts down cleanly: writes and indexes everything queued, ends the current segment and flushes the index.
     pub async fn close(&self) -> io::Result<()> {
         self.journal.close().await;
         self.applier.close();

@@ -16,8 +16,8 @@ pub struct StoreUsage {
     pub fragments: u64,
     /// Payload bytes of these fragments.
     pub payload_bytes: u64,
-    /// Bytes of live records. These are fragments, tombstones that are still needed, and the record of the disk's
-    /// bounds (the lowest blob numbers and epochs that the disk accepts).
+    /// Bytes of the *live* records, which compaction must keep. These are the fragments, the tombstones (records of
+    /// deletes) that are still needed, and one record with the lowest blob numbers and epochs that the disk accepts.
     pub live_bytes: u64,
     /// Bytes of all other records. Compaction frees them.
     pub dead_bytes: u64,

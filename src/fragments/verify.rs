@@ -1,8 +1,9 @@
 //! Reads fragments back and compares them with their digests.
 //!
 //! # Invariants
-//! D6: a fragment is good only if every cell was read and matches its digest. A damaged fragment is marked in the
-//! index. It counts as missing until it is written again, but its good cells are still served.
+//! A fragment is good only if every cell was read and matches its digest (invariant D6 in `docs/architecture.md`). A
+//! damaged fragment is marked in the index. It counts as missing until it is written again, but its good cells are
+//! still served.
 
 use bytes::Bytes;
 use cairn_erasure::cell_digest;
@@ -30,8 +31,8 @@ enum Verdict {
 }
 
 impl FragmentStore {
-    /// Returns for each of `fragments` whether the disk can read it back undamaged, in the order given. Marks and logs
-    /// any newly found damage.
+    /// Returns one result for each of `fragments`, in order: whether the disk can read it back undamaged. Marks and
+    /// logs any newly found damage.
     pub async fn verify(&self, fragments: &[FragmentId]) -> Result<Vec<bool>, GetError> {
         let mut good = Vec::with_capacity(fragments.len());
         for id in fragments {

@@ -1,8 +1,9 @@
 //! The lines of the access log. `docs/operations.md` describes the fields.
 //!
 //! # Invariants
-//! X5: a line has only the fields below. The query, the headers and the form fields can contain signatures, tokens and
-//! SSE-C keys. So the log never copies a complete query, all headers or all form fields.
+//! No secret is logged (X5 in `docs/architecture.md`). A line has only the fields of `AccessLine`. The query, the
+//! headers and the form fields can contain signatures, tokens and SSE-C keys. So the log never copies a complete query,
+//! all headers or all form fields.
 
 use std::fmt::Debug;
 use std::net::IpAddr;
@@ -11,7 +12,7 @@ use serde::Serialize;
 
 /// Receives one line for each request.
 pub trait AccessLog: Debug + Send + Sync + 'static {
-    /// Takes a JSON object without a line break. Must return at once, even if it has to drop the line.
+    /// `line` is a JSON object and has no line break. The method must return at once, even if it has to drop the line.
     fn write(&self, line: &[u8]);
 }
 

@@ -1,4 +1,4 @@
-//! A cache of accounts by canonical id.
+//! A cache of accounts by canonical id (the 64 hexadecimal digits by which ACLs name an account).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ pub(crate) struct KnownAccount {
     pub(crate) number: AccountId,
 }
 
-/// The accounts that were looked up; `None` for an id that does not exist. Entries need no invalidation, for two
-/// reasons. An account never changes its name. And ids are random, so an unknown id will not be assigned later.
+/// The accounts that were looked up; `None` for an id that does not exist. Entries never expire, because an account
+/// never changes its name. Ids are random, so a newly created account will not get an id that is cached as unknown.
 #[derive(Default)]
 pub(crate) struct AccountNames(RwLock<BTreeMap<CanonicalId, Option<KnownAccount>>>);
 

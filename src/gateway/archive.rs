@@ -1,8 +1,8 @@
 //! Reads the entries of a tar or tar.gz archive while its bytes arrive.
 //!
 //! # Limits
-//! X2: the reader holds one piece of input and one piece of output. All unpacked bytes count against the size limit,
-//! including headers and padding.
+//! The reader holds only one piece of input and one piece of output, so its memory is bounded (X2 in
+//! `docs/architecture.md`). All unpacked bytes count against the size limit, including headers and padding.
 
 use std::io::Write;
 
@@ -15,8 +15,8 @@ use futures::stream::BoxStream;
 
 use crate::limits::INFLATE_STEP_BYTES;
 
-/// The first byte of a gzip file. It is a control character, so it does not begin an uncompressed archive, whose first
-/// bytes are the path of an entry.
+/// The first byte of a gzip file. An uncompressed archive begins with the path of an entry, and a path does not begin
+/// with this control character.
 const GZIP_START: u8 = 0x1f;
 
 type Body<'b> = BoxStream<'b, Result<Bytes, S3Error>>;
@@ -33,7 +33,7 @@ pub(crate) struct ArchiveReader<'b> {
 }
 
 impl<'b> ArchiveReader<'b> {
-    /// Starts to read an archive. `body` must be a fused stream, because it may be polled again after its end.
+    /// Starts to read an archive. `body` may be polled again after its end, so it must be a fused stream.
     /// `bytes_max` limits the unpacked size.
     pub(crate) async fn open(body: Body<'b>, bytes_max: u64) -> Result<Self, S3Error> {
         Ok(Self { source: Source::open(body).await?, ready: Bytes::new(), data_left: 0, position: 0, bytes_max })
@@ -71,6 +71,7 @@ impl<'b> ArchiveReader<'b> {
 
     async fn next_header(&mut self) -> Result<Option<TarHeader>, S3Error> {
         assert_eq!(self.data_left, 0, "the data of the previous entry was read");
+        // Skip the padding after the previous entry's data. Every header begins at a multiple of 512 bytes.
         self.take_exactly(self.position.next_multiple_of(BLOCK_BYTES as u64) - self.position).await?;
         // MinIO's SDK for Go leaves out the blocks of zeros that should end an archive. So the end of the body also
         // counts as the end of the archive.

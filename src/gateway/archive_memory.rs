@@ -1,7 +1,8 @@
 //! The memory budget for uploads of tar archives. The files of an archive take up memory until they are published.
 //!
 //! An account may hold at most half of the memory, so that its stalled uploads leave memory for other accounts. If no
-//! memory is free, an upload fails instead of waiting, because two uploads could wait for each other for ever.
+//! memory is free, an upload fails. It does not wait, because two uploads could each wait for the other's memory for
+//! ever.
 
 use std::collections::BTreeMap;
 
@@ -62,8 +63,9 @@ impl ArchiveRoom<'_> {
         Ok(())
     }
 
-    /// Returns whether more than three quarters of the budget are free. Only then are small files stored inline, which
-    /// keeps their bytes in memory until they are published. Otherwise they are written as fragments, like large files.
+    /// Returns whether more than three quarters of the budget are free. If so, small files are stored with the
+    /// metadata, which keeps their bytes in memory until they are published. If not, small files are written as
+    /// fragments, like large files, to save memory.
     pub(crate) fn is_plentiful(&self) -> bool {
         self.memory.budget.free_bytes() > self.memory.account_bytes_max / 2 * 3
     }

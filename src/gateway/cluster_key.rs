@@ -1,9 +1,11 @@
-//! The key that encrypts secrets before the catalog stores them.
+//! The *cluster key*, which encrypts secrets before they are stored in the catalog (the cluster's metadata). To *wrap*
+//! a secret means to encrypt it.
 //!
 //! # Invariants
-//! X5: a secret is stored encrypted and bound to its access key, account and user. So it cannot be decrypted if it is
-//! moved to another row, or if its row is given to another owner. [`ClusterKey`] has no `Debug` and is wiped from
-//! memory when dropped. `docs/formats/secrets.md` describes the format.
+//! A secret is stored only in encrypted form. The encryption binds the secret to its access key id, account and user:
+//! decryption needs the same three values. So the secret cannot be decrypted if it is moved to another row, or if its
+//! row is given to another owner. [`ClusterKey`] is wiped from memory when dropped. It has no `Debug`, so it cannot be
+//! logged (X5 in `docs/architecture.md`). `docs/formats/secrets.md` describes the format.
 
 use std::fmt;
 
@@ -51,6 +53,8 @@ impl<'a> SecretOwner<'a> {
         Self { access_key, account: &row.account, user: &row.user }
     }
 
+    /// Returns the bytes that AES-GCM authenticates together with the secret. Each name is preceded by its length, so
+    /// that ("ab", "c") and ("a", "bc") give different bytes.
     fn associated_data(self) -> Vec<u8> {
         let names = [self.access_key, &self.account.digits, self.user];
         names.iter().flat_map(|name| (name.len() as u32).to_be_bytes().into_iter().chain(name.bytes())).collect()
@@ -59,7 +63,7 @@ impl<'a> SecretOwner<'a> {
 
 /// The text is not a cluster key. The error never shows the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a cluster key is 64 hexadecimal digits")]
+#[error("a cluster key must be 64 hexadecimal digits")]
 pub struct ClusterKeyError;
 
 /// A wrapped secret cannot be decrypted.
@@ -106,7 +110,7 @@ impl ClusterKey {
     pub fn wrap(&self, owner: SecretOwner<'_>, secret: &SecretKey) -> Bytes {
         let nonce = self.entropy.bytes::<NONCE_BYTES>();
         let payload = Payload { msg: secret.expose().as_bytes(), aad: &owner.associated_data() };
-        let sealed = self.cipher.encrypt(&nonce.into(), payload).expect("a secret is far below AES-GCM's bound");
+        let sealed = self.cipher.encrypt(&nonce.into(), payload).expect("a secret is far below AES-GCM's limit");
         let mut wrapped = Vec::with_capacity(HEAD_BYTES + sealed.len());
         wrapped.push(VERSION);
         wrapped.extend_from_slice(&self.id);

@@ -1,9 +1,10 @@
 //! Limits the number of open connections, and closes idle ones to make room for new clients.
 //!
 //! # Invariants
-//! L2: there are never more connections than allowed. X2: idle clients cannot lock others out. When the limit is
-//! reached, the connection that has been idle longest is closed. A connection counts as idle until the head of a
-//! request has arrived completely. It also counts as idle while it waits for the body of an unauthenticated client.
+//! There are never more connections than allowed, and idle clients cannot lock others out (L2 and X2 in
+//! `docs/architecture.md`). When the limit is reached, the connection that has been idle longest is closed. A
+//! connection counts as idle until the request line and all headers of a request have arrived. It also counts as idle
+//! while it waits for an unauthenticated client to send the body.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,7 +37,7 @@ struct Shared {
     turn: AtomicU64,
 }
 
-/// The state of a connection that other connections can see.
+/// The part of a connection's state that other connections can see.
 struct State {
     /// The logical time (`Shared::turn`) at which the connection became idle, or [`BUSY`].
     idle_since: AtomicU64,
@@ -44,7 +45,7 @@ struct State {
     is_ending: AtomicBool,
     /// Wakes the connection's task when it must end.
     end: Notify,
-    /// Wakes a request that waits for the body of an unauthenticated client.
+    /// Wakes a request that waits for an unauthenticated client to send the body.
     unauthenticated_sender: AtomicWaker,
 }
 
@@ -76,7 +77,7 @@ impl Connections {
         Self(Arc::new(Shared { clock, max, free, open: Mutex::default(), turn: AtomicU64::new(0) }))
     }
 
-    /// Shows the limit and its use in the metrics.
+    /// Adds the limit and the number of open connections to the metrics.
     pub(crate) fn shown_as(self, name: &'static str) -> Self {
         gauges::limit(name, self.0.max as u64, &self.0, |shared| shared.open.lock().len() as u64);
         self
@@ -150,7 +151,8 @@ impl Connection {
         Busy { connections: self.connections.clone(), state: Arc::clone(&self.state) }
     }
 
-    /// Waits until the connection has been idle for at least `duration`, counted from this call.
+    /// Waits until the connection has been idle for `duration` without a break. Idle time before this call does not
+    /// count.
     pub(crate) async fn until_idle_for(&self, duration: Duration) {
         loop {
             let before = self.state.idle_since.load(Ordering::Relaxed);
@@ -161,7 +163,7 @@ impl Connection {
         }
     }
 
-    /// Waits until this connection is told to close, so that a new connection can be opened.
+    /// Waits until this connection is told to close. That happens when a new connection needs its slot.
     pub(crate) async fn told_to_end(&self) {
         self.state.end.notified().await;
     }

@@ -44,9 +44,9 @@ use crate::settings::GatewaySettings;
 pub struct Components {
     pub context: Context,
     pub cluster: ClusterId,
-    /// The data path. Its metadata session is also used to submit bucket changes.
+    /// Stores and reads objects. Its metadata session is also used to submit bucket changes.
     pub objects: Objects,
-    /// Encrypts the secrets in the catalog.
+    /// Encrypts the secrets that are stored in the cluster's metadata.
     pub cluster_key: ClusterKey,
 }
 
@@ -81,14 +81,14 @@ struct Core {
 }
 
 impl Gateway {
-    /// Builds a gateway and starts the background task that carries out scheduled KMS key deletions. Requests are
+    /// Builds a gateway and starts the background task that deletes KMS keys when they are due. Requests are
     /// served once [`Gateway::serve`] runs.
     pub fn new(components: Components, settings: GatewaySettings) -> Self {
         Self::build(components, settings, None)
     }
 
-    /// As [`Gateway::new`], but calls other regions through `link` instead of HTTPS. For simulations, which pass the
-    /// calls to [`Gateway::link_service`].
+    /// Like [`Gateway::new`], but calls other regions through `link` instead of HTTPS. Simulations use this, and pass
+    /// the calls directly to the other gateway's [`Gateway::link_service`].
     pub fn with_link(components: Components, settings: GatewaySettings, link: Arc<dyn Link>) -> Self {
         Self::build(components, settings, Some(link))
     }
@@ -156,20 +156,21 @@ impl Gateway {
     /// If the call is dropped, accepted connections go on in their own tasks.
     pub async fn serve(&self, listener: Arc<dyn Listener>) {
         self.accept_until_stop(listener.as_ref()).await;
-        // Close the listener first: the operating system then refuses clients that still wait to be accepted.
+        // Close the listener before waiting for the open connections. Otherwise new clients would hang in its queue
+        // meanwhile.
         drop(listener);
         self.stop(Duration::ZERO);
         self.finish().await;
     }
 
-    /// Ends every [`Gateway::serve`] once the requests under way have their answers. New connections are still
+    /// Ends every [`Gateway::serve`] after the running requests have been answered. New connections are still
     /// accepted during `delay`, which gives load balancers the time to notice the stop.
     pub fn stop(&self, delay: Duration) {
         self.0.leaving.begin(delay);
     }
 
-    /// Runs a replicator with this gateway's keys, link and data path until `tasks` is shut down. The gateway need not
-    /// serve a listener.
+    /// Runs a replicator until `tasks` is shut down. The replicator uses this gateway to read and write objects, and to
+    /// call other regions. This works even if the gateway serves no S3 requests.
     pub async fn run_replicator(&self, tasks: &Tasks) {
         Replicator::new(self.replication().clone(), Some(Arc::new(self.clone()))).run(tasks).await;
     }
@@ -261,12 +262,12 @@ impl Gateway {
         &self.0.identities
     }
 
-    /// The keys of the key service, for administration.
+    /// Creates, changes and finds KMS keys.
     pub(crate) fn key_catalog(&self) -> &KeyCatalog {
         &self.0.key_catalog
     }
 
-    /// Makes and unwraps the data keys of objects.
+    /// Creates and decrypts the keys with which objects are encrypted.
     pub(crate) fn vault(&self) -> &Vault {
         &self.0.vault
     }
@@ -300,7 +301,7 @@ impl Gateway {
         &self.0.signing_keys
     }
 
-    /// The memory budget for documents in request bodies.
+    /// The memory budget for XML and JSON request bodies.
     pub(crate) fn documents(&self) -> &DocumentMemory {
         &self.0.documents
     }

@@ -2,8 +2,8 @@
 //!
 //! A request fails if the gateway closes a connection while the request is on its way. So after the stop has begun, the
 //! gateway goes on accepting connections for a time called the *delay*. Every answer now says `Connection: close`, so
-//! that the client sends no further request on that connection. A connection that sends no request gets no such answer.
-//! The gateway closes it once it has been idle for the length of the delay.
+//! that the client sends no further request on that connection. An idle connection gets no such answer. The gateway
+//! closes that connection once it has been idle for the length of the delay.
 
 use std::sync::OnceLock;
 use std::time::Duration;

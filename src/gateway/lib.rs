@@ -9,10 +9,12 @@
 //! 4. `access` decides what a request may do.
 //! 5. `request` has the context, the body, the answer and the errors of a request.
 //!
-//! A gateway keeps no state of its own. Its caches of identities and buckets are checked against the catalog, so any
-//! gateway can answer any request.
+//! A gateway keeps no state of its own. Its caches of identities and buckets are checked against the cluster's metadata
+//! (the *catalog*), so any gateway can answer any request.
 //!
 //! # Invariants
+//! The ids refer to `docs/architecture.md`.
+//!
 //! X1: every bad request gets its exact error and changes nothing. X2: the memory that a client can occupy is bounded.
 //! X5: no secret and no signature is logged. X6: a revoked access key is refused within 5 s. C7: a write that another
 //! gateway acknowledged is visible.

@@ -1,4 +1,5 @@
-//! Every bound of the gateway, with its reason.
+//! Every bound of the gateway, with its reason. The *catalog* is the cluster's metadata. Ids such as X6 name invariants
+//! in `docs/architecture.md`.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub const READ_BUFFER_BYTES_MAX: usize = 256 * KIB as usize;
 pub const READ_BUFFER_BYTES_MIN: usize = 64 * KIB as usize;
 
 /// Longest time from accepting a connection to the end of its PROXY header and TLS handshake. Enough for two round
-/// trips in which packets are lost.
+/// trips, even if some packets are lost.
 pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 /// Longest PROXY header of version 2, without its fixed part. Load balancers send a few hundred bytes at most.
 pub const PROXY_HEADER_BYTES_MAX: usize = 4 * KIB as usize;
@@ -57,9 +58,9 @@ pub const IDLE_SEARCH_PAUSE: Duration = Duration::from_millis(100);
 /// too.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Time for which a stopping gateway accepts connections whose TCP handshake has already begun. It is much longer than
-/// a round trip to a load balancer. It is shorter than 1 s, after which a client repeats an unanswered attempt to
-/// connect.
+/// How long a stopping gateway still accepts connections whose TCP handshake has already begun. Meanwhile it ignores
+/// new attempts to connect. The time is much longer than a round trip to a load balancer. An ignored client tries again
+/// after 1 s, and by then the port is closed.
 pub const LAST_ACCEPT_WAIT: Duration = Duration::from_millis(250);
 
 /// How long a request may wait for the catalog.
@@ -69,7 +70,7 @@ pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);
 pub const RULES_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of attempts for a request while its bucket's configuration keeps changing.
 pub const BUCKET_ATTEMPTS_MAX: u32 = 64;
-/// Pause before the next attempt while a bucket is being deleted, or while a shard does not know it yet.
+/// Pause before the next attempt while a bucket is being deleted, or while a shard does not know the bucket yet.
 pub const BUCKET_PAUSE: Duration = Duration::from_millis(50);
 /// Maximum number of buckets in the cache; each takes about 500 bytes.
 pub const BUCKETS_KEPT_MAX: usize = 16_384;
@@ -84,15 +85,16 @@ pub const ACCESS_KEY_BYTES_MAX: usize = 128;
 pub const UNKNOWN_KEYS_MAX: usize = 4_096;
 /// How long an access key id is remembered as unknown.
 pub const UNKNOWN_KEY_KEPT_MAX: Duration = Duration::from_secs(5);
-/// Age after which a cached identity is refreshed in the background when a request uses it.
+/// Age after which a cached *identity* (an access key with its owner and policies) is refreshed in the background when
+/// a request uses it.
 pub const IDENTITY_REFRESH: Duration = Duration::from_secs(2);
 /// Age after which a cached identity is used only if the catalog does not answer. The reason is invariant X6: a revoked
 /// access key is refused within 5 s.
 pub const IDENTITY_FRESH_MAX: Duration = Duration::from_secs(4);
 /// Age after which a cached identity is never used (X6).
 pub const IDENTITY_STALE_MAX: Duration = Duration::from_secs(60);
-/// Longest wait for the refresh of an identity older than [`IDENTITY_FRESH_MAX`]. At that age, at most 1 s is left of
-/// the 5 s that X6 allows.
+/// Longest wait for the refresh of an identity older than [`IDENTITY_FRESH_MAX`]. That age plus this wait must stay
+/// below 5 s, because a revoked access key must be refused within 5 s (X6).
 pub const IDENTITY_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Longest wait for an identity that is not in the cache.
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -103,7 +105,7 @@ pub const POLICIES_PER_USER_MAX: usize = 10;
 
 /// Maximum number of account names in the cache; each takes about 200 bytes.
 pub const ACCOUNT_NAMES_KEPT_MAX: usize = 16_384;
-/// Longest wait for the name of an account. The answer is sent without the name after that.
+/// Longest wait for the name of an account. After that, the response is sent without the name.
 pub const NAMES_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Maximum number of KMS keys in the cache; each takes about 200 bytes, and 60 more for each version.
@@ -119,8 +121,8 @@ pub const KEY_SHARES_MAX: usize = 1_000;
 /// Allowed numbers of days between the request to delete a KMS key and its deletion; the same bounds as in AWS.
 pub const KEY_DELETION_DAYS: std::ops::RangeInclusive<u32> = 7..=30;
 /// Shortest wait before a KMS key is deleted at the request of another region. It is one hour less than the shortest
-/// wait that an administrator can choose. So a deletion date that is copied within an hour need not be postponed, and
-/// stays the same in both regions.
+/// wait that an administrator can choose. So if a deletion is copied to the other region within an hour, it has the
+/// same date in both regions.
 pub const COPIED_KEY_DELETION_WAIT_MIN: Duration =
     Duration::from_secs((*KEY_DELETION_DAYS.start() as u64 * 24 - 1) * 3_600);
 /// Page size when the gateway searches for KMS keys that are due for deletion.
@@ -150,9 +152,9 @@ pub const IGNORED_HEADERS_LOGGED_MAX: usize = 256;
 pub const ARCHIVE_MEMORY_DEFAULT: u64 = 256 * MIB;
 /// Memory that an archive needs for its reader: the state of gzip, one piece of output and one extension header.
 pub const ARCHIVE_READER_BYTES: u64 = 256 * KIB;
-/// Memory that a staged file of an archive needs besides its object key and metadata.
+/// Memory that a file of an archive needs while it waits to be published, besides its object key and metadata.
 pub const ARCHIVE_FILE_BYTES: u64 = 1_536;
-/// Memory that a staged file of an archive needs for each blob after its first.
+/// Further memory that such a file needs for each of its blobs except the first.
 pub const ARCHIVE_BLOB_BYTES: u64 = 256;
 /// Number of files of one archive that are published at the same time, so that one disk sync serves several of them.
 pub const ARCHIVE_PUBLISHES_AT_ONCE: usize = 32;
@@ -170,35 +172,40 @@ pub const DOCUMENT_STEP_BYTES: u64 = 4 * KIB;
 /// How long a document may take to arrive. Enough for the largest document (4 MiB) at 128 kbit/s.
 pub const DOCUMENT_WAIT_MAX: Duration = Duration::from_secs(300);
 
-/// Maximum number of accounts that one link carries. Both regions read all their rows every 2 s.
+/// Maximum number of accounts that two linked regions share (*carried accounts*). Both regions read all rows of these
+/// accounts every 2 s.
 pub const CARRIED_ACCOUNTS_MAX: usize = 256;
-/// Longest answer of the link's service `home`. The image of an account with 20,000 users fits.
+/// Longest answer of another region to a call about shared accounts or failover (the service `home`). Enough for a full
+/// copy of an account with 20,000 users.
 pub const HOME_ANSWER_BYTES_MAX: usize = 8 * MIB as usize;
 /// Number of accounts, rows or buckets that one step of a failover works on at the same time.
 pub const HOME_STEPS_AT_ONCE: usize = 16;
 /// Maximum number of users, access keys or policies in one page from the catalog.
 pub const IDENTITIES_PER_QUERY: u32 = 1_000;
-/// How far the term of another region's move may be ahead of this region's clock. Without a bound, a region could send
-/// the largest possible term, and no takeover could exceed it. Two working clocks differ by far less than a day.
+/// How far the *term* of another region's failover may be ahead of this region's clock. Each failover (*move*) has a
+/// term: a number that is based on the time. The move with the higher term wins. Without a bound, a region could send
+/// the largest possible term, and no later move could win. Two working clocks differ by far less than a day.
 pub const MOVE_TERM_AHEAD_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// Longest wait when a gateway asks another region whether that region has taken over. The first write to a paired
-/// bucket may wait this long.
+/// Longest wait when a gateway asks another region whether that region has taken over the writes in a failover. The
+/// first write to a bucket that is set up for failover can be delayed this long.
 pub const MOVE_ASK_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Pause before a gateway asks a region again whether it has taken over.
 pub const MOVE_ASK_PAUSE: Duration = Duration::from_secs(2);
-/// Maximum age of the last attempt to ask a region about a takeover. An older attempt means that this process was
-/// paused, so a write waits for a new attempt.
+/// Maximum age of the last attempt to ask a region whether it has taken over. A gateway asks every few seconds, so an
+/// older attempt means that this process was suspended. A write then waits for a new attempt.
 pub const MOVE_HEARD_AGE_MAX: Duration = Duration::from_secs(10);
-/// The value of `Retry-After` when a write is refused because another region takes the bucket's writes. A handover of
-/// small buckets is over by then.
+/// The value of `Retry-After` when a write is refused because another region takes the bucket's writes. A *handover* (a
+/// planned failover) of small buckets is over by then.
 pub const WRITER_RETRY_AFTER_SECONDS: u32 = 5;
-/// Longest time spent on paired buckets during one call over the link. The call would fail after 20 s of silence.
+/// Longest time that a region spends on updating its failover buckets during one call from the other region. The
+/// region must answer before the caller gives up, which happens after 20 s of silence.
 pub const SETTLE_CALL_MAX: Duration = Duration::from_secs(10);
-/// Pause between two checks of the progress of a handover. It adds to the time in which no region takes writes.
+/// Pause between two checks of the progress of a handover. The pause prolongs the time without writes.
 pub const HANDOVER_LOOK_PAUSE: Duration = Duration::from_millis(100);
 /// Longest wait for the other region to start or stop taking writes to its buckets after a move.
 pub const HANDOVER_OPEN_WAIT_MAX: Duration = Duration::from_secs(120);
-/// Number of versions in one step of the search for stranded versions. An answer holds fewer than twice as many.
+/// Number of versions in one step of the search for *stranded versions*: those that a region had not yet replicated
+/// when the other region took over. An answer lists fewer than twice this number.
 pub const STRANDED_PAGE_VERSIONS: u32 = 1_000;
 /// Time after which the search for stranded versions returns, with the position at which the next call continues.
 pub const STRANDED_SCAN_MAX: Duration = Duration::from_secs(2);
@@ -213,33 +220,35 @@ const _: () = assert!(HEAD_BYTES_MAX < READ_BUFFER_BYTES_MIN);
 const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_millis() < 5_000, "X6");
 const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);
 
-/// Bytes that are read from a new connection to a plain port, to see whether it begins with TLS. Enough for a usual
+/// Size of the first read on a port without TLS. This read shows whether the client begins with TLS. Enough for a usual
 /// request head. Later reads are larger and bypass this buffer.
 pub const FIRST_READ_BYTES: usize = 2 * KIB as usize;
-/// Longest time to connect to one endpoint of a region, with the TLS handshake. Enough for one lost packet or two.
+/// Longest time to connect to one endpoint of a region, with the TLS handshake. Enough even if one or two packets are
+/// lost.
 pub const LINK_CONNECT_MAX: Duration = Duration::from_secs(4);
-/// How long one endpoint of a region may take to connect before the next one is tried in parallel.
+/// If connecting to one endpoint of a region takes longer than this, the next endpoint is tried in parallel.
 pub const LINK_NEXT_ENDPOINT_WAIT: Duration = Duration::from_millis(500);
-/// Most endpoints of one region. Larger clusters name a load balancer.
+/// Maximum number of endpoints (URLs) of one region. A cluster with more gateways gives the URL of a load balancer.
 pub const LINK_ENDPOINTS_MAX: usize = 8;
-/// Most bytes of the endpoints and CAs of one region. All regions must fit in one document.
+/// Maximum size of the endpoints and CA certificates of one region. The data of all regions must fit in one row.
 pub const LINK_CONTACT_BYTES_MAX: usize = 16 * KIB as usize;
-/// Most idle connections to one region. Enough for all calls that a replicator has in flight.
+/// Maximum number of idle connections to one region. Enough for all calls that a replicator has in flight.
 pub const LINK_IDLE_CONNECTIONS_MAX: usize = 128;
 /// How long a connection to a region may be idle and still be reused. Below [`IDLE_MAX`], and below the 60 s after
 /// which many load balancers close a connection.
 pub const LINK_IDLE_MAX: Duration = Duration::from_secs(30);
 /// Longest wait for an idle connection to finish its last call. After that, another connection is taken.
 pub const LINK_REUSE_WAIT_MAX: Duration = Duration::from_millis(100);
-/// Memory for the heads of one region's calls that a gateway is answering: 16 of the largest size. Further calls wait.
+/// Memory for the *heads* of the calls that arrive from one region. The head of a call is the part before its streamed
+/// body. Enough for 16 heads of the largest size. Further calls wait.
 pub const LINK_HEAD_MEMORY_BYTES: u64 = 64 * MIB;
-/// Longest text of another region that is shown in an error.
+/// An error can quote a message from another region. This is the maximum number of quoted characters.
 pub const LINK_MESSAGE_CHARS_MAX: usize = 1_000;
-/// Pause between two checks whether the caller of a long call is still linked. A revoked key must be refused within
-/// 5 s.
+/// During a long call from another region, the gateway checks at this interval that the region is still linked. A
+/// removed region must be refused within 5 s.
 pub const LINK_REMOVAL_CHECK_PAUSE: Duration = Duration::from_secs(1);
-/// Longest wait when the inviting region calls a joining region back, to check that it is reachable. The join itself
-/// times out after 20 s.
+/// The inviting region calls the joining region back, to check that the joining region is reachable. This is the
+/// longest wait for that call. The join itself times out after 20 s.
 pub const LINK_CALL_BACK_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for a region's answer in `cairn admin region list`.
 pub const LINK_PROBE_MAX: Duration = Duration::from_secs(5);
@@ -247,26 +256,27 @@ pub const LINK_PROBE_MAX: Duration = Duration::from_secs(5);
 pub const REGION_NAME_BYTES_MAX: usize = 64;
 /// Longest time for which the token of an invitation is valid.
 pub const INVITATION_LIFETIME_MAX: Duration = Duration::from_secs(3_600);
-/// Most invitations that are open at once. All of them are stored in one document.
+/// Maximum number of unused tokens of `cairn admin region invite`. All of them are stored in one row.
 pub const INVITATIONS_MAX: usize = 64;
 const _: () = assert!(MOVE_ASK_PAUSE.as_millis() + MOVE_ASK_WAIT_MAX.as_millis() < MOVE_HEARD_AGE_MAX.as_millis());
 
-/// Most buckets on one bucket's list of accepted sources.
+/// Maximum number of buckets from which one bucket accepts replication.
 pub const ACCEPTED_BUCKETS_MAX: usize = 256;
 
-/// Most buckets that one linked region may create here for the account `root`, without the agreement of an
+/// Maximum number of buckets that one linked region may create here for the account `root`, without the agreement of an
 /// administrator.
 pub const CREATED_BUCKETS_MAX: usize = 256;
-/// How long a bucket whose creation has begun counts towards [`CREATED_BUCKETS_MAX`], even if the bucket does not exist
-/// yet. This is the deadline of the creation, plus a margin for clocks that differ.
+/// Once the creation of a bucket has begun, the bucket counts towards [`CREATED_BUCKETS_MAX`] for at least this long,
+/// even if it does not exist yet. This is the deadline of the creation, plus a margin for clocks that differ.
 pub const CREATION_COUNTED_MIN: Duration = Duration::from_secs(CATALOG_WAIT_MAX.as_secs() + 10);
 
-/// Most attempts of an administrative operation on a bucket whose configuration keeps changing.
+/// Maximum number of attempts of an administrative operation on a bucket whose configuration keeps changing.
 pub const BUCKET_CHANGE_ATTEMPTS_MAX: usize = 8;
 
-/// Longest answer of another region to an administrative request. Enough for all differences that a comparison names.
+/// Longest answer of another region to an administrative request. Enough for the list of differences from a comparison
+/// of two buckets.
 pub const PEER_ANSWER_BYTES_MAX: usize = 16 << 20;
 
-/// While a region works on another region's administrative request, it sends one byte at this interval, so that the
-/// call does not time out.
+/// A region sends one byte at this interval while it works on another region's administrative request. So the call
+/// does not time out.
 pub const PEER_SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(2);

@@ -87,7 +87,7 @@ impl Metrics {
 }
 
 impl InFlight {
-    /// Records that the head of the answer is ready.
+    /// Records that the status and the headers of the answer are ready.
     pub(crate) fn answered(&self, status: StatusCode, took: Duration, received_bytes: u64) {
         self.0.by_class[class_of(status)].increment(1);
         self.0.first_byte.record(took);

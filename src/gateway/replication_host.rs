@@ -1,4 +1,4 @@
-//! Gives replication access to this cluster's accounts, bucket policies and encryption keys.
+//! Lets the replication code use this cluster's accounts, bucket policies and encryption keys.
 
 use std::sync::Arc;
 
@@ -42,8 +42,8 @@ pub(crate) struct GatewayHost {
     accounts: AccountNames,
 }
 
-/// The values of condition keys for a version or change that arrives by replication. No client is involved, so all
-/// other keys are absent.
+/// The values for policy conditions when a version or change arrives by replication. There are two: the current time,
+/// and the fact that TLS is used. No client is involved, so all other values, such as the IP address, are absent.
 struct ArrivalContext(UnixMillis);
 
 /// The failure reasons to report for a KMS key. The source and the destination have different ones.
@@ -74,11 +74,13 @@ impl GatewayHost {
         }
     }
 
-    /// Returns the compiled configuration of a bucket. It is at least as new as the configuration in `bucket`.
+    /// Returns the bucket with its decoded configuration, such as its policy. That configuration is at least as new as
+    /// the one in `bucket`.
     async fn compiled(&self, bucket: &LocalBucket) -> Result<Arc<Bucket>, SiteError> {
         let (buckets, view) = (&self.parts.buckets, &bucket.view);
         let namespace = Namespace::parse(&bucket.row.namespace).map_err(|error| SiteError::unavailable(&error))?;
         let name = QualifiedName { namespace, name: bucket.row.name.clone() };
+        // Try the cache first. If its entry is too old, ask the root shard.
         for since in [Moment::ANY_CACHED, buckets.moment()] {
             let found = buckets.find(&name, since, self.deadline()).await?;
             if let Some(found) =
@@ -90,7 +92,7 @@ impl GatewayHost {
         Err(SiteError::SourceChanged)
     }
 
-    /// Returns the account whose rights decide which KMS keys a bucket's replication may use.
+    /// Returns the bucket's owner. Replication may use only the KMS keys that this account may use.
     async fn key_user(&self, bucket: &LocalBucket) -> Result<AccountId, SiteError> {
         self.account_number(&bucket.row.owner).await?.ok_or(SiteError::SourceChanged)
     }
@@ -106,7 +108,7 @@ impl SiteHost for GatewayHost {
         if account.digits.is_empty() {
             return Ok(None);
         }
-        // "No such account" is not cached: the account may be carried here later.
+        // "No such account" is not cached: a linked region might copy the account to this cluster later.
         let found = self.find_account(FindAccount { id: account.clone(), ..FindAccount::default() }).await?;
         let Some(NamedAccount { row, .. }) = found else { return Ok(None) };
         self.accounts.keep(account.clone(), Some(KnownAccount { name: row.name.into(), number: row.account }));
@@ -142,6 +144,8 @@ impl SiteHost for GatewayHost {
         Ok(match decide(&asked) {
             _ if bucket.fault.is_some() => PolicyAnswer::Deny,
             Decision::Deny(Denied::BucketPolicy { .. }) if denies_trusted_source(&asked) => PolicyAnswer::Deny,
+            // This `Deny` is meant for clients: for example, it tests their IP address. It does not stop a source that
+            // the bucket trusts.
             Decision::Deny(Denied::BucketPolicy { .. }) => PolicyAnswer::DenyUnlessTrusted,
             Decision::Allow(Allowed::BucketPolicy { .. }) => PolicyAnswer::Allow,
             // A grant in an ACL does not count: it lets an account write its own objects, but does not permit
@@ -193,6 +197,8 @@ impl SiteHost for GatewayHost {
             let id = id.ok_or_else(|| KeyError::NotFound(kms_key.unwrap_or(&row.key_id).to_owned()))?;
             vault.wrapped_by_kms(row, key, &id, by).await
         };
+        // Without `kms_key`, use the KMS key that the source used. If the bucket's owner may not use that key here, use
+        // the owner's default key.
         let wrapped = match kms_key {
             Some(named) => wrap(KeyId::of_request(named, by)).await,
             None => match wrap(KeyId::of_arn(&row.key_id)).await {

@@ -106,7 +106,8 @@ impl GatewaySettings {
         })
     }
 
-    /// Sets the domains whose subdomains are buckets, and the accepted address styles.
+    /// Sets whether a request may name its bucket in the path, in the host name, or in both ways. With the domain
+    /// `s3.example.org`, the host name `photos.s3.example.org` names the bucket `photos`.
     pub fn with_addressing(
         mut self,
         domains: impl IntoIterator<Item = String>,

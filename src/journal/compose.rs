@@ -1,4 +1,6 @@
-//! Lays out a batch of records as one flush. A flush is a single write to a journal file, followed by a sync.
+//! Lays out a batch of records as one flush. A flush is a single write to a journal file, followed by a sync. It
+//! consists of a header and the records. Each record has a *frame* (the journal's own header), then the caller's
+//! *head*, then the payload.
 
 use bytes::{Bytes, BytesMut};
 use cairn_runtime::disk::SECTOR_BYTES;
@@ -42,8 +44,8 @@ pub(crate) struct Composer {
     /// Total length of `first` and `pieces`, in bytes.
     pieces_len: u64,
     pieces: Vec<Bytes>,
-    /// The bytes that were copied before the first zero-copy piece. This buffer stays mutable, because it starts with
-    /// the flush header, which is filled in last.
+    /// The first piece of the write: everything before the first payload that is written without a copy. This buffer
+    /// stays mutable, because it starts with the flush header, which is filled in last.
     first: Option<BytesMut>,
     staging: BytesMut,
     records: u32,
@@ -52,7 +54,7 @@ pub(crate) struct Composer {
 }
 
 impl Composer {
-    /// Starts a flush at offset `start` of `file`.
+    /// Starts a flush at offset `start` of `file`. `salt` is the file's random number, which seeds its digests.
     pub(crate) fn new(file: FileId, salt: u64, start: u64) -> Self {
         let mut composer = Self {
             file,
@@ -88,7 +90,7 @@ impl Composer {
         place
     }
 
-    /// Returns the number of payload bytes that were copied.
+    /// Returns how many payload bytes were copied into the staging buffer.
     pub(crate) fn copied(&self) -> u64 {
         self.copied
     }
@@ -121,6 +123,8 @@ impl Composer {
         Frame { payload_digest: Some(digest.finish()), ..frame }
     }
 
+    /// Adds one piece of a payload. If `is_shared` is set and the piece begins at a sector boundary of the file, its
+    /// whole sectors are used without a copy. All other bytes are copied.
     fn push_payload(&mut self, piece: &Bytes, is_shared: bool) {
         let sector = SECTOR_BYTES as usize;
         let whole = piece.len() / sector * sector;
@@ -149,6 +153,7 @@ impl Composer {
         self.staging.resize(self.staging.len() + missing, 0);
     }
 
+    /// Turns the bytes in `staging` into a piece of the write, and starts an empty staging buffer.
     fn cut_staging(&mut self) {
         if self.staging.is_empty() {
             return;

@@ -1,4 +1,8 @@
 //! One error type for each operation, and the kinds of damage that a journal can find.
+//!
+//! A *flush* is one synced write of one or more records. A record consists of a *frame* (the journal's own header), the
+//! caller's *head* and a payload. A file is *sealed* when it is finished, and *released* when the caller no longer
+//! needs it.
 
 use std::io;
 use std::ops::Range;
@@ -21,7 +25,7 @@ pub enum OpenJournalError {
     /// program.
     #[error("the journal's folder contains the unknown file {0}: move it away, or choose another folder")]
     ForeignFile(String),
-    #[error("a journal file size of {file_bytes} bytes is too small or no multiple of a sector")]
+    #[error("a journal file size of {file_bytes} bytes is too small, or is not a multiple of the sector size")]
     FileBytes {
         /// The configured size.
         file_bytes: u64,
@@ -44,9 +48,10 @@ pub enum AppendError {
     #[error("cannot write to the journal")]
     Failed(#[source] Arc<io::Error>),
     /// An earlier flush failed, so the journal refuses all appends. Nothing was written.
-    #[error("the journal refuses writes because an earlier one failed")]
+    #[error("the journal refuses writes because an earlier write failed")]
     Fenced(#[source] Arc<io::Error>),
-    /// The device is full, or only its reserve is left and this append may not use the reserve.
+    /// The device has no space for this append. The reserved space counts as free only for an append with
+    /// `Reserve::Use`.
     #[error("the device of the journal is full")]
     Full,
     /// Creating or enlarging a file failed. Nothing was written, and a later append may succeed.
@@ -138,17 +143,20 @@ pub enum Damage {
     /// The header of a file is damaged, so nothing in the file can be verified.
     #[error("{0}: the header of the file is damaged")]
     FileHeader(FileId),
-    #[error("{0}: the file belongs to a journal of another purpose ({1})")]
+    /// The file belongs to another kind of journal, for example a Raft log among segments. The number is the `purpose`
+    /// in the file's header.
+    #[error("{0}: the file belongs to another kind of journal (kind {1})")]
     Purpose(FileId, u16),
-    /// Flushes are damaged. A torn write is ruled out, because valid flushes follow or the file is sealed.
-    #[error("{file}: flushes in bytes {}..{} are damaged", range.start, range.end)]
+    /// One or more flushes are damaged. A crash during their write cannot be the cause: either valid flushes follow
+    /// them, or the file is sealed.
+    #[error("{file}: the records in bytes {}..{} are damaged", range.start, range.end)]
     Flushes {
         file: FileId,
         /// The unreadable bytes.
         range: Range<u64>,
     },
     /// The frame or the head of a record is damaged. The records after it in the same flush cannot be read either.
-    #[error("{position}: a record is damaged, and the rest of its flush up to {end} is unreadable")]
+    #[error("{position}: a record is damaged, and the records after it are unreadable up to byte {end}")]
     Record {
         /// Expected start of the frame.
         position: Position,

@@ -1,5 +1,5 @@
-//! The fence file. It records that a write or sync failed. While it exists, the journal refuses all appends, even after
-//! a restart. Opening the journal with `OnFence::Lift` removes the file.
+//! The *fence file* records that a write or sync failed. While the file exists, the journal refuses all appends, even
+//! after a restart. Opening the journal with `OnFence::Lift` removes the file.
 
 use std::io;
 
@@ -16,7 +16,7 @@ const VERSION: u16 = 1;
 const DIGEST_AT: usize = 48;
 const CONTENT_BYTES: usize = 64;
 
-/// End of the last durable flush at the time when a write or sync failed.
+/// The position up to which the journal was durable when a write or sync failed. A flush (one synced write) ends there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct DurableEnd {
     /// Position in the file that was being written.
@@ -57,8 +57,7 @@ impl DurableEnd {
 pub(crate) async fn mark(disk: &dyn Disk, folder: &str, end: Option<DurableEnd>) -> io::Result<()> {
     let name = FileName::Fence.in_folder(folder);
     let file = disk.create(&name, 0).await?;
-    // Make the file's name durable before writing its content: even an empty fence file keeps the journal from being
-    // written.
+    // Make the file's name durable before writing its content: even an empty fence file makes the journal read-only.
     disk.sync_names().await?;
     if let Some(end) = end {
         file.write_at(0, vec![end.encode()]).await?;

@@ -1,4 +1,5 @@
-//! The header of a file, which fills its first sector, and the digest seeds that follow from its salt.
+//! The header of a journal file, which fills the file's first sector. The header holds a random number, the *salt*,
+//! from which the seeds of the file's digests are computed.
 
 use bytes::Bytes;
 use cairn_runtime::disk::SECTOR_BYTES;
@@ -48,8 +49,9 @@ impl FileHeader {
     }
 }
 
-/// Returns the digest seed for bytes at `offset` in the file with `salt`. Because the seed depends on both,
-/// verification fails for bytes that were written for another offset, or during an earlier use of the same disk space.
+/// Returns the digest seed for bytes at `offset`, in a file whose header contains `salt`. The seed depends on both
+/// values. So verification fails for bytes that landed at the wrong offset, and for bytes that an older file left in
+/// the same disk space.
 pub(crate) const fn seed_at(salt: u64, offset: u64) -> u64 {
     mix(salt ^ mix(offset))
 }

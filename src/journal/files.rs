@@ -12,9 +12,10 @@ use crate::position::FileId;
 /// A file whose header was verified.
 pub(crate) struct OpenFile {
     pub(crate) id: FileId,
+    /// The random number from the file's header, which seeds the file's digests.
     pub(crate) salt: u64,
     pub(crate) file: Arc<dyn File>,
-    /// End of the durable bytes; nothing beyond it is read. `u64::MAX` once the file is sealed.
+    /// End of the durable bytes; nothing beyond it is read. `u64::MAX` once the file is sealed (finished).
     durable_end: AtomicU64,
 }
 
@@ -83,7 +84,7 @@ impl Files {
         self.spares.lock().insert(spare.id, spare.len);
     }
 
-    /// Takes the longest spare, because overwriting used disk space is faster than writing to new space.
+    /// Takes the longest spare. Disk space that was written before is faster to write than new space.
     pub(crate) fn take_spare(&self) -> Option<Spare> {
         let mut spares = self.spares.lock();
         let (id, len) = spares.iter().max_by_key(|(_, len)| **len).map(|(id, len)| (*id, *len))?;
@@ -91,8 +92,8 @@ impl Files {
         Some(Spare { id, len })
     }
 
-    /// Takes the shortest non-empty spare if there are too many non-empty spares. Their number is limited both by `max`
-    /// and by the number of files with records. The second limit keeps a small journal small.
+    /// Takes the shortest non-empty spare if there are too many non-empty spares. Their number must not exceed `max`.
+    /// It must also not exceed the number of files with records, so that a small journal stays small.
     pub(crate) fn take_surplus_spare(&self, max: usize) -> Option<Spare> {
         let count = self.known.read().len();
         let mut spares = self.spares.lock();
@@ -106,7 +107,8 @@ impl Files {
     }
 
     /// Returns whether `id` is greater than the id of every file with records. A spare with such an id must stay on
-    /// disk: after a restart, the next id is derived from the file names, so the id could otherwise be used twice.
+    /// disk. After a restart the journal derives the next id from the file names, so without that spare it could use an
+    /// id twice.
     pub(crate) fn is_newest(&self, id: FileId) -> bool {
         self.known.read().last_key_value().is_none_or(|(newest, _)| id > *newest)
     }

@@ -1,4 +1,4 @@
-//! The header of a flush.
+//! The header of a *flush*: a group of records that the journal stores with one write and one sync.
 
 use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::Digest128;
@@ -35,7 +35,8 @@ impl FlushHeader {
         Self { number, len: SECTOR_BYTES, synced: number - 1, records: 0, is_seal: true }
     }
 
-    /// Encodes the header for the flush at `offset` in the file with `salt`.
+    /// Encodes the header for the flush at `offset`. The digest depends on `offset` and on `salt`, the random number in
+    /// the file's header.
     pub(crate) fn encode(&self, salt: u64, offset: u64) -> [u8; FLUSH_HEADER_BYTES as usize] {
         let mut bytes = [0; FLUSH_HEADER_BYTES as usize];
         put(&mut bytes, 0, &MAGIC);

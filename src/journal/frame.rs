@@ -1,5 +1,5 @@
 //! The frame of a record. On disk, a record consists of the frame (a small header that the journal adds), then the
-//! caller's head, then the caller's payload.
+//! *head* (the caller's description of the record), then the caller's payload.
 
 use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::Digest128;
@@ -45,7 +45,8 @@ impl Frame {
         if self.is_aligned { head_end.next_multiple_of(SECTOR_BYTES) } else { head_end }
     }
 
-    /// Returns the location of the record whose frame is at `position`, in the flush at `flush_offset`.
+    /// Returns the location of the record whose frame is at `position`, in the flush (the synced write) that starts at
+    /// `flush_offset`.
     pub(crate) const fn place(&self, position: Position, flush_offset: u64) -> RecordPlace {
         let offset = position.offset;
         RecordPlace {
@@ -57,12 +58,14 @@ impl Frame {
         }
     }
 
-    /// Returns the seed for the payload digest. It depends on the offset of the payload.
+    /// Returns the seed for the payload digest of a frame at `offset`. The seed depends on where the payload starts,
+    /// and on `salt`, the random number in the file's header.
     pub(crate) const fn payload_seed(&self, salt: u64, offset: u64) -> u64 {
         seed_at(salt, self.payload_offset(offset))
     }
 
-    /// Encodes the frame for `head`, at `offset` in the file with `salt`.
+    /// Encodes the frame of a record whose head is `head`. The frame will be written at `offset`, in a file whose
+    /// header contains `salt`.
     pub(crate) fn encode(&self, salt: u64, offset: u64, head: &[u8]) -> [u8; FRAME_BYTES as usize] {
         let mut bytes = [0; FRAME_BYTES as usize];
         let aligned = if self.is_aligned { ALIGNED } else { 0 };
@@ -104,8 +107,8 @@ impl Frame {
     }
 }
 
-/// Computes the digest over a frame and its head. The frame's digest seeds the head's digest, so the two need not be
-/// copied into one buffer.
+/// Computes the digest over a frame's fields and the record's head. The hash of the fields seeds the hash of the head,
+/// so fields and head need not be copied into one buffer.
 fn head_digest(salt: u64, offset: u64, fields: &[u8], head: &[u8]) -> Digest128 {
     let fields = Digest128::of(seed_at(salt, offset), fields);
     let low = u64::from_be_bytes(fields.to_be_bytes()[8..].try_into().expect("half of 16 bytes"));

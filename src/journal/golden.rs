@@ -12,7 +12,7 @@ use crate::recovery::seal_sector;
 
 const SALT: u64 = 0x0123_4567_89ab_cdef;
 
-/// Builds a file with one flush of three records and a seal.
+/// Builds a file with one flush (a synced write) of three records, followed by a seal (the end marker).
 fn golden_file() -> Vec<u8> {
     let mut file = FileHeader { id: FileId(7), purpose: 1, salt: SALT }.encode().to_vec();
     let mut composer = Composer::new(FileId(7), SALT, 4_096);

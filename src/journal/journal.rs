@@ -1,4 +1,7 @@
-//! An open journal.
+//! An open journal: an append-only log of records, stored in several files.
+//!
+//! A *flush* is one synced write of one or more records. A *sealed* file is finished and takes no more records. A
+//! *spare* is a file without records whose disk space is kept for reuse.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -27,7 +30,7 @@ use crate::replay::{Replay, ReplayDepth};
 use crate::roll::Folder;
 use crate::writer::{Writer, file_end};
 
-/// Appends, reads and replays records. Only one journal may use a folder.
+/// Appends, reads and replays records. Two journals must not share a folder.
 pub struct Journal {
     folder: Arc<Folder>,
     queue: Arc<Queue>,
@@ -87,7 +90,8 @@ impl Journal {
         self.queue.push(Queued { records, bytes, reserve, done: Box::new(done) })
     }
 
-    /// Reads and verifies the kind and head of the record at `place`.
+    /// Reads and verifies the kind and the head (the caller's description) of the record at `place`. Does not read the
+    /// payload.
     pub async fn read_head(&self, place: RecordPlace, mode: ReadMode) -> Result<Head, ReadJournalError> {
         read_head(self.file(place)?.as_ref(), place, mode).await
     }
@@ -105,7 +109,7 @@ impl Journal {
         len: usize,
         mode: ReadMode,
     ) -> Result<Bytes, ReadJournalError> {
-        debug_assert!(u64::from(from) + len as u64 <= u64::from(place.payload_len), "the caller stays in the payload");
+        debug_assert!(u64::from(from) + len as u64 <= u64::from(place.payload_len), "the range must be in the payload");
         read_at(self.file(place)?.as_ref(), place.payload_offset + u64::from(from), len, place, mode).await
     }
 
@@ -125,7 +129,7 @@ impl Journal {
         read_record(self.file(place)?.as_ref(), place, mode, &self.folder.options.payload_check).await
     }
 
-    /// Replays the records of all files, oldest first.
+    /// Starts a *replay*, which reads the records of all files, oldest first.
     pub fn replay(&self, depth: ReplayDepth) -> Replay {
         let files = self.folder.files.all().into_iter().map(|file| (file, 0)).collect();
         Replay::new(files, depth, self.folder.options.payload_check.clone())
@@ -143,7 +147,8 @@ impl Journal {
         self.folder.files.all().iter().map(|file| file.id).collect()
     }
 
-    /// Returns whether `file` exists. The disk space of an existing file is never reused.
+    /// Returns whether `file` exists. Call this after a read: if the file still exists, its disk space was not reused
+    /// during the read.
     pub fn has(&self, file: FileId) -> bool {
         self.folder.files.get(file).is_some()
     }
@@ -153,13 +158,14 @@ impl Journal {
         self.folder.files.get(file).is_some_and(|file| file.is_sealed())
     }
 
-    /// Seals the current file after all queued appends, so that it can be released. The next append starts a new file.
+    /// Waits for all queued appends, then seals the current file, so that the file can be released. The next append
+    /// starts a new file.
     pub async fn end_file(&self) -> Result<(), AppendError> {
         self.queue.end_file().await.map_err(|_| AppendError::Closed)
     }
 
-    /// Releases a sealed file, so that its disk space can be reused. After `Ok` the file is gone for good. After an
-    /// error it may exist again after a restart.
+    /// Releases a sealed file, so that its disk space can be reused. After `Ok` the file is gone for good. If the
+    /// call fails, the file might reappear after a restart.
     pub async fn release(&self, id: FileId) -> Result<(), ReleaseError> {
         let file = self.folder.files.get(id).ok_or(ReleaseError::NoSuchFile(id))?;
         if !file.is_sealed() {
@@ -194,8 +200,7 @@ impl Journal {
         wanted.saturating_sub(free_bytes + self.folder.files.spare_bytes())
     }
 
-    /// Returns whether the space that this journal may still use is less than the reserve plus one file of the largest
-    /// size.
+    /// Returns whether `free_bytes` is less than `JournalOptions::reserve_bytes` plus the maximum size of a file.
     pub async fn is_nearly_full(&self) -> io::Result<bool> {
         Ok(self.free_bytes().await? < self.folder.options.reserve_bytes + self.file_bytes())
     }

@@ -6,18 +6,20 @@
 //! valid. A finished file ends with a *seal*: a flush without records, which says that nothing follows.
 //!
 //! # Invariants
-//! S1: acknowledged records survive a crash; any other append survives completely or not at all. S3: recovery may be
-//! interrupted and repeated. S4: after a failed write or sync, no further append is acknowledged. S6: damage in a flush
-//! that is known to be synced is always reported. It is never mistaken for a write that a crash left unfinished (a
-//! *torn* write). A synced sector is never overwritten under the same file id and salt.
+//! The ids refer to `docs/architecture.md`. S1: acknowledged records survive a crash; any other append survives
+//! completely or not at all. S3: recovery may be interrupted and repeated. S4: after a failed write or sync, no further
+//! append is acknowledged. S6: damage in a flush that is known to be synced is always reported. It is never mistaken
+//! for a write that a crash left unfinished (a *torn* write). A synced sector is overwritten only when its file is
+//! reused, with a new id and a new salt.
 //!
 //! # Crash
 //! Recovery reads the newest file, truncates it after its last good flush and seals it. New records always go to a new
 //! file.
 //!
-//! A failed write or sync leaves a *fence* file, which stores the end of the last durable flush. A fenced journal can
-//! only be read, until [`OnFence::Lift`] discards everything after that position. (After a failed sync the operating
-//! system may return bytes that never reached the disk, and a later sync may falsely report success.)
+//! A failed write or sync leaves a *fence* file, which stores the end of the last durable flush. The journal is then
+//! read-only. Opening it with [`OnFence::Lift`] makes it writable again, and discards all bytes after that flush. Those
+//! bytes cannot be trusted: after a failed sync, the operating system might return bytes that never reached the disk,
+//! and a later sync might falsely report success.
 //!
 //! # Limits
 //! See [`limits`]. The queue of appends is bounded: if it is full, an append is refused as busy.

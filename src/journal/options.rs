@@ -9,8 +9,8 @@ use cairn_types::{GIB, MIB};
 use crate::limits::{FILE_BYTES_MIN, FIRST_BYTES_DEFAULT, GROWTH_BYTES_MAX};
 
 /// Verifies a payload against the digests that the caller put into the record's head (`RecordPayload::Covered`). The
-/// parameters are the record's kind, head and payload. The journal calls this function when recovery checks a flush
-/// that may be partly written, and whenever a record is read with its payload.
+/// parameters are the record's kind, head and payload. The journal calls this function whenever it reads such a record
+/// with its payload. Recovery also uses it, to find records that a crash left incomplete.
 pub type PayloadCheck = Arc<dyn Fn(u16, &[u8], &[u8]) -> bool + Send + Sync>;
 
 /// Whether an append may use the reserve: the last `JournalOptions::reserve_bytes` of free space on the device.
@@ -18,11 +18,11 @@ pub type PayloadCheck = Arc<dyn Fn(u16, &[u8], &[u8]) -> bool + Send + Sync>;
 pub enum Reserve {
     /// Refuse the append as full if it would reduce the free space below the reserve.
     Keep,
-    /// Use the reserve. For appends that free space, or that must not fail on a full disk: deletes, compaction, votes.
+    /// Use the reserve. This is for appends that must work on a full disk, such as deletes, compaction and Raft votes.
     Use,
 }
 
-/// How to open a journal that was fenced after a failed write or sync.
+/// How to open a *fenced* journal, which is a journal that refuses all appends because a write or sync failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OnFence {
     /// Keep the fence: the journal can be read but not written.
@@ -44,11 +44,11 @@ pub struct JournalOptions {
     /// Size of a new file. It is small, so that a small journal takes little space. When a file is full, its size is
     /// doubled, but it grows by at most [`GROWTH_BYTES_MAX`] in one step.
     pub first_bytes: u64,
-    /// Number of released files that are kept for reuse, because rewriting allocated space is twice as fast. Others are
-    /// deleted.
+    /// Maximum number of *spares*: files that are no longer needed but are kept for reuse. Overwriting their space is
+    /// twice as fast as writing a new file.
     pub spares_max: usize,
-    /// Free bytes that [`Reserve::Keep`] appends leave on the device. Spare files are deleted when free space falls
-    /// below this value.
+    /// Number of bytes that must stay free on the device after an append with [`Reserve::Keep`]. Spare files are
+    /// deleted when free space falls below this value.
     pub reserve_bytes: u64,
     /// Verifies payloads whose digests are in the head.
     pub payload_check: PayloadCheck,
@@ -80,7 +80,7 @@ impl JournalOptions {
             spares_max: 2,
             reserve_bytes: 0,
             // The Raft log never uses `RecordPayload::Covered`: the journal computes the digests of all its payloads.
-            // So this check rejects every payload that it is asked about.
+            // So this check is never needed, and simply rejects everything.
             payload_check: Arc::new(|_, _, _| false),
             on_fence: OnFence::Keep,
         }

@@ -36,9 +36,10 @@ impl fmt::Display for Position {
 /// The location of one record. It contains everything needed to read any part of the record with a single read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct RecordPlace {
-    /// Start of the record's frame.
+    /// Start of the record's frame, the header that the journal puts before each record.
     pub position: Position,
-    /// Start of the flush that contains the record. A replay may begin there. Not needed to read the record itself.
+    /// Start of the flush (the synced write) that contains the record. A sequential read of the file can begin there.
+    /// Not needed to read the record itself.
     pub flush_offset: u64,
     pub head_len: u32,
     /// Start of the payload in the same file.

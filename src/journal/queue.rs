@@ -1,4 +1,6 @@
-//! The queue of appends between the callers and the writer task.
+//! The queue of appends between the callers and the writer task. The writer stores many appends with one synced write,
+//! called a *flush*. To *seal* a file means to finish it with an end marker. A *fenced* journal refuses all appends
+//! because of a failure.
 //!
 //! # Limits
 //! [`QUEUE_BYTES_MAX`], [`QUEUE_APPENDS_MAX`].

@@ -1,4 +1,6 @@
-//! Reads all records of a flush in order, or a single record at a known location.
+//! Reads all records of a flush in order, or a single record at a known location. A *flush* is a group of records that
+//! were written together. Each record consists of a *frame* (the journal's own header), the caller's *head* and a
+//! payload.
 
 use std::io;
 
@@ -43,7 +45,7 @@ impl Records {
     }
 
     /// Returns the next record, or `Ok(None)` after the last. The iteration stops at a damaged record, because the
-    /// length of the damaged record is unknown.
+    /// start of the next record is then unknown.
     pub(crate) async fn next(
         &mut self,
         file: &OpenFile,

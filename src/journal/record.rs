@@ -7,7 +7,7 @@ use bytes::Bytes;
 pub struct JournalRecord {
     /// The record type, as defined by the user of the journal.
     pub kind: u16,
-    /// The caller's data that describes the record. It is copied into the flush, and the journal protects it with a
+    /// The caller's data that describes the record. The journal copies it into the write buffer and protects it with a
     /// digest.
     pub head: Bytes,
     pub payload: RecordPayload,

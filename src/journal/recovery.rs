@@ -1,10 +1,14 @@
-//! Recovers a journal when it is opened: finds the end of the newest file and seals that file.
+//! Recovers a journal when it is opened: finds the end of the newest file, truncates the file there and writes an end
+//! marker (the *seal*).
+//!
+//! A file is a series of *flushes*, each written with one write and one sync. A crash can leave the last flush *torn*
+//! (partly written). After a failed write or sync, a *fence file* records where the durable flushes end.
 //!
 //! # Crash
 //! Every step may be interrupted and repeated. The newest file is synced before it is sealed, and the seal is a single
 //! sector. If a crash undoes the truncation, the next recovery repeats it.
 //!
-//! Bytes that the device cannot read count as damage to their file. The other files stay usable.
+//! If the device cannot read some bytes of a file, that file counts as damaged. The other files stay usable.
 
 use std::io;
 use std::sync::Arc;
@@ -42,8 +46,8 @@ pub struct JournalRecovered {
 pub struct Cut {
     /// Nothing after this position was acknowledged.
     pub at: Position,
-    /// Whether a torn (partly written) flush was cut off. A flush with a torn header cannot be recognized, so it does
-    /// not count. Always `true` if the position came from the fence file.
+    /// Whether recovery found a torn (partly written) flush and cut it off. A flush whose header is torn cannot be
+    /// recognized, so it does not count. Always `true` if the position came from the fence file.
     pub was_torn: bool,
 }
 
@@ -135,6 +139,7 @@ async fn open_file(
 /// The end of the newest file.
 struct End {
     at: u64,
+    /// The flush number that the seal gets.
     number: u64,
     was_torn: bool,
 }
@@ -203,8 +208,8 @@ impl Recovery<'_> {
                         file.set_durable_end(from);
                         return Ok(None);
                     }
-                    // The file is left without a seal. But replays will return the flushes before the damage, so sync
-                    // them.
+                    // The file is left without a seal. Readers will still see the flushes before the damage, so make
+                    // these flushes durable.
                     return file.file.sync().await.map(|()| None);
                 }
                 Step::NoMoreHeaders(from) => break from,
@@ -235,8 +240,8 @@ impl Recovery<'_> {
     }
 }
 
-/// Adds `flush` to the list of possibly torn flushes, and removes the earlier flushes that its header records as
-/// synced.
+/// Adds `flush` to the list of possibly torn flushes. Its header says which earlier flushes were already synced. Those
+/// cannot be torn, so they are removed from the list.
 fn note_flush(maybe_torn: &mut Vec<FlushAt>, flush: FlushAt) {
     maybe_torn.retain(|earlier: &FlushAt| earlier.header.number > flush.header.synced);
     maybe_torn.push(flush);
@@ -260,7 +265,7 @@ pub(crate) fn seal_sector(header: FlushHeader, salt: u64, offset: u64) -> Bytes 
 }
 
 /// Truncates a sealed file after its seal. A clean stop or an interrupted recovery leaves unused space there. If at
-/// most an eighth of the file is unused, the file keeps its size, so that it can later be reused as a full-size spare.
+/// most an eighth of the file is unused, the file keeps its size. It then need not grow again when it is reused.
 async fn trim_after_seal(file: &OpenFile, len: u64, end: u64) -> io::Result<()> {
     if len.saturating_sub(end) <= len / 8 {
         return Ok(());

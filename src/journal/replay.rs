@@ -1,4 +1,6 @@
-//! Replays the records of some files in the order in which they were appended.
+//! A *replay* reads the records of some files in the order in which they were appended.
+//!
+//! A file is a series of *flushes* (groups of records that were written together). A finished file ends with a *seal*.
 
 use std::collections::VecDeque;
 use std::io;
@@ -18,7 +20,7 @@ use crate::window::OnUnreadable;
 /// How much of each record is read and verified.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReplayDepth {
-    /// Frames and heads only.
+    /// Only the headers of each record: the journal's frame and the caller's head.
     Heads,
     /// Payloads, too.
     Whole,
@@ -47,8 +49,8 @@ pub enum ReplayStep {
     Damage(Damage),
 }
 
-/// Reads files one after the other without blocking the journal. A file may be released during the replay; the replay
-/// then reports damage or a read error.
+/// Reads files one after the other without blocking the journal. If a file is released (given up for reuse) during the
+/// replay, the replay might report damage or a read error.
 pub struct Replay {
     files: VecDeque<(Arc<OpenFile>, u64)>,
     depth: ReplayDepth,

@@ -1,9 +1,10 @@
-//! Creates the next file of a journal and recycles released ones.
+//! Creates the next file of a journal, and recycles the files that the caller has *released* (no longer needs). A
+//! released file becomes a *spare*: a file without records whose disk space is kept for reuse.
 //!
 //! # Crash
-//! A new file starts as a spare. Its header is synced, and so is the seal of the previous file. Only then does a single
-//! rename give the file its `.journal` name. A released file is durably renamed to a spare before its space is written
-//! again. So every `.journal` file has a valid header, and only the newest may lack a seal.
+//! A new file starts as a spare. Its header is synced, and so is the seal (the end marker) of the previous file. Only
+//! then does a single rename give the file its `.journal` name. A released file is durably renamed to a spare before
+//! its space is written again. So every `.journal` file has a valid header, and only the newest may lack a seal.
 
 use std::io;
 use std::sync::Arc;
@@ -40,8 +41,9 @@ impl Folder {
         Ok(self.disk.space().await?.free_bytes + self.files.spare_bytes())
     }
 
-    /// Returns whether the device has `bytes` free. If it has less, deletes the spare files and checks again. Other
-    /// users of the device, such as the index of a disk, need that space too.
+    /// Returns whether the device has `bytes` free. If it has less, deletes the spare files and checks again. It is
+    /// not enough to count the spares as free space: other users of the device (such as the fragment index) can use
+    /// that space only after the spares are deleted.
     async fn has_free(&self, bytes: u64) -> io::Result<bool> {
         if self.disk.space().await?.free_bytes >= bytes {
             return Ok(true);
@@ -50,16 +52,17 @@ impl Folder {
         Ok(self.disk.space().await?.free_bytes >= bytes)
     }
 
-    /// Returns whether the device's free space is at least the reserve.
+    /// Returns whether the device's free space is at least the reserve (`JournalOptions::reserve_bytes`).
     pub(crate) async fn has_reserve(&self) -> io::Result<bool> {
         self.has_free(self.options.reserve_bytes).await
     }
 
     /// Returns the new size for a file that has `allocated` bytes (0 for a new file) and must hold `end` bytes. The
-    /// size includes space for later records if the reserve stays free; otherwise it is exactly `end`.
+    /// size includes extra space for later records. If the extra space would come from the reserve, the size is exactly
+    /// `end`.
     ///
-    /// Returns `None` if `end` exceeds the largest file size. Also returns `None` if the file would need the reserve
-    /// and `reserve` is `Reserve::Keep`.
+    /// Returns `None` if `end` exceeds the largest file size. With `Reserve::Keep`, also returns `None` if the file
+    /// would need space from the reserve.
     pub(crate) async fn length_for(&self, allocated: u64, end: u64, reserve: Reserve) -> io::Result<Option<u64>> {
         let Some(roomy) = self.options.grown(allocated, end) else { return Ok(None) };
         for len in [roomy, end] {
@@ -70,7 +73,8 @@ impl Folder {
         Ok((reserve == Reserve::Use).then_some(end))
     }
 
-    /// Prepares a file of at least `len` bytes for `id`, from a spare if there is one. Its header is synced on return.
+    /// Prepares a file of at least `len` bytes for `id`, from a spare if there is one. The file's header is synced
+    /// before this function returns.
     pub(crate) async fn prepare_file(&self, id: FileId, len: u64) -> io::Result<PreparedFile> {
         let (mut spare, file) = match self.open_spare().await? {
             Some(found) => found,
@@ -106,8 +110,8 @@ impl Folder {
         file.write_synced(0, vec![header.encode()]).await
     }
 
-    /// Gives the file its `.journal` name. The name is durable after a sync of the directory. Fails with `NotFound` if
-    /// somebody deleted the spare.
+    /// Gives the file its `.journal` name. The name is not durable until the caller syncs the directory. Fails with
+    /// `NotFound` if somebody deleted the spare.
     pub(crate) async fn name(&self, ready: &PreparedFile) -> io::Result<()> {
         let from = FileName::Spare(ready.spare.id).in_folder(&self.options.folder);
         let to = FileName::Journal(ready.id).in_folder(&self.options.folder);
@@ -127,8 +131,9 @@ impl Folder {
         self.has_reserve().await.map(drop)
     }
 
-    /// Writes the fence file. If this fails too, the journal forgets the failure at a restart. The callers that saw the
-    /// first error must then keep the disk fenced themselves.
+    /// Writes the fence file, which keeps the journal read-only after a failed write or sync. If writing this file
+    /// fails too, the journal forgets the failure at a restart. The callers that saw the first error must then stop
+    /// further writes to the disk themselves.
     pub(crate) async fn mark_fenced(&self, end: Option<DurableEnd>) {
         let folder = &self.options.folder;
         if let Err(error) = fence::mark(self.disk.as_ref(), folder, end).await {
@@ -136,8 +141,8 @@ impl Folder {
         }
     }
 
-    /// Deletes all but `max` spares. A spare whose id is greater than the id of every journal file is only truncated,
-    /// because its name keeps that id from being used twice.
+    /// Deletes all but `max` spares. If a spare has a greater id than every journal file, it is truncated instead of
+    /// deleted. Its name must stay on disk, so that the id is not used twice.
     async fn drop_surplus(&self, max: usize) -> io::Result<()> {
         while let Some(spare) = self.files.take_surplus_spare(max) {
             let name = FileName::Spare(spare.id).in_folder(&self.options.folder);

@@ -1,8 +1,10 @@
-//! Steps through the flush headers of one file.
+//! Steps through the flush headers of one journal file. A *flush* is one synced write: a header, followed by records.
+//! The last flush of a finished file is the *seal*, which has no records.
 //!
 //! # Invariants
-//! S6: an invalid header counts as the end of the file only if no valid header follows. Each flush waits for the sync
-//! of the one before, so a later header proves that the flush with the invalid header was synced.
+//! An invalid header counts as the end of the file only if no valid header follows (invariant S6 in
+//! docs/architecture.md). A flush is written only after the previous flush is synced. So a later valid header proves
+//! that the invalid flush was synced. The damage must have happened after that sync.
 //!
 //! The search for later headers looks only at sector starts, and accepts only headers with a valid digest. So payload
 //! bytes are never mistaken for a header.
@@ -58,8 +60,8 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Starts at the first flush of `file` and ignores everything after the first `len` bytes. Reads `step` bytes at
-    /// once.
+    /// Starts at the first flush of `file` and ignores everything after the first `len` bytes. Each read from the disk
+    /// fetches `step` bytes.
     pub(crate) fn new(file: Arc<OpenFile>, len: u64, step: usize, unreadable: OnUnreadable) -> Self {
         let window = Window::new(Arc::clone(&file.file), len, step, unreadable);
         Self { file, window, unreadable, at: SECTOR_BYTES, number: Some(1), met_unreadable: false }
@@ -74,12 +76,13 @@ impl Walk {
         self
     }
 
-    /// Returns the read buffer, through which the caller can read the records of the flush that `next` returned last.
+    /// Returns the read buffer. After `next` has returned a flush, the caller reads its records through this buffer.
     pub(crate) fn window(&mut self) -> &mut Window {
         &mut self.window
     }
 
-    /// Returns whether the last step met bytes that the device cannot read. They may belong to a good flush.
+    /// Returns whether the last step met bytes that the device cannot read. Such bytes might belong to a synced flush,
+    /// so `NoMoreHeaders` then does not prove that the file ends there.
     pub(crate) fn met_unreadable(&self) -> bool {
         self.met_unreadable
     }
@@ -109,6 +112,7 @@ impl Walk {
         }
     }
 
+    /// Moves past the flush that `header` describes, and returns that flush as a step.
     fn pass(&mut self, header: FlushHeader) -> Step {
         let flush = FlushAt { offset: self.at, header };
         self.at = flush.end();

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_runtime::disk::{File, ReadMode, SECTOR_BYTES, is_unreadable};
 
-/// A read buffer: the part of a file that is in memory. A request outside this part replaces it.
+/// A read buffer: the part of a file that is in memory. A request for other bytes refills the buffer from the disk.
 pub(crate) struct Window {
     file: Arc<dyn File>,
     len: u64,
+    /// Number of bytes to read at once. It shrinks near unreadable bytes, and then grows back to `step_max`.
     step: usize,
     step_max: usize,
     start: u64,
@@ -30,7 +31,7 @@ pub(crate) enum OnUnreadable {
 }
 
 impl Window {
-    /// Creates a window over the first `len` bytes of `file` that reads `step` bytes at once.
+    /// Creates a window over the first `len` bytes of `file`. Each read from the disk fetches `step` bytes.
     pub(crate) fn new(file: Arc<dyn File>, len: u64, step: usize, unreadable: OnUnreadable) -> Self {
         Self { file, len, step, step_max: step, start: 0, bytes: Bytes::new(), unreadable, met_unreadable: false }
     }
@@ -40,7 +41,7 @@ impl Window {
         self.len
     }
 
-    /// Returns whether unreadable bytes were met since the last call.
+    /// Returns whether a read has met unreadable bytes, and resets this flag.
     pub(crate) fn take_unreadable(&mut self) -> bool {
         std::mem::take(&mut self.met_unreadable)
     }
@@ -66,7 +67,7 @@ impl Window {
     }
 
     /// Reads at least `len` bytes at `offset`, and normally `step` bytes. If the device cannot read them, the bad
-    /// sector may lie after the wanted bytes, so the read is repeated with smaller steps, down to `len`. After a good
+    /// sector may lie after the wanted bytes. So the read is repeated with smaller steps, down to `len`. After a good
     /// read the step grows again.
     async fn read(&mut self, offset: u64, len: usize) -> io::Result<Bytes> {
         let sector = SECTOR_BYTES as usize;

@@ -1,11 +1,12 @@
-//! The writer task: collects many appends into one write and one sync.
+//! The writer task: collects many appends into one write and one sync, together called a *flush*.
 //!
 //! # Invariants
-//! At any time, only the last flush may be unsynced. So the header of each flush can record that the previous flush is
+//! At any time, only the last flush may be unsynced. So the header of each flush can state that the previous flush is
 //! synced. Appends complete in the order in which they were queued.
 //!
-//! S4: nothing more is written or acknowledged after a failed write or sync of a file with records, or after a failed
-//! sync of the directory. Any other failure puts no record at risk, so only the affected append is refused.
+//! Two kinds of failure *fence* the journal: a failed write or sync of a file with records, and a failed sync of the
+//! directory. A fenced journal writes and acknowledges nothing more (invariant S4 in docs/architecture.md). Any other
+//! failure puts no record at risk, so only the affected append is refused.
 //!
 //! # Concurrency
 //! While one flush is written and synced, the appends for the next flush collect in the queue. The writer never waits
@@ -62,7 +63,7 @@ impl Current {
     }
 }
 
-/// Result of making room for an append in the current file.
+/// Result of making room for an append, in the current file or in a new one.
 enum Room {
     Made,
     /// The device is full.
@@ -83,6 +84,8 @@ pub(crate) struct Writer {
     queue: Arc<Queue>,
     current: Option<Current>,
     next_id: FileId,
+    /// Whether the device had less free space than `JournalOptions::reserve_bytes` at the last check. Only appends with
+    /// `Reserve::Use` are then accepted.
     is_below_reserve: bool,
     flushes_until_space_check: u32,
     /// Whether the last attempt to create or enlarge a file failed. Such a failure is logged once, not for each append.
@@ -220,6 +223,7 @@ impl Writer {
         self.roll(records, reserve).await
     }
 
+    /// Takes as many appends from the front of `batch` as fit into the current file, and encodes them as one flush.
     fn compose(&mut self, batch: &mut VecDeque<Queued>) -> Composed {
         let current = self.current.as_ref().expect("a flush is composed for the current file");
         let mut composer = Composer::new(current.file.id, current.file.salt, current.end);
@@ -278,8 +282,8 @@ impl Writer {
         }
     }
 
-    /// Seals the current file and starts the next, with room for `records`. An error means that the journal must be
-    /// fenced.
+    /// Ends (*seals*) the current file and starts the next, with room for `records`. An error means that the journal
+    /// must be fenced.
     async fn roll(&mut self, records: &[JournalRecord], reserve: Reserve) -> io::Result<Room> {
         let end = file_end(records, first_frame(SECTOR_BYTES));
         let len = match self.folder.length_for(0, end, reserve).await {
@@ -296,7 +300,7 @@ impl Writer {
             self.seal().await?;
             match self.folder.name(&ready).await {
                 Ok(()) => break ready,
-                // The spare file was deleted by somebody else. Try again with another file.
+                // Another program deleted the prepared file before it was renamed. Try again with another file.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
                     self.folder.files.put_spare(ready.spare);
@@ -324,8 +328,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Refuses all appends from now on. Writes the fence file before telling anybody, because a caller may restart the
-    /// process as soon as it learns of the failure.
+    /// Refuses all appends from now on. The failure is recorded in a file (the *fence file*) before any caller is told,
+    /// because a caller may restart the process as soon as it learns of the failure.
     async fn fence(&self, error: &Arc<io::Error>) {
         if self.queue.fenced().is_some() {
             return;
@@ -366,8 +370,8 @@ impl Drop for StopQueue {
     }
 }
 
-/// Returns the file size that is needed for `records` and a seal after them. `end` is the end of the previous record or
-/// of the flush header.
+/// Returns the file size that is needed for `records` and for the seal, the sector that ends a file. `end` is the
+/// offset at which the previous record or the flush header ends.
 pub(crate) fn file_end(records: &[JournalRecord], end: u64) -> u64 {
     records.iter().fold(end, end_after).next_multiple_of(SECTOR_BYTES) + SECTOR_BYTES
 }

@@ -80,8 +80,8 @@ const SINES: [u32; 64] = [
     0xeb86_d391,
 ];
 
-/// The number of bits by which each step rotates, with one row per round. The sixteen steps of a round go through their
-/// row four times.
+/// The number of bits by which each step rotates, with one row per round. A round has sixteen steps, so it uses each
+/// number of its row four times.
 const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
 
 /// Adds the first `blocks` blocks of each body to its state. The loops over lanes have a constant length, so that the

@@ -1,4 +1,5 @@
-//! The MD5 of one body.
+//! The MD5 of one body. It is called a *lane* because it takes one element of each vector when several bodies are
+//! hashed together with vector instructions.
 
 use crate::block::{BLOCK_BYTES, INITIAL_STATE, compress};
 

@@ -1,4 +1,5 @@
-//! Computes the MD5s of several bodies together.
+//! Computes the MD5s of several bodies together, with vector instructions. Each body uses one *lane*: one element of
+//! every vector.
 
 use crate::block::{BLOCK_BYTES, State, compress};
 use crate::lane::Md5Lane;
@@ -6,7 +7,8 @@ use crate::lane::Md5Lane;
 /// Number of MD5s that are computed together.
 pub const LANES: usize = 8;
 
-/// Adds the bytes of each pair in `work` to the MD5 of that pair. May reorder `work` and shorten its slices.
+/// Updates several MD5s. Each item of `work` is an MD5 and the bytes to add to it. May reorder `work` and shorten its
+/// slices.
 pub fn update_all(work: &mut [(&mut Md5Lane, &[u8])]) {
     for (lane, bytes) in work.iter_mut() {
         *bytes = lane.fill_tail(bytes);
@@ -54,7 +56,7 @@ fn take_blocks(group: &mut [(&mut Md5Lane, &[u8])], blocks: usize) {
     }
 }
 
-/// Returns the smallest number of bodies at which hashing them together is faster than hashing them one by one.
+/// Returns how many bodies are needed to make vector instructions worthwhile. Fewer bodies are hashed one by one.
 fn vectorized_min() -> usize {
     if has_avx512() { 2 } else { 4 }
 }
@@ -74,7 +76,7 @@ fn has_avx512() -> bool {
 
 /// Runs [`compress`] with the best vector instructions of this processor.
 #[cfg(target_arch = "x86_64")]
-#[expect(unsafe_code, reason = "functions that need a processor feature run only after it was detected")]
+#[expect(unsafe_code, reason = "each function is called only after its processor features were detected")]
 fn compress_all(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {
     #[target_feature(enable = "avx2")]
     fn with_avx2(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {

@@ -3,7 +3,7 @@
 use cairn_catalog::reply::Refusal;
 use cairn_types::{ErrorKind, HasKind, SessionId, ShardId};
 
-/// Reason why a call on the catalog failed.
+/// Reason why a command or a query to a shard failed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum MetadataError {
     /// The shard refused; nothing was changed.
@@ -20,7 +20,7 @@ pub enum MetadataError {
     #[error("shard {shard} did not answer in time: the command may have taken effect")]
     Unknown { shard: ShardId },
     /// The session was fenced; nothing happened. The caller must start its work again with a new session.
-    #[error("session {session} is fenced")]
+    #[error("session {session} is fenced: the shards no longer accept its commands")]
     SessionLost { session: SessionId },
     /// Rows contradict each other or cannot be decoded.
     #[error("rows of shard {shard} are damaged")]

@@ -1,5 +1,5 @@
-//! Replicates the catalog with Raft. Contains the server for shards, the storage of their logs, and the client that
-//! routes calls to the right shard.
+//! Replicates the catalog (the rows that describe buckets, objects and accounts) with Raft. Contains the server for
+//! shards, the storage of their logs, and the client that routes calls to the right shard.
 //!
 //! A [`MetadataNode`] holds members of shards, with one log and one key-value engine for all of them. The leader of the
 //! root shard spreads the members over the nodes and replaces lost ones. Other crates query and change the catalog
@@ -12,8 +12,8 @@
 //!
 //! # Crash
 //! Acknowledged commands are synced in the logs of a majority. Rows are derived from the log, and their copy on disk
-//! may lag behind it. So a log entry is purged (deleted) only after the rows that it changed are on disk. Damage in the
-//! synced part of a log quarantines its node.
+//! may lag behind it. So a log entry is purged (deleted) only after the rows that it changed are on disk. If the synced
+//! part of a log is damaged, its node is *quarantined*: the node no longer votes or answers.
 //!
 //! # Limits
 //! [`limits`].

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use cairn_types::{KIB, MIB};
 
-/// Bytes of entries in one AppendEntries call: large enough to fill a link, small enough not to delay heartbeats.
+/// Bytes of log entries in one AppendEntries call, by which a Raft leader sends entries to another member. The size is
+/// large enough to use the network's bandwidth, and small enough not to delay heartbeats.
 pub const APPEND_BYTES_MAX: usize = MIB as usize;
 
-/// Slowest transfer of commands at which a member can still catch up. The timeout of an AppendEntries call grows by the
-/// time that its commands take at this rate: four seconds per MiB. A lower value would delay the retry of a lost call.
+/// Lowest transfer rate at which a member can still catch up. The timeout of an AppendEntries call grows by the time
+/// that its commands take at this rate: four seconds per MiB. A lower rate would make the timeouts longer, and so delay
+/// the retry of a lost call.
 ///
 /// The rate applies to each shard. If three shards catch up at once over one link, the link must be three times as
 /// fast.
@@ -17,7 +19,7 @@ pub const APPEND_BYTES_PER_SECOND_MIN: u64 = 256 * KIB;
 /// Entries in one AppendEntries call.
 pub const APPEND_ENTRIES_MAX: u64 = 1_024;
 
-/// Bytes of rows in one message of a snapshot.
+/// Bytes of rows in one message of a snapshot (a copy of all rows of a shard, sent to another member).
 pub const SNAPSHOT_CHUNK_BYTES: usize = MIB as usize;
 
 /// Maximum size of a command. It is enough for the root shard's largest document plus the command's other fields, and
@@ -38,26 +40,28 @@ pub const APPLY_ENTRIES_MAX: usize = 256;
 /// the key-value engine's write buffer (memtable).
 pub const APPLY_BYTES_MAX: usize = 4 * MIB as usize;
 
-/// Number of entries that the log keeps even though the rows that they changed are on disk. A member can then catch up
-/// without a snapshot after a short absence.
+/// Number of entries that stay in the log although the rows that they changed are already on disk. With these entries,
+/// a member can catch up without a snapshot after a short absence.
 pub const ENTRIES_KEPT: u64 = 1_000;
 
 /// When the log entries in memory exceed this many bytes, the node flushes its rows to disk before `FLUSH_INTERVAL` is
-/// over, so that entries can be purged.
+/// over, so that entries can be purged (deleted from the log).
 pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 
+/// The copy of a shard is cancelled if the log entries that are kept for copies exceed this many times their budget.
+///
 /// While a shard's rows are copied to another member, the leader keeps the log entries that this member will need.
-/// These entries have their own memory budget, of the same size as the log's: by default [`LOG_BYTES_BEFORE_FLUSH`].
-/// Above that budget, a shard that is being copied accepts only commands that add no data. Above this many times the
-/// budget, the copy is given up.
+/// These entries have their own memory budget, by default [`LOG_BYTES_BEFORE_FLUSH`]. Above that budget, a shard that
+/// is being copied accepts only commands that add no data.
 pub const COPY_BUDGETS_MAX: u64 = 2;
 
 /// Bytes of one shard's entries that stay in memory while the log is opened. Older entries are read from disk when they
 /// are needed. The value is small, because a process with little memory must be able to start after a crash.
 pub(crate) const REPLAYED_BYTES_MAX: u64 = 4 * MIB;
 
-/// When the log has more files than this, the node purges, in all shards, every entry whose rows are on disk. The
-/// shards share the files, so an idle shard would otherwise keep old files from being deleted.
+/// When the log has more files than this, the node purges (deletes) every entry that it can, in all shards. An entry
+/// can be purged once the rows that it changed are on disk. Without this limit, an idle shard could keep old files from
+/// being deleted, because all shards use the same files.
 pub const LOG_FILES_MAX: usize = 8;
 
 /// Replaces [`LOG_FILES_MAX`] while disk space is short. It allows only the file being written and the one before.
@@ -76,8 +80,8 @@ pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
 /// Interval at which a node checks whether its rows must be flushed to disk.
 pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Number of log indexes to skip when one member continues alone after the others are lost. The lost members may have
-/// had further entries, and the gap must cover all of them. It is enough for a year at 30,000 commands a second.
+/// Number of log indexes to skip when one member continues alone after the others are lost. The lost members might have
+/// had further entries, whose indexes must not be used again. The gap covers a year at 30,000 commands a second.
 pub const RECOVERY_GAP: u64 = 1 << 40;
 
 /// Like [`RECOVERY_GAP`], for versions of maps and of bucket configurations. It is enough for one change a minute for
@@ -87,17 +91,17 @@ pub const RECOVERY_VERSION_GAP: u64 = 1 << 20;
 /// Like [`RECOVERY_GAP`], for ids of nodes and disks. Small, because people type these ids.
 pub const RECOVERY_ID_GAP: u64 = 1_000;
 
-/// A restore from a backup derives its first log index, epoch and version from the clock, with this many numbers per
-/// millisecond. No cluster uses numbers this fast, so no number is used twice. The indexes stay below 2^63 until the
-/// year 2248.
+/// A restore from a backup makes log indexes, epochs and versions jump ahead. Their new value is about this number
+/// times the Unix time in milliseconds. No cluster counts up that fast, so no number is used twice. The indexes stay
+/// below 2^63 until the year 2248.
 pub const RESTORE_NUMBERS_PER_MILLI: u64 = 1 << 20;
 
 /// A restore postpones scheduled deletions of KMS keys until at least this long after the restore. This is the shortest
 /// wait that a user can choose for such a deletion.
 pub const RESTORED_KEYS_KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// Maximum number of views (frozen states of a shard's rows) that a node keeps for backups. Beyond this, the view that
-/// was unused for longest is dropped.
+/// Maximum number of views (frozen states of a shard's rows) that a node keeps for backups. Beyond this, the least
+/// recently used view is dropped.
 pub const EXPORTS_MAX: usize = 64;
 
 /// Time without a read after which the view for a backup is dropped. Views must not stay forever, because they keep the
@@ -114,11 +118,11 @@ pub const HEARTBEAT: Duration = Duration::from_millis(500);
 /// Time between heartbeats if all members are in one process, where no message gets lost.
 pub const LOCAL_HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// A follower starts its election timer when a heartbeat is late by this time.
+/// A follower starts its election timer when a heartbeat is this much overdue.
 pub const HEARTBEAT_DELAY_MAX: Duration = Duration::from_millis(250);
 
-/// Shortest wait before an election. The wait starts [`ELECTION_MAX`] after the last heartbeat, when Raft's leader
-/// lease has run out.
+/// Shortest wait before an election. After the last heartbeat, a follower first lets [`ELECTION_MAX`] pass (Raft's
+/// leader lease). Only then does this wait begin.
 pub const ELECTION_MIN: Duration = Duration::from_millis(900);
 
 /// Longest wait before an election. Also the length of Raft's leader lease: the time after a heartbeat in which a
@@ -156,7 +160,7 @@ pub const RETRY_PAUSE_MAX: Duration = Duration::from_millis(200);
 /// shard, with the pauses between retries.
 pub const LEASE: Duration = Duration::from_secs(30);
 
-/// Interval at which a session renews its lease.
+/// Interval at which a process renews its session.
 pub const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Interval at which a session raises its blob floors in the shards.
@@ -168,8 +172,9 @@ pub const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval at which the leader of the root shard looks for expired sessions. Each check costs a round of heartbeats.
 pub const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Interval at which the leader of the root shard looks for abandoned bucket deletions, and for old seals that deleted
-/// buckets left in the shards. A deletion counts as abandoned if two checks in a row find it.
+/// Interval at which the leader of the root shard looks for abandoned bucket deletions. A deletion counts as abandoned
+/// if two checks in a row find it. The leader also looks for old marks (*seals*) that deleted buckets left in the
+/// shards.
 pub const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Maximum number of blob counters that one query returns.
@@ -190,16 +195,17 @@ pub const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// its maximum length.
 pub const REPORT_BYTES_MAX: usize = 256 * KIB as usize;
 
-/// Maximum number of places (positions in placement groups) in one list of a storage node's report, or of the answer to
-/// it. This is enough work for dozens of disks. The next report continues with the rest.
+/// A storage node's report and the answer to it contain lists of places (positions in placement groups). This is the
+/// maximum length of each list. A full list has enough work for dozens of disks. The next report continues with the
+/// rest.
 pub const REPORT_PLACES_MAX: usize = 1_024;
 
 /// Maximum number of nodes whose reports the leader of the root shard keeps. A cluster of this size has thousands of
 /// disks.
 pub const REPORTING_NODES_MAX: usize = 4_096;
 
-/// Maximum number of blobs that a storage node's report or the healer's summary lists as impossible to rebuild. Nobody
-/// would read a longer list.
+/// Maximum length of the list of blobs that cannot be rebuilt, in a storage node's report or in the healer's summary.
+/// Nobody would read a longer list.
 pub const STUCK_BLOBS_MAX: usize = 100;
 
 /// Maximum length of the message that explains why a blob cannot be rebuilt: about two lines of text.
@@ -215,10 +221,10 @@ pub const DIGEST_EVERY: u64 = 256;
 /// Number of recent running digests that a member remembers for the comparison.
 pub const DIGESTS_KEPT: usize = 64;
 
-/// Pause between attempts of a starting node to reach a majority.
+/// A starting node must announce its start to a majority of each of its shards. This is the pause between attempts.
 pub const HELLO_PAUSE: Duration = Duration::from_millis(200);
 
-/// Pause between attempts of a started node to reach its remaining peers.
+/// Pause between attempts to announce a start to the remaining peers, once a majority knows of it.
 pub const LATE_HELLO_PAUSE: Duration = Duration::from_secs(10);
 
 /// Longest wait of a starting node for one peer's answer.
@@ -227,15 +233,16 @@ pub const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait of a stopping node for its tasks.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 
-/// Number of attempts that a stopping node makes to hand the shards that it leads to other members. The second attempt
+/// A stopping node hands the leadership of its shards to other members. It makes this many attempts. The second attempt
 /// is needed if the chosen successor has stopped too.
 pub const HAND_OVER_ATTEMPTS_MAX: usize = 2;
 
 /// A member counts as stalled when one batch of entries takes this long to apply. A batch normally takes milliseconds.
-/// Short enough that a stalled leader is replaced within ten seconds (L1).
+/// Short enough that a stalled leader is replaced within ten seconds (invariant L1 in docs/architecture.md).
 pub const APPLY_STALL: Duration = Duration::from_secs(5);
 
-/// Interval at which a node checks whether it is still fit to lead its shards.
+/// Interval at which a node checks whether it should hand its shards to other leaders, because it is stalled or short
+/// of space.
 pub const FITNESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of data shards in a new cluster. Bucket ids are spread over them. The number is small because each shard runs
@@ -245,14 +252,15 @@ pub const DATA_SHARDS: u32 = 8;
 /// Number of voters per shard, if the cluster has enough nodes.
 pub const VOTERS_MAX: usize = 3;
 
-/// A learner may become a voter when it is at most this many entries behind. That many entries fit into one call.
+/// A learner (a member that receives the log but does not vote) is allowed to become a voter when it is at most this
+/// many entries behind. That many entries fit into one call.
 pub const VOTER_LAG_MAX: u64 = 1_000;
 
 /// Number of entries that writers may add at full speed while a member catches up after receiving a snapshot. After
 /// that, writers are slowed down. The number is enough for a burst of a few seconds.
 pub const CATCH_UP_BURST_ENTRIES: u64 = 10_000;
 
-/// Time without progress after which writers stop waiting for a member that catches up. The member may have failed.
+/// Writers stop waiting for a member to catch up if it makes no progress for this long. The member may have failed.
 pub const CATCH_UP_IDLE: Duration = Duration::from_secs(2);
 
 /// Time without a sign of life after which a voter is replaced. Longer than a restart, because the new voter needs a
@@ -272,15 +280,15 @@ pub const MOVES_MAX: usize = 2;
 /// This lets the elections that follow a failure finish first.
 pub const LEADERS_SETTLE: Duration = Duration::from_secs(30);
 
-/// Maximum encoded size of the command that registers a node or disk. This limit and the next two keep a storage node
-/// from making the list of nodes and disks too long for one message. The list must always fit, because revoked
-/// certificates are sent with it.
+/// Maximum encoded size of the command that registers a node or disk. The list of all nodes and disks must fit into one
+/// message, because processes learn of revoked certificates from that message. This limit and the next two keep a
+/// storage node from making the list too long.
 pub(crate) const REGISTRATION_BYTES_MAX: usize = 2 << 10;
 
-/// Disks that a storage node may register under its name. Removed disks do not count.
+/// Maximum number of disks that a storage node can register under its name. Removed disks do not count.
 pub const DISKS_PER_NAME_MAX: usize = 1_024;
 
-/// Largest id that a disk may ask for when it is not registered yet. Disks that are added later get higher ids, so
+/// Largest id that a new disk is allowed to ask for when it registers. Disks that are added later get higher ids, so
 /// enough higher ids must remain.
 pub(crate) const REQUESTED_DISK_ID_MAX: u64 = 1 << 48;
 
@@ -295,10 +303,10 @@ const _: () = assert!(
 const _: () = assert!(LEASE.as_secs() >= 3 * RENEW_INTERVAL.as_secs());
 const _: () = assert!(SILENCE_MAX.as_millis() > 2 * REPORT_INTERVAL.as_millis());
 
-/// By default, the feeds of a node may take its disk's size divided by this number.
+/// Default size limit for the feeds of a node, as a divisor of its disk's size: 10 means a tenth.
 pub(crate) const FEED_SHARE_OF_DISK: u64 = 10;
 
-/// Time between two checks of the space that feeds take. At 50,000 writes a second, they grow by about 15 MB a second.
+/// Time between two checks of the size of the feeds. At 50,000 writes a second, feeds grow by about 15 MB a second.
 pub(crate) const FEED_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Smallest size limit that an operator may set for the feeds of a node, in bytes. This is enough for about 200

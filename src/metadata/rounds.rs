@@ -81,7 +81,8 @@ impl<T: Clone + Send + 'static> Rounds<T> {
     }
 }
 
-/// Lets later callers start new rounds if a round panics or its task is stopped. The present callers get `None`.
+/// Cleans up if a round panics or its task is stopped: the waiting callers get `None`, and later callers can start new
+/// rounds.
 struct EndOfRounds<'a, T> {
     rounds: &'a Rounds<T>,
     is_regular: bool,
@@ -117,7 +118,7 @@ mod tests {
             let rounds = Rounds::new(context.tasks.clone(), move || {
                 let (gate, number) = (Arc::clone(&passed), counted.fetch_add(1, Ordering::Relaxed));
                 async move {
-                    gate.acquire().await.expect("the gate stays").forget();
+                    gate.acquire().await.expect("the semaphore is never closed").forget();
                     number
                 }
             });

@@ -1,4 +1,5 @@
-//! Appending to an object. The existing bytes stay where they are; the new bytes become one more run after them.
+//! Appending to an object. The existing bytes stay where they are. The new bytes are stored as a separate run (a list
+//! of blobs), which is added at the end.
 //!
 //! # Invariants
 //! The ETag, size and checksums describe the grown object (C1 in docs/architecture.md). They are computed from the
@@ -28,18 +29,20 @@ use crate::stage::{Measured, Staged, VerifiedChecksum};
 /// The parameters of an append, except for the bytes.
 #[derive(Clone, Debug)]
 pub struct AppendRequest {
-    /// The key for which the bytes were staged.
+    /// The key for which the bytes were *staged*: stored durably, but not yet published.
     pub key: ObjectKey,
     /// Condition on the existing object.
     pub precondition: Precondition,
     /// Offset of the new bytes. It must equal the object's present size.
     pub offset: u64,
-    /// Metadata for an object that this append creates. An existing object keeps its own.
+    /// Metadata for the object, if this append creates it. An existing object keeps its own.
     pub meta: ObjectMeta,
     /// The client's checksum of the new bytes, already verified.
     pub checksum: Option<VerifiedChecksum>,
-    /// The version for which the caller's rights were checked, or the default value if there was no object. An append
-    /// to any other version fails with [`ObjectError::VersionChanged`]. `None` allows every version.
+    /// The version for which the caller's rights were checked. An append to any other version fails with
+    /// [`ObjectError::VersionChanged`]. `Some(VersionOrder::default())` means that the object did not exist when the
+    /// rights were checked.
+    /// `None` allows every version.
     pub decided: Option<VersionOrder>,
 }
 
@@ -90,8 +93,8 @@ impl Objects {
         source: Option<&VersionRow>,
         staged: &Staged,
     ) -> Result<Appended, ObjectError> {
-        // The object was replaced by an encrypted one after our caller checked it. Plaintext appended to ciphertext
-        // would be unreadable, so the caller must check the request again.
+        // Our caller has checked that the object is not encrypted. If it is encrypted now, it was replaced after that
+        // check. Plaintext appended to ciphertext would be unreadable, so the caller must check the request again.
         if source.is_some_and(|source| source.meta.encryption.is_some()) {
             return Err(ObjectError::VersionChanged);
         }
@@ -143,8 +146,8 @@ fn etag_after_append(before: &ETag, measured: &Measured) -> ETag {
     ETag { kind: ETagKind::Composite, text }
 }
 
-/// Computes a checksum of the grown object from those of its pieces. Returns `None` unless the checksum is a CRC over
-/// all bytes and was also computed for the new bytes.
+/// Combines a checksum of the existing object with the same checksum of the new bytes. This works only for a CRC over
+/// all bytes. Returns `None` for other checksums, and if the new bytes lack this CRC.
 fn checksum_after_append(source: &Checksum, source_size: u64, part: &BodyFacts) -> Option<Checksum> {
     if source.kind != ChecksumType::FullObject {
         return None;

@@ -1,13 +1,16 @@
 //! Stores what replication delivers from another bucket: new versions, changes to versions, and removals of versions.
 //! Each of these is called an *arrival*.
 //!
+//! A version's bytes are first *staged*: stored durably, but not yet visible. A large version comes in several calls,
+//! and an internal multipart upload (the *arriving upload*) collects its parts.
+//!
 //! # Invariants
 //! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. An
 //! unencrypted body or part is checked against the CRC-64 that the source computed during the original upload. A large
-//! body without parts is sent in several pieces. The source has a CRC-64 only for the whole body, so the pieces are
-//! checked together, before they become a version.
+//! body that was uploaded in one PUT has no parts, so the sender cuts it into *pieces*. The source has a CRC-64 only
+//! for the whole body, so the pieces are checked together, before they become a version.
 //! # Crash
-//! Every call can be repeated. Staged bytes that an arrival does not use are orphans, and will be collected.
+//! Every call can be repeated. The garbage collector deletes staged bytes that no arrival has used.
 //! # Cancel safety
 //! Each command runs in a task of its own. Dropping a call loses only the reply.
 
@@ -35,8 +38,8 @@ use crate::stage::{StageTarget, Staged};
 pub struct Arrival {
     pub key: ObjectKey,
     pub sender: ArrivalSender,
-    /// Which versions the sender may write. The receiving cluster must decide this itself, and never take the value
-    /// from the sender's message.
+    /// Which versions the sender is allowed to write. The receiving cluster must decide this itself, and never take the
+    /// value from the sender's message.
     pub access: SenderAccess,
 }
 
@@ -50,9 +53,10 @@ pub struct ArrivingVersion {
 /// The stored bytes of an arriving version. They are used only if this bucket does not have the version yet.
 #[derive(Clone, Copy)]
 pub enum ArrivingBytes<'a> {
-    /// No bytes were sent. If this bucket lacks the version, the version is created only if it is a delete marker.
+    /// No bytes were sent. So a missing version cannot be created, unless it is a delete marker.
     Absent,
-    /// No bytes were sent, and only an existing version may be changed. Nothing is created, not even a delete marker.
+    /// No bytes were sent. The arrival can change an existing version. Nothing is created, not even a
+    /// delete marker.
     ChangeOnly,
     /// All bytes of a version without parts, from [`Objects::stage_stored`].
     Staged(&'a Staged),
@@ -124,8 +128,8 @@ impl Objects {
     }
 
     /// Checks a body that was sent in pieces: combines the CRC-64 values of the pieces, and compares the result with
-    /// the source's CRC-64 of the whole body. An incomplete upload passes this check, because the shard refuses it
-    /// afterwards.
+    /// the source's CRC-64 of the whole body. An incomplete upload is not checked here: the shard will refuse it
+    /// anyway.
     async fn check_pieces(&self, scope: &KeyScope, state: &VersionState, upload: UploadId) -> Result<(), ArrivalError> {
         let (None, Some(expected)) = (&state.parts, state.facts.crc64_xz) else { return Ok(()) };
         let pieces = self.all_parts(scope, upload, None).await?;
@@ -150,7 +154,7 @@ impl Objects {
         Ok(self.0.submit(scope, command, None).await?)
     }
 
-    /// Begins the arriving upload of a version, or finds the upload that an earlier attempt has left.
+    /// Begins the arriving upload of a version, or finds the unfinished upload of an earlier attempt.
     pub async fn begin_arriving_upload(
         &self,
         bucket: &BucketView,
@@ -175,6 +179,7 @@ impl Objects {
     ) -> Result<(), ArrivalError> {
         let ArrivingPart { order, upload, mut part } = part;
         check_bytes(&part.facts, staged)?;
+        // A piece comes without a checksum. Store the CRC-64 that was measured here, for `check_pieces` to combine.
         if part == PartState::piece(part.number, part.length) {
             part.facts.crc64_xz = Some(staged.measured().crc64_xz);
         }
@@ -185,7 +190,7 @@ impl Objects {
         Ok(())
     }
 
-    /// Ends an arriving upload, if it still exists. Its parts will be collected.
+    /// Ends an arriving upload, if it still exists. The garbage collector will delete its parts.
     pub async fn abort_arriving_upload(
         &self,
         bucket: &BucketView,
@@ -198,9 +203,9 @@ impl Objects {
         Ok(())
     }
 
-    /// Asks the shard to delete the removal row of a version. Call this once no other bucket holds the version, so that
-    /// the version cannot arrive again. The first call only marks the row, and a call at least an hour later deletes
-    /// it. Returns whether the row is gone.
+    /// Asks the shard to delete the removal row of a version. Call this only when no other bucket holds the version any
+    /// more. Until then, the row is needed to refuse late copies. The first call only marks the row, and a call at
+    /// least an hour later deletes it. Returns whether the row is gone.
     pub async fn forget_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<bool, ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, ..ForgetRemoval::default() };
@@ -230,8 +235,8 @@ impl Arrival {
     }
 }
 
-/// Compares staged bytes with the source's CRC-64. An encrypted body has no CRC-64 and is not checked here. Its
-/// segments are authenticated when a client reads them.
+/// Compares staged bytes with the source's CRC-64. An encrypted body has no CRC-64 and is not checked here. Damage to
+/// such a body is detected later, when it is decrypted for a client.
 fn check_bytes(facts: &BodyFacts, staged: &Staged) -> Result<(), ArrivalError> {
     match facts.crc64_xz {
         Some(expected) if expected != staged.measured().crc64_xz => Err(ArrivalError::BodyDamaged),
@@ -245,22 +250,22 @@ pub enum ArrivalError {
     #[error("newer replicators have replaced the sender")]
     OldEpoch,
     /// The sender must read the version again.
-    #[error("the arrival was sent too long ago, or the sender's clock is behind")]
+    #[error("the replicated change was sent too long ago, or the sender's clock is behind")]
     TooOld,
     /// The same arrival will be accepted later.
-    #[error("the arrival lies in the future: the sender's clock is ahead")]
+    #[error("the replicated change is dated in the future: the sender's clock is ahead")]
     TooEarly,
-    /// The bucket has a different version with this id, or a version that the sender may not change.
-    #[error("another version has this id")]
+    /// The bucket has a different version with this id, or a version that the sender is not allowed to change.
+    #[error("another version has this id, or the sender is not allowed to change the version")]
     Conflict,
     #[error("the version is locked, but the bucket has no object lock")]
     ObjectLockOff,
     #[error("versioning is not enabled for the bucket")]
     VersioningOff,
-    #[error("the arriving upload has ended")]
+    #[error("the upload that collects the parts of the replica has ended")]
     NoSuchUpload,
     /// The caller must abort the upload and begin again.
-    #[error("the arriving upload does not have exactly the parts of the version")]
+    #[error("the parts received for the replica differ from the parts of the version")]
     WrongParts,
     #[error("the state of the version contradicts itself or its body, or exceeds a limit")]
     Invalid,

@@ -17,8 +17,8 @@ pub struct BucketView {
     pub versioning: VersioningMode,
     pub exclusions: Option<Arc<VersioningExclusions>>,
     pub object_lock: bool,
-    /// Who sent the request, and which operation it is. The rows of the bucket's feed store these facts. Set only if
-    /// the bucket has a feed.
+    /// The sender of the request, and its operation. These facts are stored in the bucket's feed (its list of changes).
+    /// Set only if the bucket has a feed.
     pub requester: Option<Box<Requester>>,
 }
 

@@ -1,4 +1,4 @@
-//! Checksums as rows keep them, in clear text or encrypted.
+//! Converts checksums to and from the form in which metadata rows store them: in clear text, or encrypted (*sealed*).
 //!
 //! # Invariants
 //! The row of an encrypted body contains no checksum value in clear text, because checksums can reveal the plaintext

@@ -18,7 +18,8 @@ pub struct DeleteRequest {
     pub target: VersionSelector,
     /// Conditions on the present version.
     pub conditions: DeleteConditions,
-    /// Whether to delete a version that is under governance retention. The caller has checked the right to do so.
+    /// Whether to delete a version even if an object lock in governance mode protects it. The caller has checked the
+    /// right to do so.
     pub bypass_governance: bool,
     /// Owner of the delete marker, if one is written.
     pub owner: CanonicalId,

@@ -1,7 +1,7 @@
 //! Errors of the data path.
 //!
-//! A call that reads or changes the catalog fails with [`ObjectError`]. Storing a body fails with [`StageError`], and
-//! reading a body fails with [`StreamError`].
+//! A call that reads or changes the metadata (the *catalog*) fails with [`ObjectError`]. *Staging* a body (storing it
+//! before it is published) fails with [`StageError`], and reading a body fails with [`StreamError`].
 
 use std::error::Error;
 
@@ -17,9 +17,9 @@ pub enum ObjectError {
     /// The caller's `BucketView` is outdated, or the shard does not know the bucket.
     #[error("the bucket has changed since the request was authorised")]
     Bucket(#[source] BucketRefusal),
-    /// The version for which the request was authorised has since been replaced. The caller should authorise the
-    /// request again.
-    #[error("another version took the place of the one to change")]
+    /// The request was authorised for one version, but that version was replaced afterwards. The caller should
+    /// authorise the request again.
+    #[error("the version was replaced after the request was authorised")]
     VersionChanged,
     /// An object was to be copied onto itself, and was replaced after the caller had read it.
     #[error("the source changed since it was read")]
@@ -51,7 +51,7 @@ pub enum ObjectError {
     #[error("the append does not begin at the end of the object, which has {0} bytes")]
     InvalidWriteOffset(u64),
     /// The object has reached the maximum number of appends.
-    #[error("the object takes no more appends")]
+    #[error("the object has reached the maximum number of appends")]
     TooManyAppends,
 
     /// The key has no such upload.
@@ -72,10 +72,10 @@ pub enum ObjectError {
         size: u64,
     },
     /// The total size of the parts differs from the size that the client expects. Holds the total size in bytes.
-    #[error("the parts have {0} bytes in all, another size than expected")]
+    #[error("the parts have {0} bytes in all, which is not the expected size")]
     SizeMismatch(u64),
-    /// The checksum of the object differs from the one that the client expects. Holds the correct checksum, if there is
-    /// one of the same algorithm.
+    /// The checksum of the object differs from the one that the client expects. Holds the correct checksum, if the
+    /// object has one with the client's algorithm.
     #[error("the checksum of the parts is not the one expected")]
     BadDigest(Option<ObjectChecksum>),
     /// The object's composite checksum is made of the checksums of all parts, and this part has none.
@@ -90,7 +90,7 @@ pub enum ObjectError {
 
     /// The staged bytes cannot be published: their session has ended, or they were published before. The caller must
     /// stage the body again.
-    #[error("the stored bytes cannot be published any more; send them again")]
+    #[error("the uploaded bytes can no longer be added to an object; send them again")]
     StagedLost,
     /// The shard did not answer.
     #[error("could not ask the catalog")]
@@ -170,12 +170,12 @@ impl HasKind for ObjectError {
     }
 }
 
-/// Why a shard refuses a request because of the caller's `BucketView`: the bucket and configuration version under which
+/// Why a shard refuses the caller's `BucketView`. That view names the bucket and the configuration version under which
 /// the request was authorised. The caller should reload the bucket, authorise the request again, and retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BucketRefusal {
     /// The bucket has a newer configuration. Holds the version that the shard knows; there may be a still newer one.
-    #[error("the bucket has a newer configuration, {0}")]
+    #[error("the bucket's configuration has changed to version {0}")]
     Stale(ConfigVersion),
     /// The bucket was deleted or is being deleted. Holds the version of the configuration that began the deletion.
     #[error("the bucket was deleted or is being deleted, since configuration {0}")]
@@ -204,13 +204,14 @@ impl HasKind for BucketRefusal {
     }
 }
 
-/// Why a body was not staged. No part of the body is visible, and its stored fragments will be collected.
+/// Why a body was not staged. No part of the body is visible, and the garbage collector will delete its stored
+/// fragments.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum StageError<E: Error + 'static> {
     /// Reading the body from the client failed.
     #[error("could not read the body")]
     Body(#[source] E),
-    /// The body is longer than announced, or longer than any body may be. Holds the limit in bytes.
+    /// The body is longer than announced, or exceeds the maximum size of a body. Holds the limit in bytes.
     #[error("the body is longer than {0} bytes")]
     TooLong(u64),
     /// The body ended before its announced length.
@@ -250,7 +251,8 @@ impl<E: Error + 'static> From<BlobError> for StageError<E> {
 pub enum BlobError {
     #[error("too few disks are up to store a blob")]
     NoPlacement,
-    /// In every placement group that was tried, fewer fragments became durable than a blob needs (the write floor).
+    /// The blob stayed below the write floor in every placement group that was tried. The write floor is the number of
+    /// durable fragments that a blob needs.
     #[error("only {written} fragments became durable; at least {floor} are needed")]
     BelowFloor {
         /// Number of durable fragments.
@@ -258,7 +260,7 @@ pub enum BlobError {
         floor: u8,
     },
     /// The disks could not reserve memory for the fragments before the deadline.
-    #[error("the disks are busy and gave no room in time")]
+    #[error("the disks are busy: they had no free buffer memory before the deadline")]
     Busy,
     /// The placement groups could not be looked up.
     #[error("could not look up the placement groups")]
@@ -287,7 +289,7 @@ pub enum StreamError {
         /// Number of data fragments, `k`.
         needed: u8,
     },
-    /// The version was replaced, and its fragments were collected, while it was being read.
+    /// During the read, the version was replaced or deleted, and the garbage collector deleted its fragments.
     #[error("the version was replaced or deleted while it was read")]
     VersionGone,
     /// The catalog did not say where the bytes are.
@@ -301,7 +303,7 @@ pub enum StreamError {
     Sealed(#[source] Damaged),
     #[error("the process stopped before the bytes were read")]
     Stopped,
-    /// The manifest contradicts itself or the version.
+    /// The version's *manifest* (the description of where its bytes are stored) contradicts itself or the version.
     #[error("the manifest of the version is inconsistent")]
     Manifest,
 }

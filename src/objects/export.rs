@@ -1,8 +1,8 @@
 //! Reads versions for replication: the state and the stored bytes of a version, and digests of whole ranges of
 //! versions. The digests are used to compare two buckets.
 //!
-//! A bucket may lie in several shards. Some methods ask all the shards that they need. The others ask one shard, and
-//! return the position at which the caller must continue.
+//! A bucket may lie in several shards. Some methods here ask all the shards that they need. Other methods ask only one
+//! shard, and return the position at which the caller must continue.
 
 use std::ops::Range;
 
@@ -23,15 +23,15 @@ use crate::objects::{Objects, unexpected_answer};
 use crate::read::{OpenVersion, ReadRequest};
 
 impl Objects {
-    /// Returns the present state of each version, in the order of `versions`. The result also includes inline bodies,
-    /// up to a total of `inline_bytes` bytes.
+    /// Returns the present state of each version, in the order of `versions`. The result also includes small bodies
+    /// that are stored with the metadata, up to a total of `inline_bytes` bytes.
     pub async fn export(
         &self,
         bucket: &BucketView,
         versions: &[VersionName],
         mut inline_bytes: u64,
     ) -> Result<Vec<Exported>, ObjectError> {
-        // A shard stops answering at the first key that belongs to another shard. So sort the keys: then the keys of
+        // A shard's answer ends before the first key that belongs to another shard. So sort the keys: then the keys of
         // each shard are next to each other, and can share a query.
         let mut positions: Vec<usize> = (0..versions.len()).collect();
         positions.sort_by_key(|position| &versions[*position].key);
@@ -54,7 +54,7 @@ impl Objects {
         Ok(exported)
     }
 
-    /// Looks up a version in order to read its stored bytes from `offset` on, with [`OpenVersion::stream_stored`].
+    /// Looks up a version. [`OpenVersion::stream_stored`] can then read its stored bytes, starting at `offset`.
     pub async fn open_stored(
         &self,
         bucket: &BucketView,
@@ -84,9 +84,9 @@ impl Objects {
         index.iter().map(|part| rows.find(|row| row.number == part.number).ok_or(ObjectError::NoSuchVersion)).collect()
     }
 
-    /// Divides the versions after `from` into ranges of `chunk_versions` versions, and returns the digests of as many
-    /// ranges as one query yields. The last returned range may be shorter. To get more, call again with `from` set to
-    /// the end of that range, until the end of the bucket is reached.
+    /// Divides the versions after `from` into ranges of `chunk_versions` versions. Sends one query, and returns the
+    /// digests of the ranges that this query covers. The last returned range may be shorter. To get more, call again
+    /// with `from` set to the end of that range, until the end of the bucket is reached.
     pub async fn digest_chunks(
         &self,
         bucket: &BucketView,
@@ -102,7 +102,7 @@ impl Objects {
     }
 
     /// Returns one digest for each range of versions: `from` to `ends[0]`, `ends[0]` to `ends[1]`, and so on. The ends
-    /// must be ascending and above `from`. Takes one query for every 10,000 rows in the ranges.
+    /// must be ascending and above `from`. Sends one query for every 10,000 rows in the ranges.
     pub async fn digest_ranges(
         &self,
         bucket: &BucketView,
@@ -111,6 +111,8 @@ impl Objects {
         ends: &[VersionCursor],
     ) -> Result<Vec<RangeDigest>, ObjectError> {
         let mut done = Vec::with_capacity(ends.len());
+        // A query can stop in the middle of a range. `open` collects the partial digests until the range's end is
+        // reached.
         let mut open = RangeDigest { end: from.clone(), ..RangeDigest::default() };
         while done.len() < ends.len() {
             let asked = &ends[done.len()..ends.len().min(done.len() + ENTRIES_PER_QUERY_MAX)];
@@ -125,7 +127,8 @@ impl Objects {
         Ok(done)
     }
 
-    /// Returns the first page of the versions in `range`, each with its fingerprint.
+    /// Returns the first page of the versions in `range`, each with its *fingerprint*: a hash by which two buckets can
+    /// compare the version.
     pub async fn list_fingerprints(
         &self,
         bucket: &BucketView,
@@ -144,7 +147,8 @@ impl Objects {
         Ok(self.ask_at(bucket, &from.raw, query).await?)
     }
 
-    /// Returns one page of arriving uploads, beginning after `from`.
+    /// Returns one page of arriving uploads (unfinished transfers of large versions from another bucket), beginning
+    /// after `from`.
     pub async fn list_arriving_uploads(
         &self,
         bucket: &BucketView,

@@ -1,7 +1,8 @@
 //! The data path: stores request bodies as durable blobs, publishes them as object versions, and reads them back.
 //!
-//! Callers hold an [`Objects`]. To write, they call [`Objects::stage`] and then [`Objects::put`] or
-//! [`Objects::put_part`]; to read, [`Objects::open`] and then [`OpenVersion::stream`].
+//! Callers hold an [`Objects`]. To write, they first *stage* the body with [`Objects::stage`], which stores it without
+//! making it visible. They then publish it with [`Objects::put`] or [`Objects::put_part`]. To read, they call
+//! [`Objects::open`] and then [`OpenVersion::stream`].
 //!
 //! # Invariants
 //! The labels are those of docs/architecture.md. D2: a version is published only when each of its blobs has enough
@@ -9,8 +10,8 @@
 //! exists. D6: returned bytes were verified. E6: all bytes of one stream belong to one version.
 //!
 //! # Crash
-//! Blobs that were staged but never published are not referenced by any row. They are collected once their session has
-//! ended or has reported them as no longer in use ("resolved").
+//! Blobs that were staged but never published are not referenced by any row. The garbage collector deletes them when
+//! their session has ended, or when the session has reported that they are no longer in use ("resolved").
 //!
 //! # Limits
 //! See [`limits`]. Memory comes from two budgets ([`Settings`]): one for incoming bodies and one for reading ahead.

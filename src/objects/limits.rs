@@ -6,31 +6,31 @@ use cairn_catalog::limits::BLOBS_PER_RUN_MAX;
 use cairn_erasure::limits::BLOB_BYTES_MAX;
 use cairn_types::{GIB, KIB, MIB};
 
-/// Largest body of one PUT or part (S3).
+/// Largest body of one PUT or part, as in AWS S3.
 pub const BODY_BYTES_MAX: u64 = 5 * GIB;
 
 /// Default size up to which a body is stored inline, in the metadata. Its bytes are then part of the publish command.
-/// That costs one synced batch instead of `k + m` fragments.
+/// This saves writing and syncing a fragment on each disk of a group.
 pub const INLINE_BYTES_DEFAULT: u64 = 16 * KIB;
 
-/// Blob size while memory is scarce, which means that less than half of the memory for incoming bodies is free. Small
-/// enough that many bodies can each have two blobs in flight.
+/// Blob size while memory is scarce. Memory is *scarce* if less than half of the budget for incoming bodies is free.
+/// The size is small enough that many bodies can each have two blobs in flight.
 pub const BLOB_BYTES_SCARCE: u64 = 4 * MIB;
 
 /// Default memory for the stripes of incoming bodies. With it, 256 simultaneous uploads stay well under 1 GiB.
 pub const STAGE_BYTES_DEFAULT: u64 = 384 * MIB;
 
-/// Minimum memory for incoming bodies: two blobs of `BLOB_BYTES_SCARCE` in geometry 1+2, which needs three times a
-/// blob's size.
+/// Minimum memory for incoming bodies: two blobs of `BLOB_BYTES_SCARCE` in geometry 1+2. In that geometry, a blob needs
+/// three times its size in memory.
 pub const STAGE_BYTES_MIN: u64 = 6 * BLOB_BYTES_SCARCE;
 
-/// Length of a blob's *beginning*: its first bytes, for which memory is reserved before they arrive. Memory for the
+/// Length of a blob's *beginning*. Memory for these first bytes is reserved before they arrive. Memory for the
 /// rest is reserved only after the beginning has arrived. The length is rounded to whole stripes. A slow upload
 /// therefore holds only 384 KiB in geometry 4+2, including parity.
 pub const BEGINNING_BYTES: u64 = 256 * KIB;
 
-/// While memory is scarce, a blob is limited to the bytes that the client can send in this time, estimated from how
-/// fast the blob's beginning arrived. So a slow client does not hold memory that a fast one needs.
+/// While memory is scarce, a blob is limited to the bytes that the client can send in this time. The client's speed is
+/// measured on the blob's beginning. So a slow client does not hold memory that a fast one needs.
 pub const SCARCE_FILL_TIME: Duration = Duration::from_secs(1);
 
 /// While a blob is being filled, the upload checks at this interval whether memory has become scarce. If so, the blob
@@ -40,8 +40,8 @@ pub const SCARCE_LOOK_INTERVAL: Duration = Duration::from_secs(4);
 /// Default memory for reading ahead of clients.
 pub const READAHEAD_BYTES_DEFAULT: u64 = 256 * MIB;
 
-/// Size of a *stretch*: the bytes that are encoded together in one set of buffers. The buffers come from the pool, and
-/// are small enough to stay in the processor's cache.
+/// Size of a *stretch*: the bytes that are encoded together in one set of buffers. The buffers are reused, and are
+/// small enough to stay in the processor's cache.
 pub const STRETCH_BYTES: u64 = MIB;
 
 /// Blobs of one body in flight at once: one is synced while the next one is filled.
@@ -51,7 +51,7 @@ pub const BLOBS_IN_FLIGHT: usize = 2;
 /// are hashed directly.
 pub const MD5_TASK_BYTES_MIN: usize = 512 * KIB as usize;
 
-/// Number of bodies whose MD5 one task computes. The vector instructions hash `LANES` bodies at once, so a full task
+/// Number of bodies that one hashing task handles. The vector instructions hash `LANES` bodies at once, so a full task
 /// needs two passes.
 pub const BODIES_PER_HASHER: usize = 2 * cairn_md5::LANES;
 
@@ -62,16 +62,16 @@ pub const HASHERS_MAX: usize = 16;
 /// task's bodies together, takes about 0.2 ms.
 pub const HASHER_TURN_BYTES: usize = 32 * KIB as usize;
 
-/// How long a new upload waits for the memory to begin its first blob. After this time it fails with `Busy`. In this
-/// time, 256 earlier uploads can write their first blobs to slow disks and free their memory. The wait must end before
-/// the client gives up (60 s in the AWS SDKs).
+/// How long a new upload waits for the memory to begin its first blob. The upload then fails with `Busy`. The wait is
+/// long enough for 256 earlier uploads to write their first blobs to slow disks and free their memory. The wait must
+/// end before the client gives up (60 s in the AWS SDKs).
 pub const ADMISSION_WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// How long to wait for memory for the rest of a blob, once its beginning has arrived. If no memory becomes free in
 /// this time, the blob ends after its beginning.
 pub const REST_MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// A blob that waits for more memory already holds the memory for its beginning. All such blobs together may hold at
+/// While a blob waits for more memory, it keeps the memory for its beginning. All such blobs together may hold at
 /// most 1/N of the budget for incoming bodies, where N is this number. Beyond that, a blob ends after its beginning
 /// instead of waiting. If waiting blobs held all the memory, they would block each other.
 pub const WAITING_BEGINNINGS_PART: u64 = 4;
@@ -83,7 +83,7 @@ pub const ADMITTED_WAIT_MAX: Duration = Duration::from_secs(120);
 /// Longest wait for all disks of a group to reserve memory ("room") for their fragments. Then another group is tried.
 pub const RESERVE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Time limit for writing one blob, over all groups that are tried and including the waits for room.
+/// Time limit for writing one blob. It covers the attempts in all groups, and the waits for room.
 pub const BLOB_WRITE_MAX: Duration = Duration::from_secs(120);
 
 /// Time limit for one fragment to become durable.
@@ -92,27 +92,28 @@ pub const FRAGMENT_PUT_MAX: Duration = Duration::from_secs(30);
 /// Writing a blob is abandoned after it has failed in this many groups. Busy groups do not count.
 pub const GROUPS_TRIED_MAX: usize = 4;
 
-/// Once enough fragments are durable, the writer waits a little for the others: the median duration of the finished
-/// puts, multiplied by this factor.
+/// Once enough fragments are durable, the writer waits a little for the others. To get the length of this wait,
+/// multiply the median duration of the finished fragment writes by this factor.
 pub const REST_WAIT_MEDIANS: u32 = 4;
 
-/// Shortest wait for the remaining fragments, once enough are durable. With a shorter wait, a pause of the scheduler
-/// would leave blobs degraded.
+/// An upload's shortest wait for the remaining fragments, once enough are durable. With a shorter wait, even a brief
+/// delay of a thread would leave blobs with a missing fragment.
 pub const REST_WAIT_MIN: Duration = Duration::from_millis(20);
 
-/// Longest wait for the remaining fragments, once enough are durable.
+/// Longest wait for the remaining fragments, once enough are durable. Re-encoding always allows this much time, and
+/// fails if a disk is slower.
 pub const REST_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Time limit for one call to the catalog.
+/// Time limit for one call to a metadata shard.
 pub const CATALOG_CALL_MAX: Duration = Duration::from_secs(20);
 
-/// Pause before a command whose session was fenced is tried under the next session.
+/// If the session of a command was fenced, the command is sent again in a new session after this pause.
 pub const SESSION_PAUSE: Duration = Duration::from_millis(50);
 
-/// Interval at which every process looks up the placement map.
+/// Interval at which every process looks up the cluster map.
 pub const MAP_REFRESH: Duration = Duration::from_secs(2);
 
-/// Time limit for one lookup of the placement map.
+/// Time limit for one lookup of the cluster map.
 pub const MAP_CALL_MAX: Duration = Duration::from_secs(5);
 
 /// Keys of one DeleteObjects that are deleted at the same time.
@@ -130,19 +131,19 @@ pub const WINDOW_BYTES: u64 = MIB;
 /// Bytes of a window while the memory for downloads is used up. Every connection may hold one such window.
 pub const NARROW_WINDOW_BYTES: u64 = 128 * KIB;
 
-/// Windows that a read fetches ahead while memory is free. Otherwise a window is fetched only when the client asks for
-/// it.
+/// Number of windows that a read fetches ahead while memory is free. Without free memory, a window is fetched only when
+/// the client asks for it.
 pub const WINDOWS_AHEAD: usize = 3;
 
 /// Time limit for reading cells of one fragment.
 pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
 
-/// Minimum delay before a slow read is hedged by also reading other fragments. With a shorter delay, the extra reads
-/// cost more than they save.
+/// Minimum delay before a slow read is *hedged*: other fragments are read too, to compute the late data from them. With
+/// a shorter delay, the extra reads cost more than they save.
 pub const HEDGE_MIN: Duration = Duration::from_millis(10);
 
-/// How long a slow read may continue after other disks have already supplied the data. Long enough for a busy disk to
-/// answer, and short enough that a hanging disk does not collect many such reads.
+/// How long a slow read is allowed to continue after other disks have already supplied the data. Long enough for a busy
+/// disk to answer, and short enough that a hanging disk does not collect many such reads.
 pub const SURPLUS_READ_MAX: Duration = Duration::from_millis(250);
 
 /// Maximum delay before a slow read is hedged.
@@ -151,19 +152,21 @@ pub const HEDGE_MAX: Duration = Duration::from_secs(1);
 /// Latencies remembered for each disk, to decide when a read is late.
 pub const LATENCIES_KEPT: usize = 256;
 
-/// How long the remaining fragment writes of a blob may continue after the upload has stopped waiting for them. The
-/// wait is short, because these writes hold memory, and the blob is already durable.
+/// How long the remaining fragment writes of a blob may continue after the upload has stopped waiting for them. This
+/// time is short, because these writes hold memory, and the blob is already durable.
 pub const LATE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Length of the queue of suspect fragments that wait to be verified. A disk that lost many fragments fills the queue;
-/// the scrub finds the others.
+/// A fragment is *suspect* if a read found it missing or damaged. Suspect fragments wait in a queue until they are
+/// verified. This is the length of that queue. Fragments that do not fit are left to the scrub (the background check of
+/// all data).
 pub const LOST_QUEUED_MAX: usize = 1_024;
 
-/// Number of suspect fragments remembered as verified.
+/// Number of suspect fragments that are remembered, to avoid verifying them repeatedly.
 pub const LOST_SEEN_MAX: usize = 8_192;
 
-/// Minimum time between two verifications of the same suspect fragment. Until then, reads that began before the last
-/// verification may still report the same loss. A later report may be a new loss.
+/// Minimum time between two verifications of the same suspect fragment. If a read reports the fragment again during
+/// this time, that is probably the known loss: the read might have begun before the last verification. A later report
+/// might mean a new loss.
 pub const LOST_SEEN_FOR: Duration = Duration::from_secs(600);
 
 /// Time limit for a disk to read back one whole fragment.
@@ -176,7 +179,7 @@ pub const REENCODE_INTERVAL: Duration = Duration::from_secs(15);
 /// Number of blobs that are re-encoded at the same time. Each needs memory for a whole blob.
 pub const REENCODES_AT_ONCE: usize = 2;
 
-/// Number of runs per query during the search for outdated blobs.
+/// Number of runs per query during the search for blobs that must be re-encoded.
 pub const RUNS_PER_PAGE: u32 = 256;
 
 const _: () = assert!(LOST_QUEUED_MAX <= LOST_SEEN_MAX);

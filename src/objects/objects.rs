@@ -1,4 +1,5 @@
-//! The entry point of the data path, and the state that all of its operations share.
+//! The entry point of the data path (the code that stores and reads objects), and the state that its operations share.
+//! "The catalog" in this crate means the metadata in the shards.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ use crate::read::{Latencies, SuspectQueue, verify_suspects};
 use crate::settings::Settings;
 use crate::stage::{Hashers, HeldRun};
 
-/// Stages, publishes and reads objects; cheap to clone, clones share everything.
+/// Stages objects (stores their bytes without making them visible), publishes them and reads them. Cheap to clone:
+/// clones share everything.
 #[derive(Clone)]
 pub struct Objects(pub(crate) Arc<Core>);
 
@@ -31,6 +33,7 @@ pub(crate) struct Core {
     pub(crate) placement: PlacementView,
     pub(crate) settings: Settings,
     pub(crate) pool: BufferPool,
+    /// Memory for incoming bodies.
     pub(crate) stage_budget: ByteBudget,
     /// Limits how much of `stage_budget` may be held by bodies that are waiting for more memory.
     pub(crate) waiting_budget: ByteBudget,
@@ -41,9 +44,9 @@ pub(crate) struct Core {
 }
 
 impl Objects {
-    /// Creates the data path of a process. It writes under `session`. It reaches the disks through `services`, and
-    /// passes every new placement map to `services`. Two background tasks run until shutdown: one keeps the placement
-    /// map up to date, the other checks fragments that reads suspect to be lost.
+    /// Creates the data path of a process. The data path sends its commands in `session`. It reaches the disks through
+    /// `services`, and passes every new cluster map to `services`. Two background tasks run until shutdown: one keeps
+    /// the cluster map up to date, the other verifies fragments that a read has reported as missing or damaged.
     pub fn new(
         context: Context,
         session: WriterSession,
@@ -68,7 +71,7 @@ impl Objects {
             settings,
         });
         let follower = Arc::clone(&core);
-        core.context.tasks.spawn("placement map", OnExit::Report, async move {
+        core.context.tasks.spawn("cluster map", OnExit::Report, async move {
             follower.placement.follow(&follower.context).await;
         });
         core.context.tasks.spawn("lost fragments", OnExit::Report, verify_suspects(Arc::clone(&core), suspects));
@@ -89,7 +92,7 @@ impl Objects {
         self.0.session.client()
     }
 
-    /// Looks up the placement map now. For callers that just changed the map.
+    /// Looks up the cluster map now. Call this after changing the map, so that this process uses the new map at once.
     pub async fn refresh_placement(&self) -> Result<(), MetadataError> {
         self.0.placement.refresh(&self.0.context).await.map(drop)
     }
@@ -123,9 +126,9 @@ impl Core {
 
     /// Sends a command to the shard that owns the key, and returns the reply.
     ///
-    /// The command runs in a task of its own, so it completes even if the caller is dropped. `held` is the staged run
-    /// that the command publishes. The task keeps the run until the reply arrives: otherwise its blobs could be
-    /// collected while the command is still being committed.
+    /// The command runs in a task of its own, so it completes even if the caller is dropped. `held` is the run (list of
+    /// blobs) that the command publishes, if any. The task keeps the run until the reply arrives: otherwise the garbage
+    /// collector could delete its blobs while the command is still being committed.
     ///
     /// If the session ends before the command takes effect, a command without `held` is tried again under the next
     /// session. A command with `held` fails, because its blobs belong to the ended session.
@@ -135,7 +138,7 @@ impl Core {
         command: C,
         held: Option<Arc<HeldRun>>,
     ) -> impl Future<Output = Result<C::Reply, ObjectError>> {
-        // Converting here keeps the command, which may be large, out of the caller's future.
+        // The command can be large. Convert it before the `async` block, so that the returned `Future` stays small.
         let body = command.into_body();
         async move {
             let reply = self.submit_in_task(scope, body, held).await?;

@@ -1,11 +1,12 @@
 //! Finds and re-encodes blobs whose geometry or placement no longer suits the size of the cluster.
 //!
-//! An example: a server began with one disk and now has six. New blobs get geometry 4+2. The old ones have a single
-//! fragment each, until this task has replaced them. Not every change makes blobs outdated: blobs in 4+2 stay as they
-//! are when the target geometry becomes 8+4.
+//! An example: a server began with one disk and now has six. New blobs get geometry 4+2. The old blobs have a single
+//! fragment each, until the background task in this file replaces them. Not every change makes blobs outdated: blobs in
+//! 4+2 stay as they are when the target geometry becomes 8+4.
 //!
-//! Like all moving of data, the task pauses while more than a third of the disks are missing. It also pauses during an
-//! unfinished restore, with one exception: in a two-node cluster, it still spreads blobs over both nodes.
+//! The task pauses while more than a third of the disks are missing, like every task that moves data. It also pauses
+//! during an unfinished restore from a backup, with one exception: in a two-node cluster, it still spreads blobs over
+//! both nodes.
 //!
 //! # Crash
 //! No progress is stored. Each pass starts with the first blob that is still outdated.
@@ -36,7 +37,7 @@ impl Objects {
             let turn = || async {
                 objects.0.context.clock.sleep_about(REENCODE_INTERVAL).await;
                 if let Err(error) = objects.reencode_outdated().await {
-                    tracing::debug!(%error, "could not look for outdated blobs");
+                    tracing::debug!(%error, "could not look for blobs that need re-encoding");
                 }
             };
             while let Either::Right(()) = select(tasks.shutdown_requested(), turn()).await {}
@@ -53,7 +54,7 @@ impl Objects {
             return Ok(());
         }
         // While a restore is unfinished, re-encode only the urgent groups. The old blobs are not deleted during that
-        // time, so each new blob would take extra space that the restore may need.
+        // time, so each new blob would take extra space. The restore might need that space.
         if self.metadata().has_unfinished_restore(deadline).await? {
             outdated = urgent_groups(map);
         }
@@ -98,6 +99,7 @@ impl Objects {
         missing * MISSING_DISKS_MAX_DIVISOR <= disks().count()
     }
 
+    /// Returns all blobs of a run. A long run keeps further blobs in extra rows (pages), which need one query each.
     async fn blobs_of(&self, shard: ShardId, run: ListedRun) -> Result<Vec<BlobPlace>, MetadataError> {
         let mut blobs = run.blobs;
         for page in 1..=run.pages {
@@ -113,7 +115,7 @@ impl Objects {
         Ok(blobs)
     }
 
-    /// Re-encodes a blob, then pauses for as long as that took, to leave capacity for clients.
+    /// Re-encodes a blob, then pauses to leave capacity for clients. The pause is as long as the re-encoding.
     async fn reencode_gently(&self, label: Label, old: BlobPlace) {
         // Check again for each blob. `reencode_shard` checks only once per page of runs, and a single run may have
         // thousands of blobs.
@@ -125,15 +127,15 @@ impl Objects {
         match self.reencode(&label, &old).await {
             Ok(_) => metrics::counter!("cairn_reencoded_blobs_total").increment(1),
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => tracing::debug!(blob = %old.blob, %error, "a blob could not be encoded again yet"),
+            Err(error) => tracing::debug!(blob = %old.blob, %error, "could not re-encode a blob yet"),
         }
         clock.sleep(clock.now() - began).await;
     }
 }
 
 /// Returns the groups whose blobs must be re-encoded even during an unfinished restore. Only a two-node cluster has
-/// such groups. There, a node that was down does not become ready until it has a fragment of each blob that was written
-/// in its absence.
+/// such groups. While one of the two nodes is down, new blobs are stored only on the other node. The returning node
+/// does not report ready until these blobs are spread over both nodes.
 fn urgent_groups(map: &ClusterMap) -> BTreeSet<GroupId> {
     let urgent = map.groups.iter().filter(|group| map.target.needs_both_nodes() && map.could_be_safer(group));
     urgent.map(|group| group.id).collect()
@@ -156,6 +158,6 @@ mod tests {
         }
         assert_eq!(urgent_groups(&map), [GroupId(2)].into());
         map.target.geometry = Geometry::new(4, 2).unwrap();
-        assert!(urgent_groups(&map).is_empty(), "encoding a grown cluster again would fill its disks");
+        assert!(urgent_groups(&map).is_empty(), "re-encoding after the cluster grew would fill the disks");
     }
 }

@@ -1,8 +1,9 @@
-//! This process's copy of the placement map.
+//! This process's copy of the cluster map, which says which disks form each placement group.
 //!
 //! # Concurrency
 //! Readers get the current `PlacementTable` under a shared lock. A newer map replaces the whole table. Only one lookup
-//! of the map runs at a time. All callers that ask for a newer map during a lookup share the next lookup.
+//! of the map runs at a time. If callers ask for a newer map while a lookup is running, they wait until that lookup
+//! ends. They then share the next lookup.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -65,8 +66,9 @@ impl PlacementView {
         self.refresh_unless(context, |_| false).await
     }
 
-    /// Looks up the map because a disk refused `epoch` of a group as outdated. Returns whether a newer epoch is known
-    /// now. If many blobs are refused together, only the first call looks up the map, and the others use its result.
+    /// Returns whether `group` has a newer epoch than `epoch`. Looks up the map unless a newer epoch is known already,
+    /// and returns `false` if the lookup fails. Call this when a disk has refused a write because `epoch` was outdated,
+    /// or when a read has found too few fragments. Calls that arrive together share a lookup.
     pub(crate) async fn renew(&self, context: &Context, group: GroupId, epoch: Epoch) -> bool {
         let is_newer = |table: &PlacementTable| table.map().group(group).is_none_or(|group| group.epoch > epoch);
         match self.refresh_unless(context, is_newer).await {
@@ -82,12 +84,12 @@ impl PlacementView {
     pub(crate) async fn follow(&self, context: &Context) {
         let turn = || async {
             if let Err(error) = self.refresh(context).await {
-                tracing::debug!(%error, "could not look up the placement map");
+                tracing::debug!(%error, "could not look up the cluster map");
             }
             context.clock.sleep_about(MAP_REFRESH).await;
         };
-        // Shutdown also ends a lookup that is under way: it could wait long for a metadata node of this process that
-        // has already stopped.
+        // Shutdown also ends a lookup that is under way: this process's own metadata node might have stopped already,
+        // and the lookup would then wait for a long time.
         while let Either::Right(()) = select(context.tasks.shutdown_requested(), turn()).await {}
     }
 
@@ -113,6 +115,8 @@ impl PlacementView {
         if let Some(known) = self.known().filter(|known| enough(known)) {
             return Ok(known);
         }
+        // If a lookup began and ended while this call waited for the lock, its result is fresh enough. Otherwise start
+        // one.
         if last.number <= begun {
             let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
             let result = self.look_up(context).await;

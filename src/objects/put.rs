@@ -1,11 +1,12 @@
-//! Publishing: the step that makes an object visible.
+//! Publishing: the step that makes an object visible. Its bytes must already be *staged*: stored on the disks or, for a
+//! small object, ready to be sent in the command.
 //!
 //! # Invariants
 //! Every blob of the version has enough durable fragments (the write floor) before the command is sent. So the object
 //! survives a power failure right after the acknowledgement (D2 in docs/architecture.md).
 //! # Crash
-//! Before the command commits, the fragments are orphans and will be collected. After the commit, the version is
-//! visible and complete.
+//! If the command is never committed, no row references the fragments, and the garbage collector deletes them. After
+//! the commit, the version is visible and complete.
 //! # Cancel safety
 //! The command runs in a task of its own. Dropping the call loses only the reply.
 
@@ -62,7 +63,8 @@ impl Objects {
         self.0.submit(scope, command, staged.held()).await
     }
 
-    /// Replaces the metadata of a null version and keeps its bytes, for a CopyObject of an object onto itself.
+    /// Replaces the metadata of a null version (the version whose id is `null`) and keeps its bytes. CopyObject uses
+    /// this to copy an object onto itself.
     pub async fn replace_metadata(
         &self,
         bucket: &BucketView,

@@ -6,10 +6,10 @@
 //! # Invariants
 //! The new blob has the bytes of the old one, checked against the old digest (D6 in docs/architecture.md). The new blob
 //! is durable with all of its fragments before it replaces the old one (D7). Reads in progress continue: they read the
-//! old blob, or find the new one in the manifest.
+//! old blob, or find the new one in the version's list of blobs.
 //! # Crash
-//! Until the command commits, the new blob is an orphan and will be collected. After the commit, the old one is
-//! garbage.
+//! If the command `ReplaceBlob` is never committed, the garbage collector deletes the new blob. After the commit, it
+//! deletes the old one.
 
 use cairn_catalog::command::{KeyScope, ReplaceBlob};
 use cairn_catalog::reply::Refusal;
@@ -22,11 +22,11 @@ use crate::objects::Objects;
 
 impl Objects {
     /// Stores the bytes of a blob again, as a new blob in the target geometry. Then replaces the old blob with the new
-    /// one, if the run still references the old blob. `label` is the label of the run. Returns the location of the new
-    /// blob.
+    /// one, if the run still references the old blob. `label` names the bucket, object key and run that the blob
+    /// belongs to. Returns the location of the new blob.
     ///
     /// # Cancel safety
-    /// Dropping the call may leave an orphan, which is collected.
+    /// Dropping the call can leave a new blob that nothing references. The garbage collector deletes that blob.
     pub(crate) async fn reencode(&self, label: &Label, old: &BlobPlace) -> Result<BlobPlace, ReencodeError> {
         self.reencode_from(label, old, None).await
     }

@@ -19,7 +19,7 @@ pub struct Settings {
 /// Settings that do not fit together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SettingsError {
-    /// The inline limit is larger than a command may be.
+    /// A body as large as the inline limit would not fit into a command.
     #[error("the inline limit is {0} bytes; it must be at most {INLINE_BYTES_MAX}")]
     Inline(u64),
     /// The blob size is out of range.
@@ -31,8 +31,8 @@ pub enum SettingsError {
 }
 
 impl Settings {
-    /// Checks and returns settings, all in bytes: the largest inline body, the blob size, the memory for incoming
-    /// bodies, the memory for reading ahead.
+    /// Checks and returns settings, all in bytes: the largest inline body (one that is stored with the metadata), the
+    /// blob size, the memory for incoming bodies, the memory for reading ahead.
     pub fn new(
         inline_bytes: u64,
         blob_bytes: u64,

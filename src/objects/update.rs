@@ -15,8 +15,8 @@ pub struct UpdateRequest {
     pub target: VersionSelector,
     /// Changes that take effect together.
     pub changes: Vec<VersionChange>,
-    /// The version that the caller was allowed to change, if the permission depends on the version. The shard then
-    /// refuses to change any other version.
+    /// The version for which the request was authorised. Set only if the permission depends on the version. The shard
+    /// then refuses to change any other version.
     pub decided: Option<VersionOrder>,
 }
 

@@ -43,9 +43,9 @@ pub struct PlacementChoice<'a> {
 impl PlacementTable {
     /// Sorts the groups of `map` that may take new blobs. A group qualifies if all of these hold:
     ///
-    /// - it is not broken (see `ClusterMap::is_broken`);
+    /// - it has not permanently lost more disks than it has parity fragments (see `ClusterMap::is_broken`);
     /// - it has as many parity fragments as the target geometry, and no more data fragments;
-    /// - its kind of failure domain (disk, node or zone) is at least as large as the target's.
+    /// - it spreads its fragments at least as widely as the target requires (over disks, nodes or zones).
     ///
     /// A cluster of two nodes also has groups on a single node. These groups come last and are used while the other
     /// node is down.
@@ -76,11 +76,11 @@ impl PlacementTable {
     /// Chooses a group for a new blob. The order of preference is:
     ///
     /// 1. groups of the target geometry with all disks `up`;
-    /// 2. groups of a smaller geometry with all disks up, the widest geometry first;
-    /// 3. groups of the target geometry with enough disks up to reach the write floor, the most disks up first.
+    /// 2. groups of a smaller geometry with all disks up, those with the most data fragments first;
+    /// 3. groups of the target geometry that can still reach the write floor. The more disks are up, the better.
     ///
-    /// Among equally good groups, `random` picks two groups, and the one with more free space wins. `filled` returns
-    /// how full a disk is, in percent. A group is as full as its fullest disk.
+    /// Among equally good groups, two are picked at random (`random` is the seed), and the one with more free space
+    /// wins. `filled` returns how full a disk is, in percent. A group is as full as its fullest disk.
     ///
     /// Groups in `exclude` are never chosen: the caller has tried them already. Returns `None` if no group has enough
     /// disks up.

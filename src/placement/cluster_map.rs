@@ -32,7 +32,7 @@ record_enum! {
         1 => Active,
         /// The disk hands its fragments over to others and takes nothing new.
         2 => Draining,
-        /// A sync failed. The disk still serves verified reads, but accepts no writes until the root shard admits it
+        /// A sync failed. The disk still serves verified reads, but accepts no writes until an administrator admits it
         /// again.
         3 => Fenced,
         /// The disk will not come back. Its id is never used again.
@@ -46,7 +46,7 @@ record! {
         1 => pub id: DiskId,
         /// The node that the disk is mounted on.
         2 => pub node: NodeId,
-        /// The disk's size. It is only used to give larger disks more groups than smaller ones.
+        /// The disk's size. Its only purpose is to put a large disk into more groups than a small disk.
         3 => pub capacity_bytes: u64,
         4 => pub state: MappedDiskState,
     }
@@ -70,7 +70,8 @@ record! {
         /// The fragment index that identifies the place within its group.
         1 => pub index: u8,
         /// Disks that held the place before, newest first and without duplicates. They keep their fragments until the
-        /// place is whole. Disks that are gone stay in the list, to show that fragments may have been lost with them.
+        /// new disk has all of them. Disks that are gone stay in the list, to show that fragments may have been lost
+        /// with them.
         2 => pub former: Vec<DiskId>,
         /// The group's epoch at which the current disk was given the place.
         3 => pub since: Epoch,
@@ -102,8 +103,8 @@ impl PlacementGroup {
 }
 
 record! {
-    /// The best placement for new blobs. A blob gets a geometry with fewer fragments only while too few failure domains
-    /// are up for this one.
+    /// The best placement for new blobs. A new blob gets a smaller geometry only while the target geometry needs more
+    /// failure domains than are up.
     #[derive(Copy, Eq)]
     pub struct PlacementTarget without unknown {
         1 => pub geometry: Geometry,
@@ -122,9 +123,9 @@ record! {
         3 => pub disks: Vec<MappedDisk>,
         4 => pub groups: Vec<PlacementGroup>,
         5 => pub target: PlacementTarget,
-        /// New groups start with an epoch above this one. It is set when the metadata is restored from a backup. Groups
-        /// that were made after the backup are then forgotten, and new groups reuse their ids. But disks may still
-        /// remember the epochs of the forgotten groups, and would refuse lower ones.
+        /// New groups start with an epoch above this one. The field is set when the metadata is restored from a backup.
+        /// A restore forgets the groups that were made after the backup, so new groups reuse their ids. Disks might
+        /// still remember the epochs of the forgotten groups, and would refuse writes with lower epochs.
         6 => pub restored_epoch: Epoch,
     }
 }
@@ -147,8 +148,8 @@ impl ClusterMap {
         self.node(self.disk(disk)?.node)
     }
 
-    /// Returns the groups that have blobs or may get some. The other groups are empty leftovers from before the cluster
-    /// grew or lost disks. They no longer need disks.
+    /// Returns the groups that have blobs, and the groups that can still be chosen for new blobs. The other groups are
+    /// empty leftovers from before the cluster grew or lost disks. They no longer need disks.
     pub fn live_groups(&self, counts: &[GroupCount]) -> BTreeSet<GroupId> {
         let used = counts.iter().filter(|count| count.blobs > 0).map(|count| count.group);
         let usable = self.groups.iter().filter(|group| !self.is_broken(group) && !self.is_outdated(group));
@@ -169,7 +170,7 @@ impl ClusterMap {
         disk.state == MappedDiskState::Gone || node.is_none_or(|node| node.state == NodeState::Removed)
     }
 
-    /// Returns whether `disk` may take new fragments according to the map. The disk may still be down.
+    /// Returns whether the map allows `disk` to take new fragments. Such a disk might still be down.
     pub fn takes_writes(&self, disk: DiskId) -> bool {
         let Some(disk) = self.disk(disk) else { return false };
         let node = self.node(disk.node);

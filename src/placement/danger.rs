@@ -1,5 +1,6 @@
-//! Measures how close the cluster is to losing data. Counts blobs by the number of further fragment losses that they
-//! would survive, and decides which places to fill first.
+//! Measures how close the cluster is to losing data. Counts blobs by how many more fragments they can afford to lose.
+//! Also decides which places to fill first. A *place* is one position in a placement group, such as fragment 3 of group
+//! 17. To *fill* it is to write the fragments that its disk lacks.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,11 +19,11 @@ pub struct Danger {
     pub unreadable: u64,
     /// The number of endangered but readable blobs, by how many more fragments they can afford to lose.
     pub can_lose: BTreeMap<u8, u64>,
-    /// Places whose disks are up and lack fragments, or may lack some. The most endangered come first.
+    /// Places whose disks are up but might lack fragments. The most endangered come first.
     pub places: Vec<PlaceToFill>,
 }
 
-/// A place whose disk lacks fragments, or may lack some.
+/// A place whose disk might lack fragments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PlaceToFill {
     pub group: GroupId,
@@ -33,15 +34,16 @@ pub struct PlaceToFill {
     /// Number of fragments that the most endangered blob of this place can still afford to lose. Unreadable blobs are
     /// ignored.
     pub can_lose: u8,
-    /// Number of readable blobs whose fragment in this place may be lost. It is 0 if a former disk still has all the
-    /// fragments.
+    /// Number of readable blobs that might have lost their fragment in this place. It is 0 if a former disk still has
+    /// all the fragments.
     pub blobs: u64,
 }
 
 /// Counts the blobs in danger while some disks are `missing`. `counts` has the number of blobs per group, from all
 /// shards.
 ///
-/// While a lost place is being filled, all blobs of its group count as endangered, so the result is never too low.
+/// While a place is being rebuilt after the loss of its disk, all blobs of its group count as endangered, even those
+/// that are already rebuilt. So the result is never too low.
 /// Returns `None` if `counts` names a group that is not in the map, which means that the map is too old.
 pub fn danger(map: &ClusterMap, missing: &dyn Fn(DiskId) -> bool, counts: &[GroupCount]) -> Option<Danger> {
     let mut survey = Survey { map, missing, danger: Danger::default(), places: BTreeMap::new() };

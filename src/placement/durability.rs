@@ -17,9 +17,10 @@ pub struct DiskFailures {
 
 /// Returns how many times per year a placement group is expected to lose data.
 ///
-/// Data is lost when one of the `n` disks fails and `m` more fail before the rebuild is done. With the failure rate `λ`
-/// and the rebuild time `T`, the result is `n·λ · Π (n−i)·λ·T` for `i` from 1 to `m`. The formula assumes independent
-/// failures, so reality is worse. Use the result to compare geometries, not as a guarantee.
+/// Data is lost when one of the group's `n` disks fails and `m` more fail before the rebuild is done, where `m` is the
+/// number of parity fragments. With the failure rate `λ` and the rebuild time `T`, the result is `n·λ · Π (n−i)·λ·T`
+/// for `i` from 1 to `m`. The formula assumes independent failures, so reality is worse. Use the result to compare
+/// geometries, not as a guarantee.
 pub fn loss_per_year(geometry: Geometry, failures: DiskFailures) -> f64 {
     let (disks, rebuild_years) = (f64::from(geometry.fragments()), failures.rebuild_hours / (365.25 * 24.0));
     let further = (1..=geometry.parity()).map(|lost| (disks - f64::from(lost)) * failures.per_year * rebuild_years);

@@ -8,9 +8,8 @@ use crate::topology::{Topology, distinct};
 
 /// Returns the target geometry for a number of failure domains, or `None` for 0.
 ///
-/// With three or more domains, writes continue while any one domain is down. 4+2 takes as much space as 2+1 but
-/// survives the loss of any two domains. 8+4 takes the same space again and survives any four, but needs twelve
-/// domains.
+/// With three or more domains, writes continue while any one domain is down. Both 4+2 and 8+4 take 1.5 times the size
+/// of the data. 4+2 survives the loss of any two domains. 8+4 survives the loss of any four, but needs twelve domains.
 pub fn geometry_of(domains: usize) -> Option<Geometry> {
     let (data, parity) = match domains {
         0 => return None,
@@ -24,8 +23,8 @@ pub fn geometry_of(domains: usize) -> Option<Geometry> {
     Some(Geometry::new(data, parity).expect("within the bounds of a geometry"))
 }
 
-/// Lists the fallback geometries that are used while too few domains are up for `target`, best first. They have the
-/// same parity, so their blobs survive as many losses.
+/// Lists the fallback geometries, best first. They are used while `target` needs more domains than are up. They have
+/// the same parity as `target`, so their blobs survive the same number of losses.
 pub fn smaller_geometries(target: Geometry) -> Vec<Geometry> {
     // For 8+4, skip the geometries with 7, 5 and 3 data fragments. Their groups would enlarge the map and save little
     // disk space.
@@ -68,10 +67,10 @@ pub(crate) fn next_target(map: &ClusterMap) -> Option<PlacementTarget> {
 }
 
 impl ClusterMap {
-    /// Returns whether the cluster could store the group's blobs more safely. This is the case if the group has fewer
-    /// than two parity fragments and the target has more, or if the group is on a single node and the target spans
-    /// several. Such blobs come from a smaller cluster, or were written while a node was down. They count as below full
-    /// redundancy.
+    /// Returns whether the cluster could store the group's blobs more safely. There are two cases. In the first, the
+    /// group has 0 or 1 parity fragments, and the target has more than the group. In the second, the group is on a
+    /// single node, and the target spans several nodes. Such blobs come from a smaller cluster, or were written while a
+    /// node was down. They count as below full redundancy.
     pub fn could_be_safer(&self, group: &PlacementGroup) -> bool {
         let parity = group.geometry.parity();
         let is_on_one_node = group.domain == FailureDomain::Disk && self.target.domain > FailureDomain::Disk;
@@ -86,6 +85,8 @@ impl ClusterMap {
     /// little.
     pub fn is_outdated(&self, group: &PlacementGroup) -> bool {
         let (old, new) = (group.geometry, self.target.geometry);
+        // The space that a geometry needs is `fragments / data`, for example 6 / 4 for 4 + 2. The old and the new
+        // fraction are compared by cross-multiplying, to stay with integers.
         let space = |of: Geometry, per: Geometry| u32::from(of.fragments()) * u32::from(per.data());
         let wastes_space = 3 * space(old, new) >= 4 * space(new, old);
         let demands_more = old.fragments() > new.fragments() || group.domain > self.target.domain;

@@ -1,7 +1,7 @@
 //! Builds the placement groups of one geometry.
 //!
-//! A new group is put together disk by disk. Each time, the candidates are the disks in domains that the group does not
-//! use yet. The best candidate is chosen by these criteria, in this order:
+//! A new group is put together disk by disk. Each time, the candidates are the disks in failure domains that the group
+//! does not use yet. The best candidate is chosen by these criteria, in this order:
 //!
 //! 1. its zone has the fewest disks in the group;
 //! 2. it is in the fewest new groups relative to its capacity;
@@ -10,8 +10,8 @@
 //! 4. a pseudorandom number.
 //!
 //! Spreading over zones has priority over balancing by capacity. As a result, a small zone may fill up early, but an
-//! operator will notice that. The alternative is worse: if a zone with too many fragments of a blob fails, the blob
-//! becomes unreadable.
+//! operator will notice that. The alternative is worse: one zone could hold so many fragments of a blob that the zone's
+//! failure makes the blob unreadable.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ use crate::topology::{Index, Topology};
 pub(crate) enum GeometryRole {
     /// The geometry for new blobs.
     Target,
-    /// A geometry that takes writes only while too few domains are up for the target.
+    /// A geometry that takes writes only while the target geometry needs more domains than are up.
     Smaller,
 }
 
@@ -36,12 +36,13 @@ pub(crate) struct GroupBuilder<'a> {
     topology: &'a Topology,
     geometry: Geometry,
     role: GeometryRole,
-    /// The most disks of a group that one zone has to hold, even with the best possible spread (see
-    /// [`Topology::crowding`]). `loads`, `data_loads` and `shared` count only groups with this best spread, because the
-    /// other groups get blobs only while zones are down.
+    /// Suppose that a group is spread over the zones as evenly as possible. This is the largest number of its disks in
+    /// one zone (see [`Topology::crowding`]). For example, 2 for six disks in three equal zones. `loads`, `data_loads`
+    /// and `shared` count only groups with this best spread, because the other groups get blobs only while zones are
+    /// down.
     crowding_min: usize,
     /// For each disk, the number of new groups it is in. Existing groups are ignored, because the planner balances them
-    /// by moving their places. The new groups must therefore be balanced on their own.
+    /// separately, by moving their places to other disks. The new groups must therefore be balanced on their own.
     loads: Vec<u64>,
     /// For each disk, the number of new groups in which it holds data and not parity.
     data_loads: Vec<u64>,
@@ -110,9 +111,9 @@ impl<'a> GroupBuilder<'a> {
         (self.role == GeometryRole::Smaller && enough && zone < self.topology.zone_count).then_some(zone)
     }
 
-    /// Builds a group for each combination of domains that has none, unless there are too many combinations. Stops when
-    /// `wanted` groups exist. Some combinations may then still lack a group, because several existing groups share one
-    /// combination. The planner later moves places of those groups to the combinations that lack one.
+    /// Builds a group for each combination of domains that lacks one. Does nothing if there are too many combinations.
+    /// Stops when `wanted` groups exist. Some combinations may then still lack a group, because several existing groups
+    /// share one combination. The planner later moves places of those groups to the combinations that lack one.
     fn cover_all_domain_sets(&mut self, fragments: usize, wanted: u64) {
         let domains = self.topology.domains.len();
         if Combinations::count_of(domains, fragments) > SMALLER_GROUPS_MIN {
@@ -149,6 +150,7 @@ impl<'a> GroupBuilder<'a> {
         let mut set: Vec<Index> = Vec::with_capacity(fragments);
         let mut taken = vec![false; self.topology.domains.len()];
         let mut in_zone = vec![0; self.topology.zone_count];
+        // For each disk, how often it shares a new group with the disks in `set` (criterion 3).
         let mut beside = vec![0; disks];
         while set.len() < fragments {
             let free = (0..disks).filter(|index| !taken[self.topology.slots[*index].domain] && allowed(*index));
@@ -167,8 +169,8 @@ impl<'a> GroupBuilder<'a> {
         set
     }
 
-    /// Adds a group of the disks in `set`. The disks that hold data in the fewest groups get the data fragments, which
-    /// spreads reads over all disks.
+    /// Adds a group of the disks in `set`. The data fragments go to those disks that have the fewest data places so
+    /// far; the other disks get parity. This spreads reads over all disks.
     fn add_group(&mut self, mut set: Vec<Index>) {
         set.sort_by_key(|index| (self.relative_load(*index, self.data_loads[*index]), self.chance(*index)));
         self.made.push(set.iter().map(|index| self.topology.slots[*index].id).collect());

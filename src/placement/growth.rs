@@ -9,9 +9,9 @@ use crate::topology::Topology;
 
 /// An addition to the cluster map.
 ///
-/// The process that proposes the change computes the growth and puts the result into the command. The members of the
-/// root shard must not compute it while they apply the command: members that run different releases might build
-/// different groups from the same map.
+/// The process that proposes the change computes this value and puts it into the command. The members of the root shard
+/// must not compute the value while they apply the command: members that run different releases might build different
+/// groups from the same map.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Growth {
     /// The best placement for new blobs from now on.

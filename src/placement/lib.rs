@@ -2,12 +2,12 @@
 //! other disks, and which shard holds a key.
 //!
 //! # Invariants
-//! P1: the disks of a group are in distinct failure domains. Each group says whether its domains are disks, nodes or
-//! zones. Groups are never removed, and a given group id and epoch always refer to the same disks. Building groups is
-//! deterministic: from the same map, every machine builds the same groups.
+//! The disks of a group are in distinct failure domains (P1 in docs/architecture.md). Each group says whether its
+//! domains are disks, nodes or zones. Groups are never removed, and a given group id and epoch always refer to the same
+//! disks. Building groups is deterministic: from the same map, every machine builds the same groups.
 //!
 //! # Limits
-//! [`limits`]: groups per disk and per geometry, how full the planner makes a disk.
+//! [`limits`]: groups per disk and per geometry, and how full a disk may get when places are moved to it.
 //!
 //! # Not here
 //! Deciding whether a disk is up (`cairn-rpc`, `cairn-objects`), moving the fragments of a group (`cairn-repair`),

@@ -1,37 +1,39 @@
-//! Limits on the number of placement groups, and the planner's thresholds for filling and balancing disks.
+//! Limits on the number of placement groups, and thresholds for the *planner*, which decides what data moves between
+//! disks. A *smaller geometry* is a fallback with fewer data fragments than the target geometry.
 
-/// Approximate number of groups of the target geometry per disk. With 64, up to 64 × (k + m − 1) other disks share the
-/// work of rebuilding a dead disk. Also, each place holds about 1/64 of a disk's data. Places of that size are small
-/// enough to balance all disks to within 5 % of their capacity, even disks of a quarter of the usual size.
+/// Each disk is in about this many groups of the target geometry. With 64 groups of 4 + 2, up to 64 × 5
+/// other disks share the work of rebuilding a dead disk. Also, each place holds about 1/64 of a disk's data. By moving
+/// places of that size, the planner can keep the disks' fill levels within 5 % of each other, even if some disks have a
+/// quarter of the usual size.
 pub const GROUPS_PER_DISK: u64 = 64;
 
 /// Approximate number of groups per disk for each smaller geometry. A few are enough, because they take writes only
-/// while domains are down.
+/// while failure domains are down.
 pub const SMALLER_GROUPS_PER_DISK: u64 = 4;
 
-/// Minimum number of groups for each smaller geometry. A small cluster may have no more combinations of failure domains
-/// than this number. In that case, every combination gets one group instead. Then, whenever enough domains are up, some
-/// group has all of its disks up.
+/// Minimum number of groups for each smaller geometry. A small cluster gets one group for each combination of failure
+/// domains instead. For example, 2 + 2 needs four nodes, and there are only 15 ways to choose four of six nodes. So
+/// whenever enough domains are up, some group has all of its disks up.
 pub const SMALLER_GROUPS_MIN: u64 = 256;
 
 /// Maximum number of groups that are built for one geometry. A group takes about 60 bytes in the map, which every
 /// gateway holds.
 pub const GROUPS_PER_GEOMETRY_MAX: u64 = 8192;
 
-/// Number of random groups to look at before searching all groups for one whose disks are all up.
+/// A new blob needs a group whose disks are all up. This many random groups are tried before all groups are searched.
 pub(crate) const RANDOM_TRIES: u64 = 8;
 
 /// The planner moves data onto a disk only up to this fraction of its capacity. The rest is for new blobs and for
 /// compaction.
 pub const FILLED_MAX: f64 = 0.95;
 
-/// Two disks are evened out if their fill levels differ by more than this. 0.01 is one percent of the capacity. On a
-/// full disk, the planner's estimates are not more exact than that. With a lower threshold, it would move data forever
-/// because of its own estimation errors.
+/// Two disks are evened out if their fill levels differ by more than this. 0.01 is one percent of the capacity. For a
+/// full disk, the planner's estimates can be wrong by about this much. With a lower threshold, the planner would move
+/// data forever because of its own estimation errors.
 pub const UNEVEN_MIN: f64 = 0.01;
 
-/// The threshold for nearly empty disks: they are evened out when they differ by this fraction of the fuller disk's
-/// data. So a new disk gets its share even in a cluster that is less than one percent full.
+/// `UNEVEN_MIN` is too coarse for nearly empty disks. They are evened out when their fill levels differ by this
+/// fraction of the higher level. So a new disk gets its share even in a cluster that is less than one percent full.
 pub const UNEVEN_SHARE_MIN: f64 = 0.1;
 
 /// Nearly empty disks must also differ by this many bytes. Smaller differences arise from a few blobs by chance.

@@ -6,9 +6,11 @@
 //! older ones are still read from disk 4 until disk 9 has them all.
 //!
 //! # Invariants
-//! P2: each change of a group's disks raises the group's epoch. P3: a former disk is forgotten only when the place is
-//! whole. This also holds for disks that are gone: an administrator may admit such a disk again, and then its fragments
-//! are back. The check after a restore is the only exception ([`ClusterMap::mend_broken_group`]).
+//! Each change of a group's disks raises the group's epoch (P2 in docs/architecture.md). A former disk is forgotten
+//! only when the new disk has all fragments of the place (P3). Even a former disk that is *gone* (removed from the
+//! cluster) is remembered: an administrator may admit such a disk again, and then its fragments are back. Only one
+//! function forgets former disks earlier: [`ClusterMap::mend_broken_group`], which corrects a map that was restored
+//! from a backup.
 
 use cairn_types::planted::Bug;
 use cairn_types::{DiskId, Epoch, FragmentIndex, FragmentSet, GroupId};
@@ -55,15 +57,15 @@ impl PlacementGroup {
         self.filling.iter().find(|filling| filling.index == index.get())
     }
 
-    /// Returns how many places may be filled at the same time. Within this limit, the remaining places still hold `k`
-    /// fragments of each blob, even if all the new disks fail. For a group without parity the limit is 1, so that its
-    /// only place can move.
+    /// Returns how many places the group is allowed to fill at the same time. Within this limit, the remaining places
+    /// still hold enough fragments to read each blob, even if all the new disks fail. For a group without parity the
+    /// limit is 1, so that its only place can move.
     pub fn filling_max(&self) -> usize {
         usize::from(self.geometry.parity().max(1))
     }
 
-    /// Returns the disks that may have fragment `index` of a blob, the likeliest first. `written` is the group's epoch
-    /// when the blob was written. An older blob is likelier to be on a former disk.
+    /// Returns the disks that might have fragment `index` of a blob, the likeliest first. `written` is the group's
+    /// epoch when the blob was written. An older blob is likelier to be on a former disk.
     pub fn holders(&self, index: FragmentIndex, written: Epoch) -> Vec<DiskId> {
         let present = self.disks.get(usize::from(index.get())).copied();
         let Some(filling) = self.filling_of(index) else { return present.into_iter().collect() };
@@ -102,12 +104,12 @@ impl ClusterMap {
         found.is_ok_and(|index| change(&mut self.groups[index]))
     }
 
-    /// Returns the places of a group whose fragments may be lost, if the disks that are gone and those that are
-    /// `missing` do not come back.
+    /// Returns the places of a group that might have lost fragments. Assumes that removed (gone) disks and `missing`
+    /// disks never come back.
     ///
     /// A place that is being filled counts as lost as soon as any former disk is missing or gone: that disk may have
-    /// had the only copy of a fragment. So the result may name a place that is nearly whole, but never leaves out a
-    /// lost one.
+    /// had the only copy of a fragment. So the result can include a place whose new disk already has nearly all
+    /// fragments. But the result never leaves out a lost place.
     pub fn lost_places(&self, group: &PlacementGroup, missing: &dyn Fn(DiskId) -> bool) -> FragmentSet {
         let is_absent = |disk: &DiskId| missing(*disk) || self.is_gone(*disk);
         let is_lost = |index: FragmentIndex, disk: &DiskId| {
@@ -117,8 +119,8 @@ impl ClusterMap {
         places.filter(|(index, disk)| is_lost(*index, disk)).map(|(index, _)| index).collect()
     }
 
-    /// Returns whether the group has permanently lost more places than it has parity fragments. Some of its blobs can
-    /// never be rebuilt, so the group takes no new ones.
+    /// Returns whether the group has permanently lost more places than it has parity fragments. Some blobs of such a
+    /// group can never be rebuilt, so the group takes no new blobs.
     ///
     /// For example, a group without parity is broken once its only disk is removed. If an administrator admits the disk
     /// again, the group takes blobs again.
@@ -206,7 +208,7 @@ mod tests {
         map.move_places(&[PlaceMove { group: GroupId(17), index: index(2), to: DiskId(9) }]);
         assert_eq!(lost(&map, &[]), [0; 0], "disk 3 still has the fragments");
         assert_eq!(lost(&map, &[3]), [2]);
-        assert_eq!(lost(&map, &[9]), [2], "blobs written since are only on disk 9");
+        assert_eq!(lost(&map, &[9]), [2], "blobs written after the move are only on disk 9");
         assert!(map.finish_place(GroupId(17), index(2), Epoch(2)));
         assert_eq!(lost(&map, &[3]), [0; 0]);
     }

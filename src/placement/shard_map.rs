@@ -32,6 +32,7 @@ impl ShardRange {
     pub fn touches(&self, bucket: BucketId) -> bool {
         let ends_before = self.end.as_ref().is_some_and(|end| compare(bucket, b"", end).is_ge());
         let starts_after = self.start[..] >= after(bucket)[..];
+        // `after` wraps to 0 for the highest bucket id, so `starts_after` means nothing for that bucket.
         !ends_before && (!starts_after || bucket == BucketId(u64::MAX))
     }
 
@@ -97,8 +98,8 @@ impl ShardMap {
         self.shards.get(index).filter(|shard| shard.range.contains(bucket, key))
     }
 
-    /// Lists the shards that hold keys of `bucket` from the key `from` on, in order. A LIST asks them one after the
-    /// other.
+    /// Lists the shards that hold keys of `bucket`, in order, starting at the key `from`. A LIST asks them one after
+    /// the other.
     pub fn shards_from(&self, bucket: BucketId, from: &[u8]) -> impl Iterator<Item = &ShardInfo> {
         let first = self.index_for(bucket, from).unwrap_or(0);
         self.shards[first..].iter().take_while(move |shard| shard.range.touches(bucket))
@@ -122,8 +123,8 @@ impl ShardMap {
         self.shard(id).map(|shard| shard.members.as_slice())
     }
 
-    /// Returns whether every position is in exactly one range (invariant E4), and all shard ids, including the root
-    /// shard's, are distinct.
+    /// Returns whether every position is in exactly one range (E4 in docs/architecture.md), and all shard ids,
+    /// including the root shard's, are distinct.
     pub fn is_partition(&self) -> bool {
         let joins = |pair: &[ShardInfo]| pair[0].range.end.as_ref() == Some(&pair[1].range.start);
         let is_range = |shard: &ShardInfo| shard.range.end.as_ref().is_none_or(|end| shard.range.start < *end);

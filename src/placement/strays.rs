@@ -1,4 +1,4 @@
-//! Corrects a map that was restored from a backup, because places may have moved since the backup was taken.
+//! Corrects a map that was restored from a backup, because places may have moved after the backup was taken.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,8 @@ use cairn_types::{DiskId, Epoch, FragmentIndex, GroupId};
 
 use crate::cluster_map::{ClusterMap, FailureDomain, Filling, PlacementGroup};
 
-/// Counts the fragments that were found only on disks where the map does not expect them: by group, place and disk.
+/// Counts *stray* fragments by group, place and disk. A fragment is stray if it was found only on disks where the map
+/// does not expect it.
 #[derive(Default, Debug)]
 pub struct StrayFragments(BTreeMap<GroupId, BTreeMap<FragmentIndex, FragmentsByDisk>>);
 
@@ -18,14 +19,17 @@ impl StrayFragments {
     }
 
     /// Changes the map so that readers find the stray fragments. Each place goes to the disk that has most of the
-    /// place's stray fragments. If the group would then have two disks in one failure domain, it keeps all its old
-    /// disks instead. All other disks that may have fragments become former disks, even if they do not answer now
-    /// (invariant P3).
+    /// place's stray fragments. But if the group would then have two disks in one failure domain, no place of the group
+    /// moves.
+    ///
+    /// Whether or not a place moves, several disks might have its fragments. Those that do not get the place become its
+    /// former disks, even if they do not answer now (P3 in docs/architecture.md).
     pub fn put_on(&self, map: &mut ClusterMap) {
         for (id, places) in &self.0 {
             let Some(before) = map.group(*id) else { continue };
-            // Raise the epoch by two, so that it is above `since`. A filler assumes that a disk which got its place in
-            // the current epoch has no older blobs, but these disks do have some.
+            // The field `since` is the epoch in which a disk got its place. If that is the group's current epoch, a
+            // filler assumes that the disk has no blobs from earlier epochs. A disk with stray fragments does have such
+            // blobs, so `since` must be lower than the group's new epoch. That is why the epoch is raised twice.
             let since = before.epoch.next();
             let mut group = PlacementGroup { epoch: since.next(), ..before.clone() };
             for (index, found) in places {
@@ -53,12 +57,13 @@ impl StrayFragments {
 }
 
 impl ClusterMap {
-    /// Drops the disks that are gone from the former disks of a [broken](Self::is_broken) group. Call this if the group
-    /// has readable blobs although the map calls it broken. That shows that its data was moved off those disks after
-    /// the backup.
+    /// Makes a group forget each former disk that is gone, if the group is [broken](Self::is_broken).
     ///
-    /// The map then no longer shows that fragments may be lost, so the caller must record the missing fragments of each
-    /// blob. The places are still filled as usual.
+    /// A map from a backup can call a group broken (too many disks lost) although the data was moved off those disks
+    /// after the backup. A readable blob in the group shows that this has happened. Call this function if you find one.
+    ///
+    /// After this call, the map no longer shows that fragments might be lost, so the caller must record the missing
+    /// fragments of each blob. Filling the places goes on as usual.
     ///
     /// Does nothing in a cluster that was never restored. There, the map knows where all fragments are, and admitting
     /// a removed disk again may still save the group's other blobs.
@@ -74,7 +79,7 @@ impl ClusterMap {
     }
 }
 
-/// Returns whether the disks of the group are in distinct failure domains (P1).
+/// Returns whether the disks of the group are in distinct failure domains (P1 in docs/architecture.md).
 fn is_spread(map: &ClusterMap, group: &PlacementGroup) -> bool {
     let nodes = group.disks.iter().filter_map(|disk| map.node_of(*disk));
     let domains = match group.domain {
@@ -92,9 +97,9 @@ mod tests {
     use super::{ClusterMap, DiskId, FailureDomain, GroupId, PlacementGroup, StrayFragments};
     use crate::cluster_map::{MappedDisk, MappedNode};
 
-    /// Returns the disks that may have a place's fragments after the correction, the present disk first. The place was
-    /// on disk 10, and its fragment turns up on the disk `found`. The group's other place is on disk 20. Disks 20 and
-    /// 21 share a node.
+    /// Corrects the map, and returns the disks that might have a place's fragments. The disk that now has the place
+    /// comes first. The place was on disk 10, and its fragment turns up on the disk `found`. The group's other place is
+    /// on disk 20. Disks 20 and 21 share a node.
     fn holders_after(found: u64) -> Vec<u64> {
         let mut map = ClusterMap::default();
         for disk in [10, 20, 21, 30] {

@@ -79,6 +79,7 @@ impl Topology {
             domains[slot.zone].push(slot.domain);
         }
         let sizes: Vec<usize> = domains.into_iter().map(|list| distinct(list.into_iter()).len()).collect();
+        // Tests whether the group fits if each zone gets at most `limit` fragments, and each domain at most one.
         let holds = |limit: &usize| sizes.iter().map(|size| size.min(limit)).sum::<usize>() >= fragments;
         (1..fragments).find(holds).unwrap_or(fragments)
     }

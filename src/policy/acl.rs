@@ -1,4 +1,4 @@
-//! Access control lists, and the actions that their grants allow. `docs/formats/acl.md` describes the stored form.
+//! Access control lists (ACLs), and which actions each grant allows. `docs/formats/acl.md` describes the stored form.
 
 use cairn_types::CanonicalId;
 use cairn_types::record::record;
@@ -21,7 +21,7 @@ record! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AclError {
     /// S3: `InvalidRequest`.
-    #[error("an ACL has at most {ACL_GRANTS_MAX} grants")]
+    #[error("an ACL may have at most {ACL_GRANTS_MAX} grants")]
     TooManyGrants,
     /// S3: `InvalidArgument`.
     #[error("the canned ACL is for buckets, not for objects")]
@@ -52,8 +52,8 @@ impl Acl {
         Self { grants: vec![Grant::to_account(owner, Permission::FullControl)], ..Self::default() }
     }
 
-    /// Returns the ACL that `canned` stands for. For a bucket, the grants to the bucket's owner are left out, as in
-    /// S3: the owner has full control already.
+    /// Returns the grants of a canned (predefined) ACL such as `public-read`. On a bucket, `bucket-owner-read` and
+    /// `bucket-owner-full-control` add no grant, as in S3: the owner has full control already.
     ///
     /// # Errors
     /// Fails if `log-delivery-write` is applied to an object. It is valid only for buckets.
@@ -148,8 +148,8 @@ impl GrantScope {
 }
 
 impl Acl {
-    /// Returns how the ACL allows `action` to `principal`: directly, or through the principal's account. Returns `None`
-    /// if no grant allows the action.
+    /// Returns how the ACL gives `principal` the right to do `action`: directly, or through the principal's account.
+    /// Returns `None` if no grant allows the action.
     pub(crate) fn principal_match(
         &self,
         scope: GrantScope,

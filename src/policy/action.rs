@@ -1,4 +1,5 @@
-//! The actions that policies allow and deny: their table, sets of actions, and the names that statements use for them.
+//! Lists the actions that policies allow and deny, such as `s3:GetObject`. Also finds all actions that match a pattern
+//! such as `s3:List*`.
 
 use crate::pattern::Glob;
 
@@ -11,8 +12,8 @@ pub enum ActionScope {
     /// An object, or the key of an object that does not exist yet. The bucket's owner controls access, because the
     /// owner pays for all objects and may delete, lock and restore any of them.
     Object,
-    /// An object for which the object's owner controls access, not the bucket's owner. This applies to reading the
-    /// object, and to reading or changing its ACL and tags.
+    /// An object too. But here access is controlled by the object's owner instead of the bucket's owner. The actions of
+    /// this scope read the object, or read or change its ACL and tags.
     OwnedObject,
 }
 

@@ -1,4 +1,5 @@
-//! ARNs of buckets and objects.
+//! ARNs (Amazon Resource Names): the names by which policies refer to buckets and objects. An account can have a
+//! *namespace* of its own for bucket names, so two buckets can have the same name.
 
 use cairn_types::{BucketName, ObjectKey};
 
@@ -22,7 +23,7 @@ pub(crate) struct ResourceArns {
     is_prefix: bool,
 }
 
-/// The ARNs by which the statements of one policy may name a resource.
+/// The ARNs by which a policy can refer to one resource.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AcceptedArns<'a> {
     short: Option<&'a str>,
@@ -32,7 +33,7 @@ pub(crate) struct AcceptedArns<'a> {
 }
 
 impl ResourceArns {
-    /// Creates the ARN for actions on no particular bucket, such as listing all buckets.
+    /// Creates the ARN for actions that concern no particular bucket. An example is listing all buckets.
     pub(crate) fn of_account() -> Self {
         Self { short: format!("{S3_ARN}::*"), full: None, is_prefix: false }
     }
@@ -42,20 +43,20 @@ impl ResourceArns {
         Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full, is_prefix: false }
     }
 
-    /// Creates the prefix that the ARNs of all objects in a bucket share.
+    /// Creates the common prefix of the ARNs of all objects in a bucket.
     pub(crate) fn of_all_keys(bucket: BucketRef<'_>) -> Self {
         let Self { short, full, .. } = Self::new(bucket, None);
         Self { short: short + "/", full: full.map(|full| full + "/"), is_prefix: true }
     }
 
-    /// Returns the ARNs for the bucket's own policy and for policies of the bucket's account. In these policies, both
-    /// the short and the full form refer to this bucket.
+    /// Returns the ARNs that name the resource in the bucket's policy, and in policies of the bucket's account. In
+    /// these policies, both the short and the full form refer to this bucket.
     pub(crate) fn for_own_account(&self) -> AcceptedArns<'_> {
         AcceptedArns { short: Some(&self.short), full: self.full.as_deref(), is_prefix: self.is_prefix }
     }
 
-    /// Returns the ARNs for policies of other accounts. In these policies, the short form means a bucket in the shared
-    /// namespace.
+    /// Returns the ARNs that name the resource in policies of other accounts. In these policies, the short form means a
+    /// bucket in the shared namespace. So a bucket in another namespace must be named in the full form.
     pub(crate) fn for_other_accounts(&self) -> AcceptedArns<'_> {
         match &self.full {
             None => self.for_own_account(),

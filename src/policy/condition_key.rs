@@ -1,4 +1,5 @@
-//! All condition keys that a policy may name.
+//! All condition keys that are allowed in a policy. A condition key, such as `aws:SourceIp`, stands for a property of a
+//! request.
 //!
 //! # Invariants
 //! Each condition key in this module has a value whenever AWS would give it one. A policy with any other condition key
@@ -39,7 +40,7 @@ pub enum Fact {
     Delimiter,
     /// `max-keys` of a listing.
     MaxKeys,
-    /// The version that the request names.
+    /// The version id in the request.
     VersionId,
     SignatureVersion,
     /// Where the request carries its signature: in a header, in the URL or in a form.
@@ -48,7 +49,7 @@ pub enum Fact {
     SignatureAge,
     /// The value of `x-amz-content-sha256`, which tells how the signature covers the body.
     ContentSha256,
-    /// The object that a copy reads.
+    /// The source object of a copy.
     CopySource,
     /// A tag that the object has before the request.
     ExistingObjectTag,
@@ -56,25 +57,25 @@ pub enum Fact {
     RequestObjectTag,
     /// The keys of the tags that the request gives to the object.
     RequestObjectTagKeys,
-    /// The mode of the retention that the request sets.
+    /// The retention mode that is set by the request.
     LockMode,
-    /// The end of the retention that the request sets.
+    /// The retention's end date, as set by the request.
     LockRetainUntil,
-    /// The number of days until the retention that the request sets will end.
+    /// The number of days from now until `LockRetainUntil`.
     LockRemainingDays,
     /// Whether the request sets a legal hold.
     LegalHold,
-    /// The ARN of the encryption key that the request names.
+    /// The ARN of the encryption key that is named in the request.
     KmsKey,
     /// The value of a header. A presigned URL or a form can give the value in a parameter or field instead.
     Header(&'static str),
-    /// Information that no request to this server has, such as multi-factor authentication, a VPC or an AWS
+    /// Information that requests to Cairn never have. Examples are multi-factor authentication, a VPC and an AWS
     /// organisation. The condition key is always absent, as on AWS for a request without that information.
     AlwaysAbsent,
 }
 
-/// The name of each condition key in lower case. In a policy, a name that refers to one tag ([`Fact::has_tag`]) is
-/// followed by `/` and the tag's key.
+/// The name of each condition key in lower case. Some names refer to one tag ([`Fact::has_tag`]). A policy adds the
+/// tag's key to such a name, as in `s3:ExistingObjectTag/team`.
 const KEYS: &[(&str, Fact)] = &[
     ("aws:username", Fact::UserName),
     ("aws:userid", Fact::UserId),
@@ -179,7 +180,7 @@ impl ConditionKey {
         self.tag.as_deref()
     }
 
-    /// Returns prefix and name in lower case.
+    /// Returns the name in lower case and without a tag, for example `aws:sourceip`.
     pub(crate) fn name(&self) -> &'static str {
         self.name
     }

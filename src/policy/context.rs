@@ -69,8 +69,8 @@ impl<'a> Values<'a> {
     }
 }
 
-/// Provides the values of condition keys for one request. Only keys that a policy names are asked for, so an
-/// implementation may compute expensive values on demand.
+/// Provides the values of condition keys for one request. A decision asks only for the keys that appear in a policy. So
+/// an implementation can compute expensive values on demand.
 pub trait RequestContext {
     /// Returns the values of `key`, or [`Values::Absent`] if the request has none. This method is never called for the
     /// caller's name, id, ARN, account and type: those values are taken from the [`Principal`].

@@ -1,4 +1,5 @@
-//! Applies the object ownership of a bucket: which ACLs a request may set, and who owns a new object.
+//! Applies a bucket's Object Ownership setting. The setting decides which ACLs a request may set, and who owns a new
+//! object.
 
 use cairn_types::CanonicalId;
 use cairn_types::s3::{CannedAcl, Grantee, ObjectOwnership, Permission};

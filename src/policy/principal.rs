@@ -9,9 +9,9 @@ pub enum Principal {
     Anonymous,
     /// An account itself and not one of its users. The request is signed with one of the account's own access keys.
     Account {
-        /// The id that buckets and objects use for the account.
+        /// The account's id in the metadata of buckets and objects.
         id: CanonicalId,
-        /// The id that ARNs use for the account.
+        /// The account's id in ARNs.
         account: AccountId,
     },
     User {

@@ -1,4 +1,5 @@
-//! Recognises public policies and ACLs, and blocks them according to the bucket's public access block.
+//! Recognises public policies and ACLs, which give access to everybody. A bucket's *public access block* is the S3
+//! setting that refuses or ignores them.
 
 use cairn_types::s3::PublicAccessBlock;
 
@@ -41,8 +42,8 @@ pub(crate) fn is_public(policy: &Policy) -> bool {
     })
 }
 
-/// Condition keys that can restrict who the caller is, such as the caller's account or network. A statement that
-/// requires fixed values for one of them is not public.
+/// Condition keys that can limit a statement to certain callers, for example by their account or network. A statement
+/// that requires fixed values for one of them is not public.
 const CALLER_KEYS: &[&str] = &[
     "aws:principalaccount",
     "aws:principalarn",
@@ -66,7 +67,7 @@ fn restricts_callers(statement: &Statement) -> bool {
 }
 
 /// Returns whether the condition accepts only specific values: no wildcards, no negation and no very broad network.
-/// A condition that also holds without its key restricts nobody, so the result is then `false`.
+/// Returns `false` if the condition also holds when the condition key is absent, as with `IfExists`.
 fn is_fixed(condition: &Condition) -> bool {
     let Test::Compare { operator, comparison } = &condition.test else { return false };
     if operator.is_negated || operator.holds_without_key() {

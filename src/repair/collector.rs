@@ -1,7 +1,9 @@
-//! The entry point of garbage collection: one complete round, or two loops in the background.
+//! The entry point of garbage collection. It runs either once on request (one "round"), or as two loops in the
+//! background.
 //!
-//! One loop checks the garbage tables and the degraded blobs; one gateway does this for the whole cluster. The other
-//! loop runs on every storage node and sweeps the disks of that node.
+//! One loop deletes the data on the garbage tables, and checks whether the missing fragments of degraded blobs have
+//! arrived late. One gateway runs this loop for the whole cluster. The other loop runs on every storage node and sweeps
+//! the node's disks: it searches them for fragments that nothing references.
 //!
 //! # Cancel safety
 //! Shutdown may cancel either loop at any point. That is safe, because every step may be repeated.
@@ -32,15 +34,17 @@ use crate::{degraded, sweep};
 /// Settings of garbage collection that an operator may change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CollectorSettings {
-    /// Mean pause between checks of the garbage tables, and between checks for sweeps that are due.
+    /// Average pause between two checks of the garbage tables. Also the pause between two checks whether a sweep is
+    /// due.
     pub interval: Duration,
     /// Pause between two complete sweeps of a disk.
     pub sweep_interval: Duration,
-    /// Fragments that the background task checks or deletes per second and disk.
+    /// Speed limit of the background task: how many fragments it checks or deletes per second on each disk.
     /// [`Collector::collect_once`] has no such limit.
     pub fragments_per_second: NonZeroU32,
-    /// How long the collector waits between seeing new garbage and asking for the oldest open reads. If this is shorter
-    /// than two session renewal intervals, a read may fail midway, but it never returns wrong bytes.
+    /// Minimum time for which new garbage is kept, because a read in progress might still need it. During this time the
+    /// sessions report their open reads. A session sends its report with each renewal, so the time should be at least
+    /// two renewal intervals. With a shorter time, a read can fail midway, but it never returns wrong bytes.
     pub reader_grace: Duration,
 }
 
@@ -77,7 +81,7 @@ impl Core {
         of(self.progress.lock().entry(shard).or_default())
     }
 
-    /// Returns whether any shard may have garbage runs.
+    /// Returns whether any shard might have garbage runs.
     pub(crate) fn has_garbage(&self) -> bool {
         self.progress.lock().values().any(|progress| progress.has_garbage)
     }
@@ -85,7 +89,7 @@ impl Core {
 
 impl Collector {
     /// Creates a collector. It calls shards through `client` and disks through `services`. Whenever it fetches the
-    /// placement map, it passes the map on to `services`. The collector does nothing until you call [`Collector::run`],
+    /// cluster map, it passes the map on to `services`. The collector does nothing until you call [`Collector::run`],
     /// [`Collector::sweep_own_disks`] or [`Collector::collect_once`].
     pub fn new(
         context: Context,
@@ -117,7 +121,8 @@ impl Collector {
     }
 
     /// Collects garbage until shutdown. Of all sessions that were opened with the same `purpose`, only the oldest does
-    /// the work. Every process that opens such a session should call this function, so that it can take over.
+    /// the work. Every process that opens such a session should call this function, so that it can take over when its
+    /// session becomes the oldest.
     pub async fn run(self, session: WriterSession) {
         let mut snapshot = None;
         while self.pause(self.0.settings.interval).await {
@@ -143,16 +148,17 @@ impl Collector {
         }
     }
 
-    /// Runs one pass of the garbage loop. It deletes only the garbage in the snapshot `earlier`, which a previous pass
-    /// took, and only once that snapshot is older than `reader_grace`. So sessions have had time to report the open
-    /// reads that may still need this garbage. The pass then leaves a new snapshot in `earlier`.
+    /// Runs one pass of the garbage loop. The snapshot `earlier` says which garbage existed at a previous pass. Once
+    /// the snapshot is older than `reader_grace`, the pass deletes that garbage and stores a new snapshot in `earlier`.
+    /// The delay gives sessions time to report open reads that might still need the garbage.
     async fn garbage_turn(&self, earlier: &mut Option<GarbageSnapshot>) -> CollectionReport {
         let round = match self.begin(GARBAGE_TURN_MAX).await {
             Ok(round) => round,
             Err(collected) => return collected,
         };
         let mut collected = CollectionReport::default();
-        // Unrolling deletes no fragment, so it goes on during an unfinished restore.
+        // `unroll` splits the garbage rows of uploads and buckets into one row per run. It deletes no fragment, so it
+        // is safe even while a restore from a backup is unfinished.
         let snapshot = garbage::unroll(&round, &mut collected).await;
         if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) {
             collected.add(degraded::clear(&round, Some(DEGRADED_PAGES_PER_TURN)).await);
@@ -197,6 +203,8 @@ impl Collector {
         matches!(select(context.tasks.shutdown_requested(), context.clock.sleep(pause)).await, Either::Right(()))
     }
 
+    /// Returns whether this process has to collect the garbage, because its session is the oldest of all sessions with
+    /// the same purpose.
     async fn is_chosen(&self, session: &WriterSession) -> bool {
         let deadline = self.0.context.clock.now() + SHARD_CALL_MAX;
         session.is_oldest(deadline).await.unwrap_or_else(|error| {

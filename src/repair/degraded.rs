@@ -1,12 +1,13 @@
 //! Corrects the rows of blobs whose missing fragments became durable late.
 //!
-//! A gateway may publish a blob before all of its fragments are durable. It lists the outstanding fragments as missing,
-//! and corrects the list when they arrive. If the gateway crashes in between, the blob wrongly counts as degraded. This
-//! module asks the disks whether they have such fragments.
+//! A gateway may publish a blob before all of its fragments are durable. The gateway lists the other fragments as
+//! missing, and corrects the list when they become durable. If the gateway crashes in between, the blob wrongly counts
+//! as degraded. This module asks the disks whether they have such fragments.
 //!
 //! # Invariants
-//! E8: a fragment is recorded as present only after its disk has read the entire fragment back. Fragments that the disk
-//! knows to be damaged are not read again.
+//! A fragment is recorded as present only after its disk has read the entire fragment back. This keeps the counts of
+//! degraded blobs correct (E8 in `docs/architecture.md`). If the disk already knows that a fragment is damaged, it does
+//! not read the fragment again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +24,9 @@ use crate::places::BlobGroup;
 use crate::report::CollectionReport;
 use crate::round::Round;
 
-/// Checks the degraded blobs of every shard, and records those of their missing fragments that exist after all. If
-/// `pages` is set, checks at most that many pages per shard, and the next call resumes where this one stopped.
+/// Checks the degraded blobs of every shard, and corrects their rows if a fragment that is listed as missing exists
+/// after all. If `pages` is set, checks at most that many pages per shard, and the next call resumes where this one
+/// stopped.
 pub(crate) async fn clear(round: &Round, pages: Option<u32>) -> CollectionReport {
     let mut collected = CollectionReport::default();
     let disks = round.disks();
@@ -70,13 +72,13 @@ async fn list(round: &Round, shard: ShardId, after: Bytes) -> Result<DegradedPag
     Ok(round.ask(shard, step, query).await?.answer)
 }
 
-/// A fragment that is listed as missing, and the note to send to the catalog if its disk turns out to have it.
+/// A fragment that is listed as missing. If its disk does have the fragment, `note` is sent to the catalog.
 struct Suspect {
     id: FragmentId,
     note: FragmentNote,
 }
 
-/// Returns the fragments that `entries` list as missing, grouped by the disk that should have them.
+/// Returns the fragments that are listed as missing in `entries`, grouped by the disk that should have them.
 async fn suspects(
     round: &Round,
     entries: Vec<DegradedEntry>,

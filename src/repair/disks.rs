@@ -1,8 +1,9 @@
-//! The garbage collector's calls to disks. Each call has a deadline. A disk that does not answer counts as down until
-//! the current phase of the collector's work ends, for example the sweep.
+//! The garbage collector's calls to disks. Each call has a deadline. If a disk does not answer, it counts as down for
+//! the rest of the collector's current phase, such as the sweep.
 //!
-//! While a disk is down, the rows of garbage runs are deleted anyway, so the disk keeps their fragments. These
-//! fragments do not leak: once the disk is back, the sweep finds that no row references them and deletes them.
+//! The collector deletes the rows of garbage runs even while a disk is down. That disk then keeps its fragments of
+//! these runs. These fragments do not leak: once the disk is back, the sweep finds that no row references them and
+//! deletes them.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -45,7 +46,7 @@ impl<'a> Disks<'a> {
     /// Deletes fragments. When the call returns, the deletions are durable.
     pub(crate) async fn delete(&self, disk: DiskId, ids: &[FragmentId]) -> Result<(), DiskFailure> {
         // Nothing may be deleted while a restore of the metadata is unfinished. Check that here, before every deletion,
-        // because a restore may have begun since the start of the round.
+        // because a restore may have begun after the round started.
         self.round.check_may_delete().await.map_err(DiskFailure::Later)?;
         for some in ids.chunks(FRAGMENTS_PER_CALL) {
             let call = |service: Arc<dyn FragmentService>, until| {
@@ -76,7 +77,7 @@ impl<'a> Disks<'a> {
     }
 
     /// Returns the fragments in `ids` that the disk can read back undamaged. Takes at most
-    /// [`FRAGMENTS_PER_VERIFY`](crate::limits::FRAGMENTS_PER_VERIFY) names.
+    /// [`FRAGMENTS_PER_VERIFY`](crate::limits::FRAGMENTS_PER_VERIFY) ids.
     pub(crate) async fn verified(&self, disk: DiskId, ids: Vec<FragmentId>) -> Result<Vec<FragmentId>, DiskFailure> {
         let asked = ids.clone();
         let call = |service: Arc<dyn FragmentService>, until| async move { service.verify(disk, asked, until).await };

@@ -26,7 +26,7 @@ pub enum ShardStep {
     /// Note that a fragment is missing.
     MarkDegraded,
     ReadCluster,
-    /// Find the objects that lost blobs belong to.
+    /// For each lost blob, find its object.
     NameObjects,
 }
 
@@ -35,13 +35,13 @@ impl fmt::Display for ShardStep {
         f.write_str(match self {
             Self::ListGarbage => "list garbage",
             Self::ListRuns => "list the runs of objects",
-            Self::Unroll => "unroll garbage",
+            Self::Unroll => "split a deleted upload or bucket into smaller pieces of garbage",
             Self::ReadRun => "read the blobs of a run",
             Self::FinishRows => "remove the rows of collected runs",
             Self::CheckFragments => "check fragments",
             Self::ListDegraded => "list degraded blobs",
-            Self::ClearDegraded => "note late fragments",
-            Self::MarkDegraded => "note missing fragments",
+            Self::ClearDegraded => "record fragments that were stored late",
+            Self::MarkDegraded => "record missing fragments",
             Self::ReadCluster => "read the row of the cluster",
             Self::NameObjects => "find the names of objects",
         })
@@ -53,7 +53,7 @@ impl fmt::Display for ShardStep {
 pub enum DiskStep {
     List,
     Delete,
-    /// Say whether late fragments exist.
+    /// Say whether the disk has certain fragments, without reading them.
     Contains,
     /// Read fragments back.
     Verify,
@@ -64,7 +64,7 @@ impl fmt::Display for DiskStep {
         f.write_str(match self {
             Self::List => "list fragments",
             Self::Delete => "delete fragments",
-            Self::Contains => "look for late fragments",
+            Self::Contains => "look for fragments that were stored late",
             Self::Verify => "read fragments back",
         })
     }
@@ -73,13 +73,12 @@ impl fmt::Display for DiskStep {
 /// Why a part of a garbage collection round was not done. The next round tries that part again.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum CollectError {
-    /// The shard map or the placement map could not be looked up.
-    #[error("could not look up the shard map or the placement map")]
+    #[error("could not look up the shard map or the cluster map")]
     Maps(#[source] MetadataError),
-    #[error("the cluster has no placement map")]
+    #[error("the cluster has no cluster map")]
     NoPlacementMap,
-    /// The oldest reads in progress could not be determined, so garbage that a reader may still need was kept.
-    #[error("could not ask for the oldest open reads")]
+    /// The collector could not find out which reads are in progress. So it kept garbage that a reader might still need.
+    #[error("could not find out which reads are still in progress")]
     OldestReads(#[source] MetadataError),
     /// A call to a shard failed.
     #[error("could not {step} in shard {shard}")]
@@ -97,11 +96,11 @@ pub enum CollectError {
         #[source]
         source: StorageError,
     },
-    /// The blob's placement group is missing in the placement map, or the map has only an older epoch of the group.
-    #[error("the placement map does not have group {group} at {epoch}")]
+    /// The blob's placement group is missing in the cluster map, or the map has only an older epoch of the group.
+    #[error("the cluster map does not have group {group} at {epoch}")]
     UnknownGroup { group: GroupId, epoch: Epoch },
-    /// No shard is responsible for the bucket and object key in the labels of these fragments.
-    #[error("no shard owns {fragments} fragments of disk {disk}")]
+    /// No shard is responsible for the bucket and object key that these fragments were written for.
+    #[error("disk {disk} has {fragments} fragments for which no shard is responsible")]
     NoOwner {
         disk: DiskId,
         /// Number of fragments.
@@ -110,7 +109,7 @@ pub enum CollectError {
     #[error("nothing is deleted after a restore until you run `cairn admin metadata finish-restore`")]
     UnfinishedRestore,
     /// The round reached its time limit, or splitting one garbage row took more than `UNROLL_STEPS_MAX` steps.
-    #[error("the round reached its limit of time or steps; the next round goes on")]
+    #[error("this round of garbage collection reached its limit of time or steps; the next round continues")]
     Deadline,
 }
 

@@ -4,20 +4,24 @@
 //! and counts the blobs in danger. A [`Filler`] runs on each storage node. It gives the node's disks the fragments that
 //! they lack, in the order set by the healer.
 //!
-//! [`DegradedMarks`] notes in the catalog which fragments the disks found damaged.
+//! [`DegradedMarks`] notes in the catalog (the metadata) which fragments the disks found damaged.
 //!
 //! A [`Collector`] does three things. It deletes the fragments of runs that are on the garbage tables of the shards. It
-//! sweeps the disks for fragments that no row names, for example those of a crashed gateway. And it corrects the rows
-//! of blobs whose missing fragments became durable late. The collector's in-memory state is only an optimisation, so a
-//! collector may be restarted at any time, and several may run at once.
+//! searches ("sweeps") the disks for fragments that are not referenced by any row, for example those of a crashed
+//! gateway. And it corrects a blob's row if a fragment is listed as missing but has reached its disk after all. The
+//! collector's in-memory state is only an optimisation, so a collector may be restarted at any time, and several may
+//! run at once.
 //!
 //! # Invariants
+//! The ids refer to `docs/architecture.md`.
+//!
 //! - D5: the last copy of a fragment is deleted only in two cases. Either a garbage row owns its run, or the blob's
 //!   shard has confirmed that no run references the blob and none ever will. That confirmation must come after the disk
-//!   has listed the fragment. Age, clocks and remembered state never decide this.
+//!   has listed the fragment. A fragment's age, a clock or an earlier answer of the shard is never enough.
 //! - D7: a former disk keeps its fragments until the new disk has them all.
-//! - D8: once writes have stopped, one complete round of garbage collection leaves no orphan on the disks that are up.
-//! - E10: a garbage row waits for readers for one day at most, and never for a disk that is down.
+//! - D8: once writes have stopped, one complete round of garbage collection leaves no unreferenced fragment on the
+//!   disks that are up.
+//! - E10: a garbage row is kept for readers for at most one day. A disk that is down never delays the row's removal.
 //!
 //! # Crash
 //! Fragments are deleted before the row that names them. After a crash at any point the row is still there, and the
@@ -27,8 +31,8 @@
 //! See [`limits`].
 //!
 //! # Not here
-//! The leader of the root shard removes the seals of deleted buckets (`cairn-metadata`). Compaction frees the disk
-//! space of deleted fragments (`cairn-storage`).
+//! A deleted bucket leaves a mark (a "seal") in the shards. The leader of the root shard removes these marks
+//! (`cairn-metadata`). Compaction frees the disk space of deleted fragments (`cairn-storage`).
 
 mod collector;
 mod degraded;

@@ -10,22 +10,23 @@ use cairn_storage::limits::LIST_FRAGMENTS_MAX;
 /// disk space sooner.
 pub const GARBAGE_INTERVAL_DEFAULT: Duration = Duration::from_secs(15);
 
-/// Default pause between sweeps of the disks. Orphans are rare: only a crash or a failure leaves them behind.
+/// Default pause between sweeps of the disks. A sweep looks for orphans (fragments that nothing references). Orphans
+/// are rare: only a crash or a failure leaves them behind.
 pub const SWEEP_INTERVAL_DEFAULT: Duration = Duration::from_secs(3_600);
 
 /// Default number of fragments that the background task checks or deletes per second and disk. At this rate a disk with
 /// a million fragments is swept in less than ten minutes.
 pub const FRAGMENTS_PER_SECOND_DEFAULT: u32 = 2_000;
 
-/// Default time that the collector waits between seeing new garbage and asking for the oldest open reads. By then every
-/// live session has reported its reads that began before the garbage was made.
+/// Default minimum time to keep new garbage, because a read in progress might still need it. After this
+/// time, every live session has reported such reads.
 pub const READER_GRACE_DEFAULT: Duration = Duration::from_secs(12);
 
 /// Longest time for which garbage waits for open reads.
 pub const READERS_AWAITED_MAX: Duration = Duration::from_secs(24 * 3_600);
 
-/// Interval at which the collector notes each shard's log index. It tells the age of garbage from these notes, so this
-/// is the precision of [`READERS_AWAITED_MAX`].
+/// Interval at which the collector notes each shard's log index. The age of garbage is computed from these notes, so
+/// this interval is the precision of [`READERS_AWAITED_MAX`].
 pub const AWAITED_MARK_SPACING: Duration = Duration::from_secs(3_600);
 
 /// Longest wait for the answer of a disk. A slower disk counts as down.
@@ -34,18 +35,19 @@ pub const DISK_CALL_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for the answer of a shard: longer than an election.
 pub const SHARD_CALL_MAX: Duration = Duration::from_secs(15);
 
-/// Longest wait for the oldest open reads. A new leader of the root shard knows them only after one full lease period.
+/// Longest wait for the root shard to say when the oldest open reads began. A new leader knows this only after `LEASE`:
+/// by then every live session has renewed itself and reported its reads.
 pub const OLDEST_READS_MAX: Duration = LEASE.saturating_add(SHARD_CALL_MAX);
 
 /// Garbage rows per query. Each row comes with the first blobs of its run, so an answer is about half a MiB.
 pub const GARBAGE_ROWS_PER_PAGE: u32 = 128;
 
-/// Maximum number of steps that one round of garbage collection spends on splitting one garbage row into rows of single
-/// runs. The next round continues the work. The largest possible upload takes 157 steps.
+/// The garbage row of an upload or bucket is split into one row per run, in steps. One round of garbage collection does
+/// at most this many steps for one row. The next round continues the work. The largest possible upload takes 157 steps.
 pub const UNROLL_STEPS_MAX: u32 = 4_096;
 
-/// Fragments of garbage runs that are gathered in memory before they are deleted. The last run of a batch may exceed
-/// this.
+/// The collector gathers about this many fragments of garbage runs in one batch, then deletes them. A batch can be
+/// larger, because a run is always added whole.
 pub const FRAGMENTS_PER_BATCH: usize = 16_384;
 
 /// Fragments in one call to a disk.
@@ -58,7 +60,7 @@ pub const FRAGMENTS_PER_VERIFY: usize = 8;
 /// Disks that one process sweeps at the same time when it is told to sweep the whole cluster.
 pub const SWEEPS_AT_ONCE: usize = 4;
 
-/// Degraded runs per query.
+/// Degraded runs (runs in which a blob lacks a fragment) per query.
 pub const DEGRADED_PER_PAGE: u32 = 128;
 
 /// Pages of degraded runs that the background task checks in a shard before it moves on to the next shard.
@@ -73,16 +75,16 @@ pub const SWEEP_TURN_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Places that a node fills at the same time. Each reads from other disks of its group.
 pub const FILLS_AT_ONCE: usize = 4;
 
-/// Maximum number of places that a node tries again while other places wait for their first attempt. It is below
-/// `FILLS_AT_ONCE`, so places whose blobs cannot be rebuilt never occupy all filling tasks.
+/// Maximum number of places that a node retries at the same time, as long as other places wait for their first attempt.
+/// The number is below `FILLS_AT_ONCE`, so places whose blobs cannot be rebuilt never occupy all filling tasks.
 pub const RETRIES_AT_ONCE: usize = FILLS_AT_ONCE / 2;
 
 /// Minimum time for which a node works on a place before it switches to more endangered places. Switching is costly,
 /// because each new attempt reads the disks' fragment lists from the beginning.
 pub const FILL_TURN_MIN: Duration = Duration::from_secs(60);
 
-/// Number of an object's newest versions that are searched to find the version that owns a lost blob. The check after a
-/// restore also uses it as its page size when it lists versions.
+/// The search for the owner of a lost blob looks at this many versions of an object, newest first. The check after a
+/// restore also uses this number as its page size when it lists versions.
 pub const VERSIONS_SEARCHED_MAX: u32 = 100;
 
 /// Fragments that are rebuilt at the same time in one place. Each rebuild keeps the entire new fragment in memory, and
@@ -98,14 +100,15 @@ pub const FILL_PAUSE: Duration = Duration::from_secs(1);
 /// Pause before a place that could not be filled is tried again. By then a missing disk may be back.
 pub const FILL_RETRY: Duration = Duration::from_secs(10);
 
-/// Longest wait for the answer to a report. A timeout is harmless, because the next report repeats the information.
+/// Longest wait for the root shard's answer to a storage node's report. A timeout is harmless, because the next report
+/// repeats the information.
 pub const REPORT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Time between two plans of the healer. It is short enough that operators see the number of endangered blobs within
 /// ten seconds of a failure.
 pub const HEAL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Longest time for one plan: longer than an election.
+/// Longest time for one plan of the healer: longer than a Raft election.
 pub const HEAL_TURN_MAX: Duration = Duration::from_secs(15);
 
 /// Longest wait for the counts of all shards. It is short enough to leave time for the rest of the healer's turn.
@@ -115,8 +118,8 @@ pub const COUNTS_WAIT_MAX: Duration = Duration::from_secs(5);
 /// restart of their node.
 pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(15 * 60);
 
-/// Time for which a disk may refuse writes before other disks take over the places that it is filling. A move discards
-/// the work done so far, and most stalled or full disks recover within seconds.
+/// If a disk refuses writes for this long, other disks take over the places that it is filling. The healer does not act
+/// at once, because a move discards the work done so far, and most stalled or full disks recover within seconds.
 pub const WRITES_REFUSED_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of places that one plan moves. The map that gateways fetch changes at most once for each plan.
@@ -136,15 +139,16 @@ pub const RUNS_PER_PAGE: u32 = 256;
 /// unreadable blobs lists all disks once.
 pub const UNREADABLE_PER_STEP_MAX: usize = 20_000;
 
-/// Like `UNREADABLE_PER_STEP_MAX`, but in bytes of the unreadable blobs. A step may have to copy all these bytes, which
-/// takes a quarter of an hour at 20 MB/s.
+/// Like `UNREADABLE_PER_STEP_MAX`, but in bytes of the unreadable blobs. A step might need to copy all these bytes,
+/// which takes a quarter of an hour at 20 MB/s.
 pub const UNREADABLE_BYTES_PER_STEP_MAX: u64 = 16 << 30;
 
-/// Time after which a step of the check after a restore stops looking at further runs.
+/// The check after a restore works in steps. A step takes no further runs once it has lasted this long.
 pub const CHECK_STEP_TIME: Duration = Duration::from_secs(600);
 
-/// Longest time that one step of the check after a restore searches whole buckets for renamed objects. The search also
-/// ends when only this much time is left until the step's deadline.
+/// The check after a restore searches whole buckets for renamed objects. This is the time limit of that search in one
+/// step. The search also ends when only this much time is left until the step's deadline. The search is needed because
+/// a lost blob knows only the key that its object had before the rename.
 pub const RENAMED_SEARCH_TIME: Duration = Duration::from_secs(300);
 
 /// Maximum number of failures that a report lists. Further failures are only counted.

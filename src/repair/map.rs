@@ -1,4 +1,4 @@
-//! Changes of the map of placement groups.
+//! Reads and changes the cluster map, which assigns disks to the placement groups.
 
 use cairn_catalog::command::{MapChange, SetMaps};
 use cairn_catalog::query::{GetMembers, MemberDisk, MemberNode, Members};

@@ -8,10 +8,11 @@ use cairn_storage::{LostFragment, LostFragments, Noted};
 
 use crate::limits::SHARD_CALL_MAX;
 
-/// Notes lost fragments in the catalog, so that the number of blobs below full redundancy is exact.
+/// Notes lost fragments in the catalog (the metadata), so that the number of blobs below full redundancy is exact.
 ///
 /// # Invariants
-/// E8: a lost fragment counts only if its blob belongs to a version or a part. The shard decides this.
+/// A lost fragment counts only if its blob belongs to a version or a part (E8 in `docs/architecture.md`). The shard
+/// decides this.
 pub struct DegradedMarks {
     context: Context,
     client: MetadataClient,
@@ -38,14 +39,15 @@ impl LostFragments for DegradedMarks {
         let marked = self.client.submit(Route::of_label(&lost.label), MarkDegraded(note), deadline).await;
         match marked {
             Ok(()) => Noted::Yes,
-            // Treat the note as delivered. The shard would refuse it again, so retrying would block the scrub forever.
+            // Treat the note as delivered. The shard would refuse it again, so retrying would forever block the scrub
+            // (the disk's background search for damage).
             Err(MetadataError::Refused(refusal)) => {
                 tracing::error!(
                     disk = %lost.disk,
                     blob = %lost.id.blob,
                     index = %lost.id.index,
                     ?refusal,
-                    "a shard refused the note of a lost fragment"
+                    "a shard refused to record a lost fragment"
                 );
                 Noted::Yes
             }

@@ -13,7 +13,7 @@ use parking_lot::RwLock;
 use crate::collector::Core;
 use crate::error::CollectError;
 
-/// The placement map that a round of garbage collection uses. It may be replaced by a newer one during the round.
+/// The cluster map that a round of garbage collection uses. It can be replaced by a newer one during the round.
 pub(crate) struct Places {
     map: RwLock<Arc<ClusterMap>>,
 }
@@ -55,8 +55,8 @@ impl Places {
         if self.knows(blob_group) { Ok(()) } else { Err(unknown) }
     }
 
-    /// Returns the disk of each fragment, except for disks that are gone for good. If the group has moved since the
-    /// blob was written, these are its new disks. The sweep finds fragments that are left on the old ones.
+    /// Returns the disk of each fragment, except for disks that are gone for good. If the group moved after the blob
+    /// was written, these are its new disks. The sweep finds fragments that are left on the old ones.
     pub(crate) fn disks_of(&self, blob_group: BlobGroup) -> Vec<(DiskId, FragmentIndex)> {
         let map = self.map.read();
         let Some(group) = map.group(blob_group.group) else { return Vec::new() };
@@ -64,8 +64,8 @@ impl Places {
         disks.filter(|(disk, _)| is_not_gone(&map, *disk)).collect()
     }
 
-    /// Returns all disks that may have fragments of a blob. For a place that is being filled, that includes the present
-    /// disk and the former ones.
+    /// Returns all disks that might have fragments of a blob. For a place that is being filled, that includes the
+    /// present disk and the former ones.
     pub(crate) fn holders(&self, blob_group: BlobGroup) -> Vec<(DiskId, FragmentIndex)> {
         let map = self.map.read();
         let Some(group) = map.group(blob_group.group) else { return Vec::new() };
@@ -84,7 +84,7 @@ impl Places {
         holders
     }
 
-    /// Returns whether new blobs are stored more safely than those of this group.
+    /// Returns whether the cluster could store this group's blobs more safely, for example with more parity.
     pub(crate) fn could_be_safer(&self, blob_group: BlobGroup) -> bool {
         let map = self.map.read();
         map.group(blob_group.group).is_some_and(|group| map.could_be_safer(group))
@@ -118,7 +118,8 @@ impl Places {
         map.disks.iter().map(|disk| disk.id).filter(|disk| is_not_gone(&map, *disk)).collect()
     }
 
-    /// Returns the disks to sweep: all disks except the fenced and removed ones.
+    /// Returns the disks to sweep: all disks that are neither removed nor fenced (closed to writes and deletes after a
+    /// failure).
     pub(crate) fn disks_to_sweep(&self) -> Vec<DiskId> {
         let map = self.map.read();
         let disks = map.disks.iter().filter(|disk| disk.state != MappedDiskState::Fenced && is_not_gone(&map, disk.id));
@@ -130,8 +131,8 @@ impl Places {
         self.map.read().disk(disk).is_some_and(|disk| disk.node == node)
     }
 
-    /// Returns the places that are assigned to `disk`, and those that have moved away from it but are not whole yet.
-    /// The disk must keep their fragments.
+    /// Returns the places whose fragments `disk` must keep. These are its present places, and also its former places as
+    /// long as another disk is still filling them.
     pub(crate) fn places_on(&self, disk: DiskId) -> BTreeSet<(GroupId, FragmentIndex)> {
         let map = self.map.read();
         let mut places = BTreeSet::new();

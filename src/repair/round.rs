@@ -27,7 +27,7 @@ pub(crate) struct Round {
 }
 
 impl Round {
-    /// Begins a round: looks up the shard map and the placement map.
+    /// Begins a round: looks up the shard map and the cluster map.
     pub(crate) async fn begin(core: Arc<Core>, pace: Pace, deadline: Instant) -> Result<Self, CollectError> {
         let until = deadline.min(core.context.clock.now() + SHARD_CALL_MAX);
         let shards = core.client.refresh_shard_map(until).await.map_err(CollectError::Maps)?;
@@ -46,8 +46,8 @@ impl Round {
         if self.core.context.clock.now() < self.deadline { Ok(()) } else { Err(CollectError::Deadline) }
     }
 
-    /// Fails while a restore of the metadata is unfinished. The restored metadata does not know the blobs that were
-    /// written after the backup. Their fragments look like orphans, but may be the only copy of the data.
+    /// Fails while a restore of the metadata from a backup is unfinished. The restored metadata does not know the blobs
+    /// that were written after the backup. Their fragments look unreferenced, but might be the only copy of the data.
     pub(crate) async fn check_may_delete(&self) -> Result<(), CollectError> {
         match self.core.client.has_unfinished_restore(self.call_deadline()).await {
             Ok(false) => Ok(()),
@@ -107,11 +107,12 @@ impl Round {
     }
 }
 
-/// Returns the error for an answer whose type does not match the request.
+/// Returns the error for an answer that does not fit the request.
 pub(crate) fn unexpected_answer(shard: ShardId, step: ShardStep) -> CollectError {
     CollectError::Shard { shard, step, source: MetadataError::UnexpectedAnswer { shard } }
 }
 
+/// The speed limit for checking and deleting fragments.
 #[derive(Clone)]
 pub(crate) enum Pace {
     Unlimited,

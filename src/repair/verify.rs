@@ -1,6 +1,6 @@
 //! Compares the blobs of all objects with the fragments that the disks have.
 //!
-//! The number of blobs in danger is normally counted from rows and the placement map. This module checks that number
+//! The number of blobs in danger is normally counted from rows and the cluster map. This module checks that number
 //! against the disks. The check is slow, but it is exact if the cluster is idle.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +38,7 @@ pub struct VerifiedRedundancy {
 
 impl Collector {
     /// Asks the disks whether they have the fragments of every blob. Only checks that each fragment exists, without
-    /// reading its data. Losses that the catalog does not know yet are recorded there, so that they are rebuilt.
+    /// reading its data. Records newly found losses in the catalog, so that the fragments are rebuilt.
     pub async fn verify_redundancy(&self, deadline: Instant) -> Result<VerifiedRedundancy, CollectError> {
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
         let disks = round.disks();
@@ -68,8 +68,8 @@ impl Collector {
     }
 }
 
-/// Asks the disks which fragments of `blobs` they have, and adds the counts to `verified`. Lost fragments that the
-/// catalog does not know about yet are recorded there.
+/// Asks the disks which fragments of `blobs` they have, and adds the counts to `verified`. Records a lost fragment in
+/// the catalog, unless the loss is already known.
 async fn count(
     round: &Round,
     disks: &Disks<'_>,

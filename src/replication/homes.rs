@@ -1,15 +1,20 @@
 //! Says which of two linked regions is the home of a carried account, and which one takes the writes of a bucket.
 //!
-//! Each link has one [`Move`]: the last handover or takeover. Each carried account and each paired bucket has a
-//! [`HomeClaim`], which names its region and the term of the last move before the claim was made. A move with a higher
-//! term overrules the claim. So one stored move changes the home of all accounts at once, and two regions that know
-//! the same move agree on everything.
+//! A *carried* account exists in both regions, and can be changed only in its home. A *paired* bucket has a copy in the
+//! other region, its partner. A *move* gives all carried accounts and paired buckets to one region. It is either a
+//! planned *handover*, or a *takeover* after the loss of a region. Each move has a number, its *term*.
+//!
+//! Only the last [`Move`] of a link is stored. Each carried account and each paired bucket has a [`HomeClaim`], which
+//! names its region. The claim also stores the term that was current when the claim was made. A move with a higher term
+//! overrules the claim. So one stored move changes the home of all accounts at once, and two regions that know the same
+//! move agree on everything.
 //!
 //! # Invariants
 //! The stored move is only ever replaced by one with a higher term. Two regions never choose the same term.
 //!
 //! # Not here
-//! The calls between the regions, and the copying of accounts: both need the cluster key (`src/gateway/failover/`).
+//! The calls between the regions, and the copying of accounts: both are in `src/gateway/failover/`, because they need
+//! the cluster's encryption key.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +31,7 @@ use cairn_types::{CanonicalId, ClusterId, ShardId, UnixMillis};
 /// The name of the bucket document that holds [`WriterDocument`].
 pub const WRITER_DOCUMENT: &str = "replication-writer";
 
-/// The region document that holds [`Homes`] has this name, followed by the cluster id of the other region.
+/// [`Homes`] is stored in a region document. Its name is this prefix, followed by the cluster id of the other region.
 const HOMES_PREFIX: &str = "homes/";
 
 record! {
@@ -52,17 +57,20 @@ record! {
     pub struct CarriedAccount {
         1 => pub id: CanonicalId,
         2 => pub home: HomeClaim,
-        /// Whether a region has changed its copy while the link was removed. The account is then no longer carried,
-        /// because copying it again would undo the change, and could bring a revoked key back.
+        /// Whether a region changed its copy of the account at a time when the two regions were not linked. The account
+        /// is then no longer carried, because copying it again would undo the change, and could bring a revoked key
+        /// back.
         3 => pub is_detached: bool,
-        /// Whether this region has learned of the detachment from the other region. If so, this region does not report
-        /// it back. Such a report could arrive just after the account was carried again, and would detach it once more.
+        /// Whether the other region has told this region that the account is detached. If so, this region does not
+        /// report the detachment back. Such a report could arrive just after the account was carried again, and would
+        /// detach it once more.
         4 => pub is_detached_by_peer: bool,
     }
 }
 
 record! {
-    /// The last takeover on a link. Versions that reach the new region between `began` and `ended` were stranded.
+    /// The last takeover on a link. A version that reaches the region `by` between `began` and `ended` counts as
+    /// *stranded*: the other region had not replicated it before the takeover.
     pub struct Takeover {
         1 => pub by: ClusterId,
         /// When this region made the takeover or learned of it.
@@ -80,8 +88,8 @@ record! {
         /// A random id of the handover that this region has begun. Until the handover ends, this region refuses to
         /// change the accounts and buckets that it holds.
         3 => pub handover: Option<u64>,
-        /// Whether the last change of `last_move` or `handover` may still have to be written to some bucket's
-        /// [`WriterDocument`].
+        /// Set when `last_move` or `handover` changes. Cleared when the [`WriterDocument`] of every bucket shows that
+        /// change.
         4 => pub is_unsettled: bool,
         5 => pub takeover: Option<Takeover>,
     }
@@ -93,18 +101,20 @@ record! {
         1 => pub bucket: BucketAddress,
         /// The region that takes client writes.
         2 => pub writer: HomeClaim,
-        /// Whether the other region refuses client writes. False for a one-way bucket that has never moved.
+        /// Whether client writes are accepted in the region `writer` alone. A bucket that replicates in one direction
+        /// has `false` here until its first move.
         3 => pub is_exclusive: bool,
         /// The id of the handover that has frozen this bucket.
         4 => pub handover: Option<u64>,
-        /// Whether the reverse rule replicates deletes by version id. A one-way bucket gets this rule with its first
-        /// move.
+        /// Whether the reverse rule (from the destination back to the source) replicates deletes by version id. A
+        /// one-way pair of buckets gets this rule with its first move.
         5 => pub returns_removals: bool,
     }
 }
 
 record! {
-    /// The bucket document that decides whether this region takes client writes. Every partner must allow them.
+    /// The bucket document that decides whether this region takes client writes. The region takes them only if every
+    /// `Partner` entry allows it.
     pub struct WriterDocument {
         1 => pub partners: Vec<Partner>,
     }
@@ -150,7 +160,7 @@ impl Homes {
         at_home.filter(|carried| !carried.is_detached).map(|carried| carried.id.clone()).collect()
     }
 
-    /// Returns a claim of `region` that holds until the next move.
+    /// Returns a claim for `region`. The claim is valid until the next move.
     pub fn claim(&self, region: ClusterId) -> HomeClaim {
         HomeClaim { region, term: self.last_move.term, ..HomeClaim::default() }
     }
@@ -185,7 +195,7 @@ impl Homes {
 }
 
 impl Partner {
-    /// Returns this entry as it must be stored under `homes`.
+    /// Returns this entry, updated to the last move and the running handover in `homes`.
     pub fn settled(&self, homes: &Homes, here: ClusterId) -> Self {
         let holder = self.writer.holder(&homes.last_move);
         let has_moved = holder != self.writer.region;
@@ -242,7 +252,8 @@ pub async fn read(client: &MetadataClient, peer: ClusterId, deadline: Instant) -
     decode(row.map(|row| row.document).unwrap_or_default())
 }
 
-/// Returns the state of every link that has one, by the other cluster. Includes the links that were removed.
+/// Returns all stored link states. The key of the map is the id of the other cluster. Includes the links that were
+/// removed.
 pub async fn read_all(client: &MetadataClient, deadline: Instant) -> Result<BTreeMap<ClusterId, Homes>, MetadataError> {
     let mut all = BTreeMap::new();
     for document in client.region_documents(HOMES_PREFIX, deadline).await? {

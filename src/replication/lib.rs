@@ -1,12 +1,17 @@
 //! Replication between buckets, in one cluster or in two linked regions.
+//!
+//! To begin reading: `rules` says which versions go where, `replicator` follows the changes, `ship` sends them, `site`
+//! receives them, and `compare` finds and repairs differences. docs/architecture.md has a tour.
 
 pub mod compare;
+pub mod destinations;
 pub mod homes;
 pub mod limits;
 pub mod link;
 pub mod regions;
 mod replication;
 pub mod replicator;
+mod reports;
 pub mod rules;
 pub mod ship;
 pub mod site;

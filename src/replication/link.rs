@@ -1,8 +1,9 @@
 //! Calls from this cluster to a linked region.
 //!
-//! A call names a *service* of the other region, and consists of a *head* and a *body*. So does the answer. A head is a
-//! record of at most [`LINK_HEAD_BYTES_MAX`](crate::limits::LINK_HEAD_BYTES_MAX) bytes. A body is a stream of any
-//! length, such as the bytes of objects. The gateway crate carries calls over HTTPS (`docs/formats/link.md`).
+//! A call names a *service* of the other region, and consists of a *head* and a *body*. The answer also has a head and
+//! a body. A head is a record of at most [`LINK_HEAD_BYTES_MAX`](crate::limits::LINK_HEAD_BYTES_MAX) bytes. A body is a
+//! stream of any length, such as the bytes of objects. The gateway crate carries calls over HTTPS
+//! (`docs/formats/link.md`).
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -12,8 +13,9 @@ use futures::stream::{self, BoxStream};
 
 use crate::regions::Region;
 
-/// The bytes that follow the head of a call or of an answer. The receiver may get the bytes in pieces of other sizes.
-/// If the sender's stream fails, the receiver's stream fails too, although with another error.
+/// The bytes that follow the head of a call or of an answer. The receiver gets the same bytes as the sender has sent,
+/// but possibly cut into different pieces. If the sender's stream fails, the receiver's stream fails too, although with
+/// another error.
 pub type LinkBody = BoxStream<'static, Result<Bytes, LinkError>>;
 
 pub fn empty_body() -> LinkBody {
@@ -45,8 +47,8 @@ pub trait Link: Send + Sync + 'static {
 /// Answers the calls that linked regions make to one service.
 #[async_trait]
 pub trait LinkService: Send + Sync + 'static {
-    /// Answers a call of the region `from`, whose link key has been checked. Head and body are untrusted input. The
-    /// caller gets any error as [`LinkError::Service`].
+    /// Answers a call of the region `from`, whose link key (the secret of the two regions) has been checked. Head and
+    /// body are untrusted input. The caller gets any error as [`LinkError::Service`].
     ///
     /// # Cancel safety
     /// The call is dropped if the region is removed or the process stops.
@@ -65,7 +67,7 @@ pub enum LinkError {
     #[error("the region has stopped answering: it is frozen or overloaded, or the network drops packets")]
     TimedOut,
     /// The text names the endpoint and the fault of its certificate.
-    #[error("the pinned CA does not vouch for the region's certificate: {0}")]
+    #[error("the region's certificate cannot be verified with the pinned CA: {0}")]
     WrongCa(String),
     #[error("the region refuses the link key: its administrator has removed the link. Link the regions again")]
     KeyRefused,

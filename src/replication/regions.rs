@@ -1,11 +1,12 @@
 //! The regions that this cluster is linked with.
 //!
-//! One document of the root shard holds all links, the open invitations and the link's certificate authority. So one
-//! command can use up an invitation, check that a name is free, and add the region.
+//! One document of the root shard holds all links, the open invitations and the certificate authority (CA) that this
+//! cluster uses for its links. So one command can use up an invitation, check that a name is free, and add the region.
 //!
 //! # Invariants
-//! An answer of [`Regions`] is at most [`REGIONS_FRESH_MAX`] old. After that time, a call fails if the root shard
-//! cannot be read. So a removed region never stays in use for longer. A region that was just added is found at once.
+//! [`Regions`] answers from a cached copy of the document that is at most [`REGIONS_FRESH_MAX`] old. If the copy is
+//! older and the root shard cannot be read, the call fails. So a removed region stays in use for at most
+//! [`REGIONS_FRESH_MAX`]. A region that was just added is found at once.
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use parking_lot::Mutex;
 
 use crate::limits::{REGIONS_CHANGE_ATTEMPTS_MAX, REGIONS_FRESH_MAX, REGIONS_WAIT_MAX};
 
-/// The name of the region document that holds [`Links`].
+/// The name of the root shard's document that holds [`Links`].
 const DOCUMENT: &str = "links";
 
 record! {
@@ -32,7 +33,8 @@ record! {
         /// The region name in the signatures of that cluster's clients, such as `us-east-1`.
         3 => pub s3_region: String,
         4 => pub contact: Contact,
-        /// The link key, wrapped with the cluster key. Calls in both directions carry it.
+        /// The link key: a secret that is sent with every call, in both directions. It is wrapped (encrypted) with the
+        /// cluster key.
         5 => pub wrapped_key: Bytes,
         /// The SHA-256 digest of the link key.
         6 => pub key_digest: Bytes,
@@ -51,7 +53,8 @@ record! {
         1 => pub endpoints: Vec<String>,
         /// The certificate of the cluster's link CA, in DER.
         2 => pub link_ca: Bytes,
-        /// The CAs of a load balancer that ends TLS, in DER. If there are any, they are trusted instead of `link_ca`.
+        /// The CAs of a load balancer that terminates TLS, in DER. If there are any, they are trusted instead of
+        /// `link_ca`.
         3 => pub balancer_cas: Vec<Bytes>,
     }
 }
@@ -59,7 +62,7 @@ record! {
 record! {
     /// Allows one cluster to join this one.
     pub struct Invitation {
-        /// The SHA-256 digest of the secret in the token.
+        /// The SHA-256 digest of the secret in the token that `region invite` prints.
         1 => pub secret_digest: Bytes,
         2 => pub expires: UnixMillis,
         /// The name that the joining region will get. Empty if its S3 region name is to be used.
@@ -97,8 +100,8 @@ struct Shared {
     context: Context,
     metadata: MetadataClient,
     cached: Mutex<Option<Arc<Snapshot>>>,
-    /// Held during a query. Callers that wait for it share the next query, so unauthenticated calls cannot flood the
-    /// root shard with queries.
+    /// Held during a query. Callers that wait for this lock share the next query, so unauthenticated calls cannot flood
+    /// the root shard with queries.
     reading: tokio::sync::Mutex<()>,
 }
 
@@ -115,7 +118,7 @@ impl Regions {
         Self(Arc::new(Shared { context, metadata, cached: Mutex::default(), reading: tokio::sync::Mutex::default() }))
     }
 
-    /// Returns all regions, sorted by name. Unlike the other methods, it may miss a region that was just added.
+    /// Returns all regions, sorted by name. Unlike the other methods, this one can miss a region that was just added.
     pub async fn all(&self) -> Result<Vec<Arc<Region>>, MetadataError> {
         Ok(self.recent().await?.regions.clone())
     }
@@ -139,7 +142,7 @@ impl Regions {
         self.search(|snapshot| snapshot.regions.iter().find(matches).cloned()).await
     }
 
-    /// Returns the invitation whose secret has this digest. It may have expired.
+    /// Returns the invitation whose secret has this digest, even if the invitation has expired.
     pub async fn invitation(&self, digest: &[u8]) -> Result<Option<Invitation>, MetadataError> {
         self.search(|snapshot| snapshot.invitations.iter().find(|open| open.secret_digest == digest).cloned()).await
     }
@@ -228,7 +231,7 @@ impl Regions {
 
 struct StoredVersions {
     links: Links,
-    /// The condition that the row has not changed since it was read.
+    /// The precondition for a write: the row must still have the version that was read.
     check: VersionCheck,
 }
 

@@ -67,7 +67,7 @@ impl Replication {
         self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
     }
 
-    /// Returns the bucket `other` as the bucket `own` of this cluster sees it.
+    /// Returns a handle for calls to the bucket `other`. The calls are made in the name of the local bucket `own`.
     pub fn counterpart(&self, own: &Arc<LocalBucket>, other: &BucketAddress) -> Counterpart {
         Counterpart::new(self.sites.of(other.cluster), Arc::clone(own), other.clone())
     }

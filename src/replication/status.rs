@@ -1,5 +1,9 @@
 //! The state of replication, as administrators see it.
 //!
+//! A *route* is the set of enabled rules from one bucket to one destination. A cluster's *recovery mark* is a number
+//! that changes whenever its metadata is recovered or restored. A reader has a *gap* if the feed lacks changes that the
+//! destination needs, so that the buckets must be compared.
+//!
 //! The lag comes from the readers' rows, so it is right even if no replicator runs. Rates and errors come from the
 //! reports that the replicators store in the root shard. Before it says "in step", the status also asks the destination
 //! whether it was recovered or created again.
@@ -10,10 +14,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::query::{ListSetAside, ListedReader};
-use cairn_catalog::rows::{GapCause, ReaderId, RecoveryMarks, ReplicatorRoster, SetAsideReason, SetAsideRow};
-use cairn_metadata::{MetadataClient, MetadataError};
+use cairn_catalog::rows::{GapCause, RecoveryMarks, ReplicatorRoster, SetAsideReason, SetAsideRow};
+use cairn_metadata::MetadataError;
 use cairn_runtime::Instant;
-use cairn_types::record::{Record, record};
 use cairn_types::{BucketId, ClusterId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
@@ -22,11 +25,9 @@ use crate::limits::{
     BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_CALL_WAIT_MAX, STATUS_ROWS_MAX,
 };
 use crate::link::LinkError;
+use crate::reports::{RouteReport, reports};
 use crate::rules::ReplicationRoute;
 use crate::site::{LocalBucket, RegionBacklog, SiteError};
-
-/// The reports are region documents whose names begin with this text.
-const REPORT_PREFIX: &str = "replicator-report/";
 
 /// The state of the replication from one bucket to one destination. If several apply, the first one counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -37,7 +38,7 @@ pub enum RouteState {
     NoReplicator,
     /// The destination's region does not answer.
     Unreachable,
-    /// The destination refuses some versions, or takes none at present.
+    /// The destination refuses some versions, or currently accepts no versions at all.
     Failing,
     /// The versions from before the rule are being copied.
     Backfill,
@@ -78,8 +79,8 @@ pub struct RouteStatus {
     pub lag_bytes: u64,
     pub versions_per_second: f64,
     pub bytes_per_second: f64,
-    /// Time that the undelivered changes need at the present rate; `None` if nothing arrives, or if a comparison has
-    /// yet to find the amount.
+    /// Time needed to deliver the remaining changes at the present rate. `None` if that rate is zero, or if a
+    /// comparison must first find out how much is missing.
     pub catch_up_seconds: Option<f64>,
     pub set_aside: u64,
     /// When a comparison last ended, in milliseconds since 1970.
@@ -88,54 +89,7 @@ pub struct RouteStatus {
     pub proven_equal_at_ms: Option<u64>,
 }
 
-record! {
-    /// The recent work of one replicator.
-    #[derive(Eq)]
-    pub struct Report {
-        /// The roster's epoch. The status ignores reports from other epochs.
-        1 => pub epoch: u64,
-        2 => pub routes: Vec<RouteReport>,
-        /// The regions that did not answer the replicator's last call.
-        3 => pub regions: Vec<RegionProblem>,
-        /// The recovery marks of the regions that have been recovered.
-        4 => pub marks: Vec<RegionMark>,
-    }
-}
-
-record! {
-    #[derive(Eq)]
-    pub struct RegionMark {
-        1 => pub cluster: ClusterId,
-        2 => pub mark: u64,
-    }
-}
-
-record! {
-    #[derive(Eq)]
-    pub struct RouteReport {
-        1 => pub bucket: BucketId,
-        2 => pub reader: ReaderId,
-        3 => pub versions_per_hour: u64,
-        4 => pub bytes_per_second: u64,
-        /// Why the last attempt failed.
-        5 => pub problem: Option<String>,
-    }
-}
-
-record! {
-    #[derive(Eq)]
-    pub struct RegionProblem {
-        1 => pub cluster: ClusterId,
-        2 => pub problem: String,
-    }
-}
-
-/// Returns the name of the report of the member with this place in the roster.
-pub(crate) fn report_name(place: usize) -> String {
-    format!("{REPORT_PREFIX}{place}")
-}
-
-/// The sum of the work that some readers have left.
+/// The remaining work of several readers, added up.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Undelivered {
     /// Includes the versions that are set aside.
@@ -170,12 +124,13 @@ impl Undelivered {
     }
 }
 
-/// Returns the undelivered work for each cluster that has some. Buckets whose readers have no work cause no query.
+/// Returns the undelivered work, grouped by destination cluster. Buckets whose readers have no work cause no query.
 pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<ClusterId, Undelivered>, MetadataError> {
     let (client, deadline) = (replication.metadata(), deadline(replication));
     let mut found = BTreeMap::<_, Undelivered>::new();
     for shard in client.data_shards(deadline).await? {
         let mut news = client.news(shard, deadline).await?;
+        // `news` lists the buckets whose readers have work. A sealed bucket is being deleted.
         news.retain(|news| !news.sealed);
         let mut readers = Vec::new();
         if news.len() > BACKLOG_QUERIES_MAX {
@@ -240,33 +195,6 @@ pub async fn route_status(
     Ok(facts.status())
 }
 
-/// Returns the reports of the roster's present members.
-async fn reports(
-    client: &MetadataClient,
-    roster: &ReplicatorRoster,
-    deadline: Instant,
-) -> Result<Vec<Report>, MetadataError> {
-    let documents = client.region_documents(REPORT_PREFIX, deadline).await?;
-    let reports = documents.into_iter().filter_map(|document| Report::decode(document.row.document).ok());
-    Ok(reports.filter(|report| report.epoch == roster.epoch).collect())
-}
-
-/// Returns the recovery marks of this cluster and of `destination`, without calling another region. An outdated mark is
-/// harmless: it causes a comparison that was not needed.
-pub(crate) async fn known_marks(
-    client: &MetadataClient,
-    destination: ClusterId,
-    deadline: Instant,
-) -> Result<RecoveryMarks, MetadataError> {
-    let source = client.recovery_mark(deadline).await?;
-    if client.cluster_row(deadline).await?.is_some_and(|own| own.cluster == destination) {
-        return Ok(RecoveryMarks { source, destination: source });
-    }
-    let reports = reports(client, &client.replicators(deadline).await?, deadline).await?;
-    let known = reports.iter().flat_map(|report| &report.marks).find(|known| known.cluster == destination);
-    Ok(RecoveryMarks { source, destination: known.map_or(0, |known| known.mark) })
-}
-
 /// Returns the first set-aside rows of a reader.
 async fn set_aside_rows(
     replication: &Replication,
@@ -294,12 +222,12 @@ struct Facts {
     /// One for each replicator that has lately worked on the route.
     reports: Vec<RouteReport>,
     region_problem: Option<String>,
-    /// Fetched only if all other facts say that the route is "in step".
+    /// Fetched only if all other facts say that every change is delivered.
     present: Option<Present>,
     wall: UnixMillis,
 }
 
-/// The things that can change without a trace in the readers' rows.
+/// Facts that are fetched anew for each status, because they can change without a trace in the readers' rows.
 #[derive(Clone, Copy)]
 struct Present {
     marks: RecoveryMarks,
@@ -307,7 +235,7 @@ struct Present {
     destination: Option<BucketId>,
 }
 
-/// A route's reader in one shard, with the first of its set-aside rows.
+/// A route's reader in one shard, with the first page of its set-aside rows.
 #[derive(Default)]
 struct Share {
     reader: ListedReader,
@@ -326,7 +254,7 @@ impl Facts {
         let bytes_per_second = self.reports.iter().map(|report| report.bytes_per_second).sum::<u64>() as f64;
         let seconds = |amount: u64, rate: f64| if amount == 0 { 0.0 } else { amount as f64 / rate };
         let catch_up = seconds(left.versions, versions_per_second).max(seconds(left.bytes, bytes_per_second));
-        // The bucket's time is the oldest of its shares' times.
+        // Each shard of the bucket stores its own time. Show the oldest; 0 means never.
         let earliest = |time: fn(&ListedReader) -> UnixMillis| {
             self.shares.iter().map(|share| time(&share.reader).0).min().filter(|time| *time != 0)
         };
@@ -380,8 +308,13 @@ impl Facts {
         let gap = rows().filter_map(|row| row.gap).map(|gap| gap.cause).next();
         match gap.or_else(|| is_recovered.then_some(GapCause::Recovery)) {
             Some(GapCause::Backfill) => (RouteState::Backfill, None),
-            Some(GapCause::Cut) => (RouteState::Comparing, Some("the feed ran out of space, and lost changes".into())),
-            Some(GapCause::Overflow) => (RouteState::Comparing, Some("too many versions were set aside".into())),
+            Some(GapCause::Cut) => (
+                RouteState::Comparing,
+                Some("the queue of changes to replicate ran out of space, and lost changes".into()),
+            ),
+            Some(GapCause::Overflow) => {
+                (RouteState::Comparing, Some("too many versions were set aside as refused or slow".into()))
+            }
             Some(GapCause::Recovery) => (RouteState::Comparing, Some("the metadata of one side was recovered".into())),
             _ if is_comparing => (RouteState::Comparing, None),
             _ if has_work => (RouteState::CatchingUp, None),
@@ -392,12 +325,13 @@ impl Facts {
         }
     }
 
-    /// Returns whether either side was recovered since the last comparison.
+    /// Returns whether the source or the destination was recovered after the last comparison.
     fn is_recovered(&self) -> bool {
         self.present.is_some_and(|present| self.shares.iter().any(|share| share.reader.row.marks != present.marks))
     }
 
-    /// Returns why the destination differs although every change is delivered; `None` if nothing suggests that.
+    /// Returns why the destination differs from the source although every change is delivered. Returns `None` if there
+    /// is no sign of a difference.
     fn explain_difference(&self) -> Option<&'static str> {
         let findings = || self.shares.iter().map(|share| share.reader.row.findings);
         let present = self.present.and_then(|present| present.destination);
@@ -413,7 +347,8 @@ impl Facts {
         }
     }
 
-    /// Returns whether no replicator has reported lately. An idle replicator needs a moment to notice the first rule.
+    /// Returns `true` if no replicator has reported lately. A recently added reader counts like a report, because an
+    /// idle replicator needs a moment to notice the first rule.
     fn lacks_replicator(&self) -> bool {
         let added = self.shares.iter().map(|share| share.reader.row.added);
         let last_sign = self.roster.members.iter().map(|member| member.seen).chain(added).max().unwrap_or_default();
@@ -441,10 +376,7 @@ mod tests {
     use cairn_catalog::query::Lag;
     use cairn_catalog::rows::{Gap, ReplicatorEntry};
 
-    use super::{
-        Bytes, Facts, GapCause, Record, RegionProblem, Report, RouteReport, RouteState, SetAsideReason, SetAsideRow,
-        Share, UnixMillis,
-    };
+    use super::{Bytes, Facts, GapCause, RouteReport, RouteState, SetAsideReason, SetAsideRow, Share, UnixMillis};
 
     const NOW: UnixMillis = UnixMillis(100_000);
 
@@ -516,20 +448,5 @@ mod tests {
         assert_eq!(facts.status().proven_equal_at_ms, None);
         facts.shares[1].reader.row.proven_equal_at = UnixMillis(7);
         assert_eq!(facts.status().proven_equal_at_ms, Some(7));
-    }
-
-    #[test]
-    fn a_report_keeps_its_bytes() {
-        let route = RouteReport {
-            versions_per_hour: 3,
-            bytes_per_second: 4,
-            problem: Some("a".into()),
-            ..RouteReport::default()
-        };
-        let region = RegionProblem { problem: "b".into(), ..RegionProblem::default() };
-        let report = Report { epoch: 9, routes: vec![route], regions: vec![region], ..Report::default() };
-        let golden = Bytes::from_static(b"\x08\x09\x12\x07\x18\x03\x20\x04\x2a\x01a\x1a\x03\x12\x01b");
-        assert_eq!(report.encode(), golden);
-        assert_eq!(Report::decode(golden).unwrap(), report);
     }
 }

@@ -1,4 +1,5 @@
-//! Stand-ins for the gateway, for tests and the simulator: a link without HTTP, and a host without policies.
+//! Replacements for the gateway in tests and in the simulator: a link without HTTP, and a `SiteHost` (the source of
+//! accounts, policies and keys) without policies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +27,7 @@ pub struct MemoryNetwork {
     state: Arc<Mutex<NetworkState>>,
 }
 
-/// The calls that a network has carried so far, and the bytes of their bodies in both directions.
+/// Counts the calls that a network has carried so far, and the bytes of their bodies in both directions.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct LinkTraffic {
     pub calls: u64,
@@ -144,7 +145,7 @@ pub struct SimpleHost {
 }
 
 impl SimpleHost {
-    /// Creates the host of a cluster. Each cluster gets another wrapping key.
+    /// Creates the host of a cluster. Each cluster gets its own wrapping key.
     pub fn new(cluster: ClusterId, accounts: Vec<CanonicalId>) -> Self {
         let mut secret = [0; 32];
         secret[..16].copy_from_slice(&cluster.0);
@@ -157,7 +158,7 @@ impl SimpleHost {
         }
     }
 
-    /// Makes all buckets refuse new versions because of their encryption, or take them again.
+    /// While `refuses` is set, all buckets refuse new versions. The reason that they give is the version's encryption.
     pub fn refuse_bodies(&self, refuses: bool) {
         self.refuses_bodies.store(refuses, Ordering::Relaxed);
     }

@@ -63,8 +63,8 @@ impl Throttle {
         Self { shared: Arc::new(shared), priority: Priority::Urgent }
     }
 
-    /// Returns a throttle that gets only the part of the limits that this one leaves unused. So a backfill or a large
-    /// object never delays new writes.
+    /// Returns a throttle of lower priority. That throttle gets only the bandwidth and requests that `self` does not
+    /// use. So a backfill or a large object never delays new writes.
     #[must_use]
     pub fn background(&self) -> Self {
         Self { shared: Arc::clone(&self.shared), priority: Priority::Background }
@@ -100,7 +100,7 @@ impl Throttle {
         }
     }
 
-    /// Counts `bytes` more of a request that was admitted already, and waits until the earlier bytes are paid for.
+    /// Adds `bytes` to the cost of a request that was admitted already, and waits until the earlier bytes are paid for.
     ///
     /// # Cancel safety
     /// Cancel-safe. The bytes count even if the call is cancelled, so later requests pay for them.
@@ -119,7 +119,7 @@ impl Throttle {
 }
 
 impl State {
-    /// Books one request, or returns the time before which the request cannot start.
+    /// Books one request. If it is too early for that, returns the earliest time at which the request can start.
     fn try_admit(&mut self, priority: Priority, bytes: u64, now: Instant) -> Result<(), Instant> {
         if self.free_at(priority) > now {
             return Err(self.free_at(priority));

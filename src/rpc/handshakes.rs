@@ -1,9 +1,9 @@
-//! Limits the number of a server's unfinished TLS handshakes, in a way that does not let an attacker lock out other
+//! Limits the number of a server's unfinished TLS handshakes. An attacker cannot use this limit to lock out other
 //! clients.
 //!
-//! A new handshake always begins. At the limit, the server finds the source address with the most unfinished
-//! handshakes, and ends the oldest of them. A real client finishes within milliseconds, so the handshakes that are
-//! dropped are those of clients that stall.
+//! A new handshake is never refused. At the limit, the server finds the source address with the most unfinished
+//! handshakes, and ends the oldest of them. A real client finishes within milliseconds, so only stalling clients lose
+//! their handshakes.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -20,7 +20,8 @@ pub(crate) struct Handshakes(Mutex<Unfinished>);
 #[derive(Default)]
 struct Unfinished {
     last_number: u64,
-    /// The handshakes of each source, by their numbers. Dropping a sender ends its handshake.
+    /// The handshakes of each source, by their numbers. A lower number is an older handshake. Dropping a sender ends
+    /// its handshake.
     by_source: BTreeMap<IpAddr, BTreeMap<u64, oneshot::Sender<()>>>,
 }
 
@@ -36,6 +37,7 @@ impl Handshakes {
         let mut unfinished = self.0.lock();
         if unfinished.by_source.values().map(BTreeMap::len).sum::<usize>() >= HANDSHAKES_MAX {
             let sources = unfinished.by_source.values_mut();
+            // If several sources have equally many handshakes, choose the source with the oldest one.
             let busiest = sources.max_by_key(|own| (own.len(), Reverse(own.keys().next().copied())));
             busiest.expect("there are handshakes").pop_first();
         }

@@ -1,9 +1,9 @@
 //! Calls between the processes of a cluster.
 //!
-//! A call consists of a method name, a head that the service encodes, and a payload of raw bytes. Two transports carry
-//! calls: gRPC (tonic) for control, HTTP/1.1 for fragments. In simulation HTTP/1.1 carries both, because tonic and h2
-//! use their own clocks and randomness. Services are independent of the transport: they implement [`Handler`] to answer
-//! calls and use [`Transport`] to make them.
+//! A call consists of a method name, a head (the encoded arguments) and a payload of raw bytes. There are two
+//! transports: gRPC (tonic) for calls to metadata nodes, HTTP/1.1 for calls to storage nodes. A simulation uses
+//! HTTP/1.1 for all calls, because the libraries tonic and h2 use their own clocks and randomness. Services are
+//! independent of the transport: they implement [`Handler`] to answer calls and use [`Transport`] to make them.
 //!
 //! No call outlives its deadline (L3 in `docs/architecture.md`). A [`CallError`] says whether the call may have taken
 //! effect. [`Security`] ensures that a handler only sees calls that the caller's certificate allows (X7).

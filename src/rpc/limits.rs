@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-/// Largest head of a `Message`. It must fit a shard's answer with a complete manifest, or one Raft message.
+/// Largest head of a `Message`. The head holds the encoded arguments or result of a call. The limit must leave space
+/// for one Raft message, or for a shard's answer that lists an object's blobs.
 pub const HEAD_BYTES_MAX: usize = 8 << 20;
 
-/// Largest payload: one fragment of the largest blob in the narrowest geometry (64 MiB with a single data fragment),
-/// plus some headroom.
+/// Largest payload: the largest possible fragment, plus some headroom. With a single data fragment, a fragment is as
+/// large as its blob: at most 64 MiB.
 pub const PAYLOAD_BYTES_MAX: usize = 65 << 20;
 
-/// Largest message over gRPC, including the protobuf fields around it. A control call has a head and only a small
+/// Largest message over gRPC, including the protobuf fields around it. Calls over gRPC have a head and only a small
 /// payload.
 pub const CONTROL_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 
@@ -19,15 +20,16 @@ pub const CALL_WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// Pause after a failed `accept`. If the process has run out of file descriptors, an immediate retry would fail too.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 
-/// Maximum number of HTTP connections from a process to one peer for control calls. Further calls wait in line.
+/// Maximum number of HTTP connections from a process to one peer for control calls (calls that wait for no disk).
+/// Further calls wait in line.
 pub const CONNECTIONS_FOR_CONTROL_MAX: usize = 32;
 
-/// Connections of a process to one peer for each of its disks; further calls wait in line. Enough to keep a disk busy.
-/// This is the default: the key `disk-calls-max` overrides it.
+/// Maximum number of connections from a process to one disk of a peer. Further calls wait in line. This default is
+/// enough to keep a disk busy. The setting `disk-calls-max` overrides it.
 pub const CONNECTIONS_PER_DISK_MAX: usize = 16;
 
-/// Maximum total size of the incoming calls that a process holds in memory. Further calls wait unread in the kernel's
-/// buffers.
+/// Maximum total size of the incoming calls that a process holds in memory. Further calls are not read yet, and wait in
+/// the kernel's buffers.
 pub const RECEIVING_BYTES_MAX: u64 = 512 << 20;
 
 /// Calls up to this length do not count against [`RECEIVING_BYTES_MAX`], so that an overloaded node still answers
@@ -45,8 +47,8 @@ pub const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 /// Bytes of free aligned buffers that a client or a server keeps for later payloads.
 pub const RECEIVE_POOL_BYTES: usize = 64 << 20;
 
-/// Idle connections are closed after this time: longer than any pause of a busy cluster, shorter than the timeout of
-/// most firewalls and load balancers.
+/// Idle connections are closed after this time. It is longer than any pause between the calls of a busy cluster, and
+/// shorter than the idle timeout of most firewalls and load balancers.
 pub const IDLE_CLOSE: Duration = Duration::from_secs(50);
 
 /// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask.
@@ -64,8 +66,8 @@ pub const HANDSHAKES_MAX: usize = 1_024;
 pub(crate) const REFUSED_CONNECTIONS_MAX: usize = 16;
 
 /// Each time a gRPC server has received this many bytes on a connection, it checks whether the client is still trusted.
-/// It closes the connection when two checks in a row fail. So a refused client has about 50 small calls to learn why it
-/// is refused.
+/// It closes the connection when two checks in a row fail. Until then, a refused client can make about 50 small calls,
+/// whose answers tell it why it is refused.
 pub(crate) const TRUST_CHECK_BYTES: usize = 8 << 10;
 
 /// Maximum number of peers for which a gRPC client keeps a connection. A restarted Kubernetes pod gets a new IP
@@ -76,12 +78,12 @@ pub(crate) const CONTROL_PEERS_MAX: usize = 512;
 pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) const WARNINGS_MAX: usize = 32;
 
-/// The peer is pinged after a control connection has been silent for this long.
+/// The peer is pinged after a gRPC connection has been silent for this long.
 pub const PING_AFTER: Duration = Duration::from_secs(2);
 
-/// Longest wait for the answer to a ping; then the connection is closed. Together with `PING_AFTER`, a dead connection
-/// is detected in five seconds. This leaves time for an election: every shard must have a leader again within ten
-/// seconds.
+/// Longest wait for the answer to a ping; then the connection is closed. So a dead connection is detected in five
+/// seconds: `PING_AFTER` plus this time. This leaves time for an election: every shard must have a leader again within
+/// ten seconds.
 pub const PING_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Longest time that a peer may take to send a request's body.

@@ -1,4 +1,4 @@
-//! The messages that calls carry.
+//! The requests and answers of calls.
 
 use bytes::Bytes;
 use cairn_types::ErrorKind;

@@ -54,11 +54,11 @@ pub struct MethodRight {
     pub method: Method,
     /// The roles that may call the method.
     pub roles: &'static [Role],
-    /// The roles that may still call the method after their node was removed.
+    /// The roles that may still call the method after the caller's node was removed from the cluster.
     pub roles_after_removal: &'static [Role],
 }
 
-/// Protects the connections of a process. Cheap to clone.
+/// Protects the connections of a process with mutual TLS, or leaves them plain (`Security::NONE`). Cheap to clone.
 #[derive(Clone)]
 pub struct Security(Option<Arc<MutualTls>>);
 
@@ -67,8 +67,8 @@ struct MutualTls {
     credentials: Credentials,
     rights: &'static [MethodRight],
     handshakes: Handshakes,
-    /// Limits the connections of each peer whose certificate was already refused when it connected. Each such
-    /// connection holds one permit of the peer's semaphore.
+    /// A peer whose certificate was revoked or whose node was removed may still open a few connections, to learn why it
+    /// is refused. Each such connection holds one permit of the peer's semaphore.
     refused_connections: Mutex<BTreeMap<Identity, Arc<Semaphore>>>,
     warnings: Mutex<RecentWarnings>,
 }
@@ -89,8 +89,8 @@ impl Security {
         Self(Some(Arc::new(MutualTls { clock, credentials, rights, handshakes, refused_connections, warnings })))
     }
 
-    /// Returns a number that changes whenever a peer may have lost its trust, or this process gets a new certificate. A
-    /// connection must not be used for new calls once the number has changed since it was opened.
+    /// Returns a number that changes whenever a peer might no longer be trusted, or this process gets a new
+    /// certificate. After such a change, older connections must not be used for new calls.
     pub(crate) fn version(&self) -> u64 {
         self.0.as_ref().map_or(0, |tls| tls.credentials.version())
     }
@@ -131,9 +131,10 @@ impl Security {
         }
     }
 
-    /// Logs a call that failed because one side does not trust the other. Higher layers only see that the peer is
-    /// unavailable.
+    /// Logs `failure` if its cause is that one side does not trust the other. Higher layers cannot log this reason:
+    /// they only see that the peer is unavailable.
     pub(crate) fn log_distrust(&self, peer: &Peer, failure: &Failure) {
+        // This module's refusals have no `detail`. A failure with a `detail` comes from the service that was called.
         if let (Some(tls), ErrorKind::Denied, true) = (&self.0, failure.kind, failure.detail.is_empty()) {
             tls.warn(format!("cannot call {peer}: {failure}"));
         }

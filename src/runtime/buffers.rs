@@ -1,14 +1,15 @@
-//! Pooled buffers, aligned to 4 KiB, that can be frozen into `Bytes`. Payload bytes are copied once, from the socket
-//! into a stripe. From there they are written to disk without another copy.
+//! Pooled buffers, aligned to 4 KiB, that can be turned into immutable `Bytes` ("frozen"). Payload bytes are copied
+//! once, from the socket into a stripe. From there they are written to disk without another copy.
 //!
 //! # Invariants
 //! The address of every buffer is a multiple of [`SECTOR_BYTES`]. The memory is always initialised, but a reused buffer
-//! still contains old data. The caller must therefore write all bytes that it freezes.
+//! still contains old data. So the caller must overwrite every byte before it freezes that byte.
 //!
 //! # Limits
-//! A pool keeps at most the number of free bytes given at its creation; further buffers are deallocated. Capacities are
-//! powers of two, from [`BUFFER_BYTES_MIN`] to [`BUFFER_BYTES_MAX`]. Larger buffers have the requested size, rounded up
-//! to sectors, and are never kept. The pool does not limit the buffers in use: that is the task of [`crate::permits`].
+//! A pool keeps free buffers up to a total size that is given at its creation. Further buffers are deallocated.
+//! Capacities are powers of two, from [`BUFFER_BYTES_MIN`] to [`BUFFER_BYTES_MAX`]. Larger buffers have the requested
+//! size, rounded up to sectors, and are never kept. The pool does not limit the buffers in use: that is the task of
+//! [`crate::permits`].
 #![allow(unsafe_code, reason = "aligned memory has no safe allocator; all of it is in `Block`")]
 
 use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
@@ -27,8 +28,9 @@ const CLASS_COUNT: usize = (BUFFER_BYTES_MAX / BUFFER_BYTES_MIN).trailing_zeros(
 /// Returns a plain vector of `len` zero bytes, neither pooled nor aligned. Use this instead of `vec![0; len]` for a
 /// payload buffer that is about to be overwritten.
 ///
-/// That macro asks the allocator for zeroed memory. From 16 KiB on, jemalloc zeroes memory by giving its pages back to
-/// the kernel, and each page then faults when it is written. That took two fifths of the processor time of a download.
+/// `vec![0; len]` asks the allocator for zeroed memory. For 16 KiB or more, jemalloc zeroes memory by giving its pages
+/// back to the kernel, and the first write to each page then causes a page fault. That took two fifths of the processor
+/// time of a download.
 pub fn scratch(len: usize) -> Vec<u8> {
     // Without `black_box`, the compiler may merge these two steps into a request for zeroed memory.
     let mut bytes = std::hint::black_box(Vec::with_capacity(len));

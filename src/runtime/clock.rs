@@ -1,5 +1,5 @@
-//! Time. Clocks are used for the validity period of signatures, expiry and `LastModified`, never for safety or for
-//! ordering.
+//! Time. Cairn uses clocks for timeouts, for the expiry of signatures and for `LastModified`. The safety of data and
+//! the order of writes never depend on a clock.
 //!
 //! Both production and simulation use tokio's timer. The simulator runs tokio's single-threaded scheduler with a paused
 //! clock, so time advances only when no task can run.
@@ -31,8 +31,8 @@ pub struct Clock(Arc<Shared>);
 
 struct Shared {
     wall: Arc<dyn WallClock>,
-    /// The time of the first call of [`Clock::sleep_about`]. That method wakes up at multiples of `WAKE_UP_INTERVAL`
-    /// after this time.
+    /// The time of the first call of [`Clock::sleep_about`]. That method wakes up at this time plus a multiple of
+    /// `WAKE_UP_INTERVAL`.
     origin: OnceLock<Instant>,
 }
 

@@ -1,7 +1,7 @@
 //! Hash maps with a fixed hash function. They iterate in the same order in every simulation run with the same seed. If
 //! clients can choose the keys, use a `BTreeMap` instead: a client could provoke hash collisions.
 
-#![allow(clippy::disallowed_types, reason = "this is the replacement that the ban names")]
+#![allow(clippy::disallowed_types, reason = "this module defines the replacement for the banned `HashMap`")]
 
 use std::collections::HashMap;
 

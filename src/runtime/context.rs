@@ -1,8 +1,8 @@
 //! The clock, randomness, tasks and network of a node, as seen by the running task.
 //!
-//! openraft takes its runtime as a type with static functions, so it cannot be handed a context. Therefore the context
-//! of a task is kept in a thread-local while the task is polled. A task spawned through [`Context::current`] belongs to
-//! the node that spawned it.
+//! The Raft library openraft spawns tasks and reads the time through static functions, so it cannot be given a context
+//! as an argument. Therefore the context of a task is kept in a thread-local while the task is polled. A task spawned
+//! through [`Context::current`] belongs to the node that spawned it.
 
 use std::cell::RefCell;
 use std::future::Future;

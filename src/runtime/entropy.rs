@@ -32,7 +32,8 @@ impl Entropy {
         u64::from_le_bytes(self.bytes())
     }
 
-    /// Returns a random number below `bound`, which must not be 0. The bias is below 2^-32 for bounds under 2^32.
+    /// Returns a random number below `bound`, which must not be 0. For bounds under 2^32, all results are equally
+    /// likely, to within one part in 2^32.
     pub fn below(&self, bound: u64) -> u64 {
         ((u128::from(self.u64()) * u128::from(bound)) >> 64) as u64
     }

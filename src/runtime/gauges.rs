@@ -1,4 +1,5 @@
-//! Gauges that are read only when Prometheus asks. They add no work to requests and need no timer.
+//! Gauges whose values are computed at the moment when Prometheus asks for them (a "scrape"). They add no work to
+//! requests and need no timer.
 
 use std::fmt::Display;
 use std::sync::{Arc, OnceLock, Weak};
@@ -29,7 +30,8 @@ impl Samples {
     }
 }
 
-/// Makes [`register`] take effect. A real process calls this before it builds its components.
+/// Turns the gauges on. Until then, [`register`] does nothing. A real process calls this before it builds its
+/// components.
 pub fn enable() {
     READERS.get_or_init(Mutex::default);
 }

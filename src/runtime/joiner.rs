@@ -15,8 +15,8 @@ pub struct Joiner {
 }
 
 impl Joiner {
-    /// Creates an empty body. When a second piece arrives, `expected_bytes` are allocated, so the caller must limit
-    /// this number. The number is only a hint, and may be 0.
+    /// Creates an empty body. The caller must limit `expected_bytes`, because that much memory is allocated when a
+    /// second piece arrives. The number is only a hint: it may be 0, and the body may be longer or shorter.
     pub fn new(expected_bytes: usize) -> Self {
         Self { expected_bytes, only: Bytes::new(), copied: Vec::new() }
     }

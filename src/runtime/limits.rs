@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-/// Time that a shutdown waits for aborted tasks. An aborted task ends the next time it yields, so this limit matters
+/// How long a shutdown waits for aborted tasks. An aborted task ends the next time it yields, so this limit matters
 /// only for a task that blocks.
 pub const ABORT_WAIT: Duration = Duration::from_secs(1);
 
-/// Time between the moments at which the periodic tasks of a process wake up.
+/// `Clock::sleep_about` ends at a multiple of this time, so that the periodic tasks of a process wake up together.
 pub const WAKE_UP_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Threads of one disk for everything except writes and syncs. They keep the queue of a flash device filled with reads
+/// Threads of one disk for everything except writes and syncs. This many are enough to keep an SSD busy with reads
 /// while a sync runs. More threads would only cost memory.
 pub const DISK_THREADS: usize = 8;
-/// Threads of one disk for writes and syncs. They are separate, so that no acknowledgement waits behind reads. One is
+/// Threads of one disk for writes and syncs. They are separate, so that a write never waits behind reads. One is
 /// enough, because a journal starts its next write only after the last one is synced.
 pub const DISK_WRITE_THREADS: usize = 1;
 /// Capacity of the queue of each of a disk's two thread pools. Further callers wait.
@@ -20,12 +20,13 @@ pub const DISK_QUEUE_MAX: usize = 1_024;
 
 /// Threads of one key-value engine for blocking reads.
 pub const KV_READ_THREADS: usize = 4;
-/// Threads of one key-value engine for slow work: large writes, writes that RocksDB stalls, flushes, and replacing rows
-/// in bulk. They are separate from the read threads, so that a stalled write delays no read.
+/// Threads of one key-value engine for slow work: large writes, stalled writes, flushes, and replacing rows in bulk.
+/// They are separate from the read threads, so that a stalled write delays no read.
 pub const KV_WRITE_THREADS: usize = 3;
 /// Capacity of the queue of each of an engine's two thread pools.
 pub const KV_QUEUE_MAX: usize = 1_024;
-/// Values of at least this size are stored in RocksDB's blob files, so that compaction does not copy them.
+/// Values of at least this size are stored in RocksDB's blob files, so that RocksDB's compaction does not copy them.
+/// These files have nothing to do with Cairn's blobs.
 pub const KV_BLOB_BYTES_MIN: u64 = 4_096;
 /// When a scan skips a prefix, it steps over up to this many rows before it uses a seek instead. Reading a row costs
 /// about a tenth of a seek.
@@ -33,6 +34,7 @@ pub const KV_STEPS_BEFORE_SEEK: usize = 8;
 /// When rows are replaced in bulk, this many bytes of new rows are collected in memory, then written as one file.
 pub const KV_REPLACE_FILE_BYTES: usize = 32 * 1024 * 1024;
 
+/// Smallest pooled buffer. Smaller requests are rounded up to this size.
 pub const BUFFER_BYTES_MIN: usize = 64 * 1024;
 /// Largest pooled buffer. Larger ones are deallocated after use.
 pub const BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -41,7 +43,7 @@ pub const BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
 pub const DISK_POOL_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of host names that are being resolved at once. Each lookup takes a thread. The limit is high because
-/// a process has one name for each of its peers.
+/// a process might resolve the names of all its peers at once.
 pub const NAME_LOOKUPS_MAX: usize = 1_024;
 /// If a host name has several IP addresses, the next one is tried after this time without an answer (RFC 8305).
 pub const NEXT_IP_AFTER: Duration = Duration::from_millis(250);
@@ -61,6 +63,6 @@ pub const IO_SLICES_MAX: usize = 1_024;
 const _: () = assert!(LISTEN_BACKLOG >= 1_024, "all clients may reconnect at once after a restart");
 const _: () = assert!(BUFFER_BYTES_MIN.is_power_of_two() && BUFFER_BYTES_MAX.is_power_of_two());
 const _: () = assert!(BUFFER_BYTES_MIN as u64 >= crate::disk::SECTOR_BYTES);
-/// Largest batch that `Kv::write` writes on the caller's thread. Copying a larger one would block an executor thread
+/// Largest batch that `Kv::write` handles on the caller's thread. Copying a larger one would block an executor thread
 /// for too long, so a thread of the engine writes it.
 pub const KV_INLINE_BATCH_BYTES_MAX: usize = 256 * 1024;

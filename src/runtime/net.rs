@@ -28,11 +28,12 @@ pub trait Listener: Send + Sync + 'static {
     /// Returns the bound address with the actual port.
     fn local_address(&self) -> io::Result<SocketAddr>;
 
-    /// Ignores attempts to connect from now on. Established connections can still be accepted.
+    /// Ignores attempts to connect from now on. Connections that already wait in the kernel's queue can still be
+    /// accepted.
     ///
     /// Call this some time before the listener is closed. Closing resets the connections that wait to be accepted, and
-    /// their clients may have sent a request already. An ignored client has sent nothing yet. Its next attempt to
-    /// connect is refused once the listener is closed, so it can safely go to another server.
+    /// their clients may have sent a request already. An ignored client has sent no request yet. After the listener is
+    /// closed, that client's next attempt to connect is refused. The client can then safely go to another server.
     fn ignore_new_clients(&self) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }

@@ -1,6 +1,6 @@
 //! Budgets for memory. A caller takes a permit before it buffers anything; dropping the permit gives the bytes back. If
-//! the budget is exhausted, the caller waits until its own deadline and then answers `Busy`. It never exceeds the
-//! budget.
+//! the budget is exhausted, the caller waits. If its deadline passes first, it answers `Busy`. So the buffered bytes
+//! never exceed the budget.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::gauges;
 
-/// Bytes per unit of the semaphore. tokio takes at most `u32::MAX` units at once, so a unit of one byte would limit a
-/// permit to 4 GiB.
+/// Bytes per unit of the semaphore. A permit of tokio's semaphore holds at most `u32::MAX` units, so a unit of one byte
+/// would limit a permit to 4 GiB.
 const UNIT_BYTES: u64 = 1_024;
 
 /// A budget of bytes. Cheap to clone. Waiting callers are served in the order they came.

@@ -1,7 +1,7 @@
 //! Small thread pools for blocking calls. Each disk and each key-value engine has its own.
 //!
 //! # Invariants
-//! A queued call runs even if its caller is dropped. A panic in a call only fails that call.
+//! A queued call runs even if the caller's future is dropped. A panic in a call only fails that call.
 //!
 //! # Limits
 //! The queue is bounded. When it is full, callers wait for a free slot.
@@ -69,7 +69,7 @@ impl ThreadPool {
         });
         self.shared.queue.lock().jobs.push_back(job);
         self.shared.not_empty.notify_one();
-        receiver.await.map_err(|_| io::Error::other("the threads have ended"))?
+        receiver.await.map_err(|_| io::Error::other("the thread pool has stopped"))?
     }
 }
 

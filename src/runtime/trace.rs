@@ -1,8 +1,8 @@
 //! Traces: one tree of timed steps (spans) for a request, across tasks and processes.
 //!
-//! A thread-local names the current span while a traced future is polled. A new task belongs to a trace only if its
-//! future is wrapped by [`inherit`]. So a task that serves many requests, such as a pooled connection, does not become
-//! part of the trace of the request that spawned it.
+//! While a traced future is polled, a thread-local variable holds the current span. A new task belongs to a trace only
+//! if its future is wrapped by [`inherit`]. This matters for a task that serves many requests, such as a pooled
+//! connection. One request spawns that task, but the task must stay out of this request's trace.
 //!
 //! # Invariants
 //! Outside of a trace, a [`Span`] allocates nothing and reads neither the clock nor randomness. Ending a span never
@@ -66,6 +66,7 @@ impl fmt::Display for SpanId {
 /// The content of a valid `traceparent` header.
 #[derive(PartialEq, Eq, Debug)]
 enum Parent {
+    /// The caller traces this request.
     Sampled(SpanId),
     NotSampled,
 }
@@ -78,7 +79,7 @@ impl Parent {
             u128::from_str_radix(fields.next().filter(|field| field.len() == digits).filter(is_hex)?, 16).ok()
         };
         let (version, trace, span, flags) = (number(2)?, number(32)?, number(16)?, number(2)?);
-        // Later versions may append fields.
+        // Version ff and a trace id of 0 are invalid. Only versions after 00 are allowed to have more than four fields.
         if version == 0xff || trace == 0 || (version == 0 && fields.next().is_some()) {
             return None;
         }
@@ -113,7 +114,7 @@ pub struct SpanData {
     pub has_failed: bool,
 }
 
-/// A step of a request. It ends when it is dropped. The default belongs to no trace and records nothing.
+/// A step of a request. It ends when it is dropped. `Span::default()` belongs to no trace and records nothing.
 #[derive(Default)]
 pub struct Span(Option<Box<SpanData>>);
 

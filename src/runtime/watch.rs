@@ -1,10 +1,10 @@
-//! A value that receivers can watch for changes. They see the latest value, not every change.
+//! A value that receivers can watch for changes. A receiver sees the latest value, not every change.
 //!
 //! tokio's `watch` spreads its waiting tasks over randomly chosen queues, so they wake in a different order in each
 //! run. Here they wake in the order in which they began to wait, so a seed always gives the same run.
 //!
 //! # Concurrency
-//! A thread may borrow the value several times at once. A sender waits until nobody borrows the value, so hold a
+//! A thread may borrow the value several times at once. A sender waits until all borrows have ended, so hold a
 //! [`Ref`] only briefly.
 
 use std::fmt;
@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 
 /// All senders are gone, so the value will never change again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the value changes no more")]
+#[error("the watched value has no sender left")]
 pub struct Closed;
 
 /// Changes the value. Clones change the same value.
@@ -74,7 +74,7 @@ impl<T> Sender<T> {
         });
     }
 
-    /// Calls `modify` on the value, and wakes the receivers if it returns `true`. Returns the result of `modify`.
+    /// Calls `modify` on the value, and wakes the receivers if `modify` returns `true`. Returns the result of `modify`.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let mut value = self.0.value.write();
         if !modify(&mut value) {
@@ -127,7 +127,7 @@ impl<T> Receiver<T> {
         self.shared.changed(&mut self.seen).await
     }
 
-    /// Waits until `is_wanted` returns `true` for the value, and returns that value. Marks all values it checks as
+    /// Waits until `is_wanted` returns `true` for the value, and returns that value. Every checked value is marked as
     /// seen.
     ///
     /// # Cancel safety

@@ -1,5 +1,6 @@
 //! The head of a request: everything before its body.
 
+use http::request::Parts;
 use http::{HeaderMap, Method, Uri};
 
 use crate::header::RequestHeaders;
@@ -11,8 +12,8 @@ use crate::query::Query;
 #[derive(Clone, Copy, Debug)]
 pub struct RequestHead<'a> {
     pub method: &'a Method,
-    /// Host and port from the request line (`GET http://host/b`) or from HTTP/2's `:authority`. Usually only the `Host`
-    /// header has them.
+    /// Host and port from the request line (`GET http://host/b`) or from HTTP/2's `:authority`. Usually `None`, because
+    /// most HTTP/1.1 clients send them only in the `Host` header.
     pub authority: Option<&'a str>,
     /// The path, still percent-encoded as the client sent it.
     pub path: &'a str,
@@ -25,6 +26,10 @@ impl<'a> RequestHead<'a> {
     pub fn new(method: &'a Method, uri: &'a Uri, headers: &'a HeaderMap) -> Self {
         let authority = uri.authority().map(http::uri::Authority::as_str);
         Self { method, authority, path: uri.path(), query: uri.query(), headers }
+    }
+
+    pub fn of(parts: &'a Parts) -> Self {
+        Self::new(&parts.method, &parts.uri, &parts.headers)
     }
 
     /// Returns the decoded value of a query parameter, or `None` if it is absent or the query is malformed.

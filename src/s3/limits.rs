@@ -1,6 +1,6 @@
 //! All limits of the S3 protocol, each with its reason.
 //!
-//! "S3's limit" means that AWS has the same limit.
+//! "S3's limit" means that AWS has the same limit. A *document* is the XML body of a request.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub const USER_METADATA_BYTES_MAX: usize = 2 * KIB as usize;
 /// Total size of the names and values in a request's headers (S3's limit). A request above this limit gets
 /// `RequestHeaderSectionTooLarge`.
 pub const HEADER_SECTION_BYTES_MAX: usize = 8 * KIB as usize;
-/// Parameters in one query string. No operation of S3 has more than about twelve, and signatures add eight.
+/// Parameters in one query string. No operation of S3 has more than about twelve, and a signature adds eight.
 pub const QUERY_PARAMETERS_MAX: usize = 64;
 /// Entity tags in one `If-Match` or `If-None-Match`. This limits the number of comparisons with the object's ETag.
 pub const CONDITION_ETAGS_MAX: usize = 64;
@@ -38,12 +38,14 @@ pub const BUCKET_TAGS_MAX: usize = 50;
 pub const TAG_KEY_UNITS_MAX: usize = 128;
 /// Length of a tag's value, in UTF-16 code units (S3's limit).
 pub const TAG_VALUE_UNITS_MAX: usize = 256;
-/// Tags that the parser reads from one document before it gives up with `MalformedXML`. The much lower limits per
-/// bucket and per object are checked afterwards and have their own error.
+/// Tags in one document. With more, the parser returns `MalformedXML`. The limits per bucket and per object are much
+/// lower. They are checked after parsing and have their own error.
 pub const TAG_ELEMENTS_MAX: usize = 1_000;
-/// Prefixes that a bucket excludes from versioning (MinIO's limit). Every write is compared with all of them.
+/// Number of key prefixes that a bucket may exclude from versioning (MinIO's limit). Every write is compared with all
+/// of them.
 pub const EXCLUDED_PREFIXES_MAX: usize = 10;
-/// Size of an extension header in a tar archive. An object key and the object's metadata need 10 KiB at most.
+/// Size of an extension header in a tar archive that is unpacked on upload. Such a header holds one file's object key
+/// and metadata. Together they need at most 10 KiB.
 pub const TAR_EXTENSION_BYTES_MAX: u64 = 64 * KIB;
 /// Grants of one ACL (S3's limit).
 pub const ACL_GRANTS_MAX: usize = 100;
@@ -53,21 +55,21 @@ pub const CORS_RULES_MAX: usize = 100;
 pub const REPLICATION_RULES_MAX: usize = 1_000;
 /// Destinations of a replication configuration (S3's limit).
 pub const REPLICATION_DESTINATIONS_MAX: usize = 28;
-/// Prefixes and tags that one replication rule excludes. Every replicated version is compared with all of them.
+/// Number of prefixes and tags that one replication rule may exclude. Every replicated version is compared with all of
+/// them.
 pub const REPLICATION_EXCLUSIONS_MAX: usize = 100;
-/// The only time that `ReplicationTime` and `Metrics` may name, in minutes (S3's rule).
+/// Minutes in `<ReplicationTime>` and `<Metrics>` of a replication rule. S3 allows only this value.
 pub const REPLICATION_MINUTES: u32 = 15;
 /// Length of the id of a CORS or replication rule, in characters (S3's limit).
 pub const RULE_ID_CHARS_MAX: usize = 255;
-/// Origins, methods or headers of one CORS rule. Without this limit a document could hold thousands, and every request
-/// would be matched against all of them.
+/// Origins, methods or headers of one CORS rule. The limit bounds the work of matching a request against the rule.
 pub const CORS_PATTERNS_MAX: usize = 1_000;
-/// Header names in one preflight request. Anyone can send such a request, and each name is compared with each pattern
-/// in the bucket's rules. A page that sets all possible headers of an upload needs about 60.
+/// Header names in one CORS preflight request. Anyone can send such a request, and each name is compared with each
+/// pattern in the bucket's rules. A web page that sets all possible headers of an upload needs about 60 names.
 pub const CORS_ASKED_HEADERS_MAX: usize = 128;
-/// Days of a default retention (S3's limit: a hundred years).
+/// Length of a bucket's default retention, in days (S3's limit: a hundred years).
 pub const RETENTION_DAYS_MAX: u32 = 36_500;
-/// Years of a default retention (S3's limit).
+/// Length of a bucket's default retention, in years (S3's limit).
 pub const RETENTION_YEARS_MAX: u32 = 100;
 /// Length of a website redirect location (S3's limit).
 pub const WEBSITE_REDIRECT_BYTES_MAX: usize = 2_048;
@@ -89,7 +91,8 @@ pub const KEY_ID_BYTES_MAX: usize = 2_048;
 pub const KEY_CONTEXT_BYTES_MAX: usize = 4_096;
 
 /// Size of the XML body of `DeleteObjects`. The worst case is 6 MiB: 1,000 keys of 1,024 bytes, each six times as long
-/// after escaping. But AWS documents 2 MiB, and real clients stay far below that size.
+/// after XML escaping. The limit is still only 2 MiB, because that is the documented limit of AWS, and real clients
+/// stay far below it.
 pub const DELETE_OBJECTS_BODY_BYTES_MAX: usize = 2 * MIB as usize;
 /// Size of the XML body of `CompleteMultipartUpload`: 10,000 parts of about 300 bytes each, with checksum and
 /// indentation.
@@ -100,7 +103,7 @@ pub const REPLICATION_BODY_BYTES_MAX: usize = MIB as usize;
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
 /// Size of the URL-encoded body of a request to STS (AWS's Security Token Service).
 pub const STS_BODY_BYTES_MAX: usize = 8 * KIB as usize;
-/// Nesting of XML elements. Valid S3 documents have at most eight levels, so this low limit stops only malicious ones.
+/// Nesting of XML elements. Valid S3 documents have at most eight levels, so only malicious documents reach this limit.
 pub const XML_DEPTH_MAX: usize = 16;
 /// Attributes of one XML element. No document of S3 has more than four: namespaces and `xsi:type`.
 pub const XML_ATTRIBUTES_MAX: usize = 16;
@@ -120,9 +123,9 @@ pub const SIGNING_KEYS_DEFAULT: usize = 4_096;
 /// Smallest chunk of a signed body, except for the last chunk (S3's limit). Each chunk has a signature, so many small
 /// chunks would be expensive to verify.
 pub const CHUNK_BYTES_MIN: u64 = 8 * KIB;
-/// Length of the first line of a chunk. 16 digits for the size and a signature take about 100 bytes.
+/// Length of the first line of a chunk. The size (16 digits) and the signature together take about 100 bytes.
 pub const CHUNK_HEADER_BYTES_MAX: usize = 1_024;
-/// Total size of a body's trailers. A checksum and a signature take about 200 bytes.
+/// Total size of the trailers (headers that follow a chunked body). A checksum and a signature take about 200 bytes.
 pub const TRAILER_BYTES_MAX: usize = 4_096;
 
 const _: () = assert!(DELETE_OBJECTS_BODY_BYTES_MAX > DELETE_OBJECTS_MAX * (cairn_types::KEY_BYTES_MAX + 64));

@@ -1,9 +1,9 @@
 //! Lists the known names in requests: headers, query parameters, and the operations that are not implemented. The names
 //! of served operations come from the table in [`crate::operation`].
 //!
-//! `tests/clients/test_service_model.py` compares these lists with the service model of the installed SDK. It fails if
-//! a new SDK has a name that is missing here. To fix the test, implement the feature, or add the name to
-//! `HEADERS_HARMLESS` or one of the `*_NOT_BUILT` lists.
+//! `tests/clients/test_service_model.py` compares these lists with the description of S3's API in the installed AWS
+//! SDK. The test fails if a new SDK has a name that is missing here. To fix the test, implement the feature, or add the
+//! name to `HEADERS_HARMLESS` or one of the `*_NOT_BUILT` lists.
 //!
 //! # Invariants
 //!
@@ -55,7 +55,7 @@ pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "WriteGetObjectResponse",
 ];
 
-/// Headers that some operation reads, or that any request may have.
+/// Headers that are read by at least one operation, and general headers such as `x-amz-date`.
 pub(crate) const HEADERS_READ: &[&str] = &[
     "cache-control",
     "content-disposition",
@@ -179,8 +179,8 @@ pub(crate) const HEADERS_NOT_BUILT: &[&str] = &[
 /// objects (`WriteGetObjectResponse`).
 pub(crate) const HEADER_FAMILIES_NOT_BUILT: &[&str] = &["x-amz-fwd-"];
 
-/// Parameters that refine an operation, such as `prefix`. `bucket`, `key` and `etag` are in the URL to which a browser
-/// is redirected after posting a form.
+/// Query parameters that are arguments of an operation, such as `prefix`. `bucket`, `key` and `etag` are listed because
+/// a browser sends them when it follows the redirect after a form upload.
 pub(crate) const PARAMETERS_READ: &[&str] = &[
     "bucket",
     "bucket-region",
@@ -215,9 +215,8 @@ pub(crate) const PARAMETERS_READ: &[&str] = &[
     "x-id",
 ];
 
-/// Parameters that only a GET of an object reads. Only tests need this list, because the router accepts unknown
-/// parameters in such a GET anyway. In all other requests these parameters count as unknown: `DELETE /b/k?part` is
-/// refused.
+/// Parameters that are valid only in a GET of an object. Only tests need this list. The router treats them like unknown
+/// parameters, which are allowed in such a GET but not in a write. So `DELETE /b/k?part` is refused.
 #[cfg(test)]
 pub(crate) const PARAMETERS_OF_OBJECT_READS: &[&str] = &["part"];
 
@@ -258,7 +257,7 @@ pub(crate) const SUB_RESOURCES: &[&str] = &[
     "website",
 ];
 
-/// Parameters that select or refine an operation that is not implemented.
+/// Query parameters of operations that are not implemented.
 pub(crate) const PARAMETERS_NOT_BUILT: &[&str] = &[
     "annotation",
     "annotation-prefix",

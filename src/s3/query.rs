@@ -16,8 +16,8 @@ pub(crate) struct Query {
 impl Query {
     /// Decodes the text after the `?`.
     ///
-    /// A known parameter must not appear twice; otherwise two readers of the query could pick different values. The
-    /// parameters of a signature are left out, because `auth` parses them and has its own error codes for them.
+    /// A known parameter must not appear twice; otherwise two parts of the code could pick different values. The
+    /// parameters of a signature are left out, because the module `auth` parses them and has its own error codes.
     pub(crate) fn parse(raw: Option<&str>) -> Result<Self, S3Error> {
         let mut pairs: Vec<(String, String)> = Vec::new();
         for pair in raw.unwrap_or("").split('&').filter(|pair| !pair.is_empty()) {
@@ -70,13 +70,13 @@ fn is_signature(name: &str) -> bool {
         "X-Amz-Signature",
         "X-Amz-Security-Token",
     ];
-    // Parameters of SigV2. Its `x-amz-security-token` is already covered by `NAMES`, which is matched
-    // case-insensitively.
+    // Parameters of Signature Version 2. Its `x-amz-security-token` is already in `NAMES`, where case is ignored.
     const OLD_NAMES: [&str; 3] = ["AWSAccessKeyId", "Signature", "Expires"];
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || OLD_NAMES.contains(&name)
 }
 
-/// Returns whether a parameter must not be repeated. `UntagResource` repeats `tagKeys` to list several tag keys.
+/// Returns whether a parameter may appear only once. This holds for known parameters, and for headers that are sent in
+/// the query ("hoisted"). The exception is `tagKeys`, which `UntagResource` repeats to list several tag keys.
 fn must_be_single(name: &str) -> bool {
     name != "tagKeys" && (is_hoisted(name) || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
 }

@@ -34,8 +34,8 @@ fn unsatisfiable(requested: String, size: u64) -> S3Error {
         .header(CONTENT_RANGE, value)
 }
 
-/// The range in a `Range` header. Like S3, we ignore a header with several ranges or malformed text, so a header with
-/// thousands of ranges costs nothing.
+/// The range in a `Range` header. Like S3, we ignore the header if it is malformed or has several ranges. So a header
+/// with thousands of ranges costs nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RequestRange {
     /// `a-b`, both ends included, with `a <= b`.
@@ -101,7 +101,7 @@ fn number(text: &str) -> Option<u64> {
     Some(text.parse().unwrap_or(u64::MAX))
 }
 
-/// The range of the source that UploadPartCopy copies. Both ends are included, and `first <= last`.
+/// The source range of an UploadPartCopy request. Both ends are included, and `first <= last`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CopyRange {
     first: u64,
@@ -109,7 +109,7 @@ pub struct CopyRange {
 }
 
 impl CopyRange {
-    /// Parses `bytes=a-b`, the only form that this header allows.
+    /// Parses `bytes=a-b`, the only form that `x-amz-copy-source-range` allows.
     ///
     /// # Errors
     ///

@@ -136,7 +136,7 @@ impl TagSet {
         xml.finish()
     }
 
-    /// Writes the document of `ListTagsForResource` in the control API.
+    /// Writes the document of `ListTagsForResource` in the S3 Control API, a separate API of AWS.
     pub fn to_resource_xml(&self) -> String {
         let namespace = "http://awss3control.amazonaws.com/doc/2018-08-20/";
         let mut xml = XmlWriter::in_namespace("ListTagsForResourceResult", namespace);
@@ -155,8 +155,9 @@ impl TagSet {
     }
 }
 
-/// Reads the `<Tag>` elements up to the end of the open element. [`TagSet::new`] later enforces the tag limit per
-/// object or bucket, which has a different error code.
+/// Reads the `<Tag>` elements up to the end of the open element. Fails with `MalformedXML` above `TAG_ELEMENTS_MAX`
+/// tags. The limits for an object and for a bucket are much smaller. [`TagSet::new`] checks them later, and gives
+/// `BadRequest`.
 pub(crate) fn parse_tags(document: &mut Document<'_>) -> Result<Vec<(String, String)>, S3Error> {
     let mut pairs = Vec::new();
     while let Some(name) = document.next_child()? {
@@ -183,14 +184,14 @@ pub(crate) fn parse_tag(document: &mut Document<'_>) -> Result<(String, String),
 const NAME: &str = "x-amz-tagging";
 
 impl TagSet {
-    /// Reads the header of a request that creates an object.
+    /// Reads the header `x-amz-tagging` of a request that creates an object. Its value looks like a query: `a=1&b=2`.
     ///
     /// # Errors
     ///
     /// `InvalidArgument` for text that cannot be decoded; the errors of [`TagSet::new`].
     pub fn parse_header(text: &str) -> Result<Self, S3Error> {
         let bad = || {
-            // The wording is that of AWS, which clients may show or compare.
+            // Use the same message as AWS, because clients might show or compare it.
             let message = "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters \
                            without tag name duplicates.";
             S3Error::invalid_argument(NAME, text, message)

@@ -1,8 +1,9 @@
-//! Keeps a ballast file on each device: space that Cairn frees when other programs have filled the device.
+//! Keeps a *ballast* on each device: a file that only occupies space. Cairn removes it when other programs have filled
+//! the device. A device is a file system. Several of Cairn's disks (directories) can be on one device.
 //!
-//! Each disk leaves some space free as a reserve, so Cairn itself never fills a device. Other programs can still fill
-//! it. On a completely full device, Cairn can neither record a delete nor open an index, so it could never free any
-//! space. Removing the ballast makes both possible again.
+//! Each disk leaves some space free as a reserve, so Cairn itself never fills a device. But other programs can. On a
+//! completely full device, Cairn can neither record a delete nor open an index, so it could never free any space.
+//! Removing the ballast makes both possible again.
 //!
 //! # Limits
 //! One file of [`BALLAST_BYTES`] per device. It is created when the device is more than half full and has less than
@@ -26,7 +27,7 @@ pub(crate) struct Ballast {
     is_made: bool,
 }
 
-/// Returns whether a device is so full that its ballast must be removed.
+/// Returns whether a device is so full that it needs the ballast's space. The ballast must then be removed.
 pub const fn needs_ballast(free_bytes: u64) -> bool {
     free_bytes < BALLAST_FREE_MIN
 }
@@ -53,7 +54,7 @@ impl Ballast {
             if let Err(error) = self.adjust().await {
                 tracing::debug!(
                     directory = self.directory.label(), %error,
-                    "the ballast could not be made or removed; the next check tries again"
+                    "cannot create or remove the ballast file, which reserves space; the next check tries again"
                 );
             }
             let pause = context.clock.sleep_about(BALLAST_INTERVAL);
@@ -72,7 +73,8 @@ impl Ballast {
             if remove(directory).await? {
                 tracing::warn!(
                     directory = directory.label(),
-                    "the device is full: its ballast was removed, so that deletes still work; free some space soon"
+                    "the device is full: a placeholder file (the ballast) was removed so that deletes still \
+                     work; free some space soon"
                 );
             }
         } else if !self.is_made && should_have_ballast(space) {

@@ -1,9 +1,10 @@
-//! Divides the bandwidth of one disk between clients and rebuilding.
+//! Divides the bandwidth of one disk between client requests and the rebuilding of lost fragments.
 //!
-//! Clients never wait here. A read or write for rebuilding begins in one of three cases:
+//! A transfer is one read or write. Transfers of clients never wait here. A transfer for rebuilding waits at most
+//! `REBUILD_WAIT_MAX`. It begins earlier if one of these conditions holds:
 //!
-//! 1. Clients have not used the disk for a while. Then any number of transfers run at once.
-//! 2. The disk has nothing else to do. So rebuilding uses the gaps between clients, one transfer at a time.
+//! 1. Clients have not used the disk for a while. Then any number of transfers for rebuilding may run in parallel.
+//! 2. No other transfer is running. So rebuilding uses the gaps between client requests, one transfer at a time.
 //! 3. Rebuilding has used less than its share of the disk, which is a tenth of all transferred bytes.
 
 use cairn_runtime::{Clock, Instant};
@@ -21,18 +22,19 @@ pub(crate) struct Bandwidth {
     /// Transfers for rebuilding queue up on this lock. The first in the queue holds the lock, so it is the only one
     /// that waits for `ended`.
     line: tokio::sync::Mutex<()>,
+    /// Notified whenever a transfer ends.
     ended: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    /// Number of clients' transfers that are under way.
+    /// Number of transfers for clients that are under way.
     clients: usize,
     /// Number of transfers for rebuilding that are under way.
     rebuilds: usize,
     last_client_end: Option<Instant>,
-    /// Bytes that rebuilding may transfer although the disk is busy. Each transfer of a client adds to this credit. It
-    /// becomes negative if a transfer for rebuilding is larger than the remaining credit.
+    /// Bytes that rebuilding may transfer although the disk is busy. Each transfer of a client adds to this credit. The
+    /// credit becomes negative if a transfer for rebuilding is larger than the remaining credit.
     credit: i64,
 }
 
@@ -77,6 +79,8 @@ impl State {
         self.credit = credit.min(REBUILD_CREDIT_BYTES_MAX.cast_signed());
     }
 
+    /// Begins a transfer for rebuilding if one of the three conditions at the top of this file holds. Returns whether
+    /// it has begun.
     fn try_begin_rebuild(&mut self, bytes: u64, now: Instant) -> bool {
         let is_quiet = self.last_client_end.is_none_or(|end| now >= end + CLIENTS_QUIET_AFTER);
         let is_free = self.clients == 0 && (is_quiet || self.rebuilds == 0);
@@ -119,8 +123,8 @@ mod tests {
     /// Time that the device needs for one transfer.
     const TRANSFER: Duration = Duration::from_millis(10);
 
-    /// Lets `clients` compete with eight rebuilding tasks, for the time of 1,000 transfers. The device does one transfer
-    /// after the other. Returns the latencies of the clients, and the number of transfers for rebuilding.
+    /// Lets `clients` compete with eight rebuilding tasks, for the time of 1,000 transfers. The device does one
+    /// transfer at a time. Returns the latencies of the clients, and the number of transfers for rebuilding.
     async fn compete(clients: usize, client_pause: Duration) -> (Vec<Duration>, usize) {
         let clock = Context::current().clock;
         let (bandwidth, device) = (Bandwidth::new(clock.clone()), tokio::sync::Mutex::new(()));

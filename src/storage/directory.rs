@@ -24,8 +24,7 @@ pub struct StorageDirectory {
     transport: Arc<dyn Transport>,
     local: BTreeMap<NodeId, Arc<dyn FragmentService>>,
     routes: RwLock<Routes>,
-    /// The time at which `recheck_down_disks` last began to check the nodes that seem to be down. The lock is held
-    /// until that check ends.
+    /// When `recheck_down_disks` began its latest check. The lock is held until that check ends.
     rechecked: futures::lock::Mutex<Option<Instant>>,
 }
 
@@ -41,7 +40,8 @@ struct Route {
     service: Arc<dyn FragmentService>,
     /// Whether the cluster map allows writes to the disk.
     is_active: bool,
-    /// Whether the disk's last status said that it is full, stalled or fenced.
+    /// Whether the disk's last status said that it is full, stalled (its writes hang), or fenced (read-only after a
+    /// failed sync).
     refuses_writes: bool,
     filled_percent: u8,
     /// The disk counts as down until this time; afterwards calls try it again.
@@ -55,7 +55,7 @@ impl Route {
 }
 
 impl StorageDirectory {
-    /// Creates a directory without disks. `local` holds the storage nodes that run in this process.
+    /// Creates a `StorageDirectory` that knows no disks yet. `local` holds the storage nodes that run in this process.
     pub fn new(
         context: Context,
         transport: Arc<dyn Transport>,
@@ -81,7 +81,7 @@ impl StorageDirectory {
         routes.disks.values_mut().filter(|route| route.node == node).for_each(|route| route.down_until = down_until);
     }
 
-    /// Updates the routes with the disk states that a node reported. A disk that is missing from the report counts as
+    /// Updates the routes from a node's report about its disks. A disk that is missing from the report counts as
     /// down.
     pub(crate) fn note_disks(&self, node: NodeId, found: &[DiskStatus]) {
         let down_until = self.down_until(false);
@@ -95,7 +95,7 @@ impl StorageDirectory {
         }
     }
 
-    /// Returns the services of all nodes on the map.
+    /// Returns the services of all nodes that have a disk on the cluster map.
     pub(crate) fn nodes(&self) -> Vec<(NodeId, Arc<dyn FragmentService>)> {
         let routes = self.routes.read();
         let mut nodes: BTreeMap<NodeId, Arc<dyn FragmentService>> = BTreeMap::new();
@@ -129,7 +129,7 @@ impl StorageDirectory {
         }
     }
 
-    /// Returns the time until which a disk counts as down after a call; `None` if the call worked.
+    /// After a failed call, a disk counts as down for a while. Returns when that period ends, or `None` if `worked`.
     fn down_until(&self, worked: bool) -> Option<Instant> {
         (!worked).then(|| self.context.clock.now() + DOWN_RETRY)
     }
@@ -158,7 +158,7 @@ impl FragmentServices for StorageDirectory {
     }
 
     fn note(&self, disk: DiskId, worked: bool) {
-        // The common case changes nothing and takes only the shared lock.
+        // Usually the call worked and the disk already counts as up. That case needs only the shared lock.
         let known_up = self.routes.read().disks.get(&disk).is_none_or(|route| route.down_until.is_none());
         if worked && known_up {
             return;

@@ -10,8 +10,8 @@ pub enum StorageError {
     NoSuchDisk(DiskId),
     #[error("the disk does not have this fragment")]
     NoSuchFragment,
-    /// The deadline passed while waiting for room (memory for an incoming fragment) or for the disk.
-    #[error("the disk is busy: it gave no room or no answer within the deadline")]
+    /// The call reached its deadline while it waited for the disk, or for room (memory for an incoming fragment).
+    #[error("the disk is busy: it had no free buffer memory, or did not answer, before the deadline")]
     Busy,
     /// The disk has no free space left apart from its reserve.
     #[error("the disk is full")]
@@ -22,9 +22,10 @@ pub enum StorageError {
     /// The sender's epoch for the placement group is older than the epoch that the disk has recorded.
     #[error("the sender's placement group is outdated: the disk knows a newer epoch")]
     StaleEpoch,
-    /// The blob can never be published, because its sequence number is below its session's swept floor. The swept floor
-    /// is the sequence number up to which unreferenced fragments have already been collected.
-    #[error("the blob is below the swept floor of its session")]
+    /// The fragment comes too late: its blob can never be published. For each session, the disk stores the lowest blob
+    /// number that it still accepts, called the *swept floor*. The garbage collector has raised that floor above this
+    /// blob's number.
+    #[error("the fragment came too late: garbage collection has already given up its blob")]
     BelowSweptFloor,
     /// Length, geometry or digests are inconsistent.
     #[error("the fragment is invalid: {0}")]
@@ -56,7 +57,7 @@ impl HasKind for StorageError {
 }
 
 record! {
-    /// A storage error on the wire.
+    /// A `StorageError`, encoded for the answer to a call.
     pub struct StorageErrorRecord {
         /// The variant of `StorageError`: 1 = no such disk, 2 = no such fragment, 3 = busy, 4 = full, 5 = fenced,
         /// 6 = stale epoch, 7 = below the swept floor, 8 = invalid, 9 = corrupt, 10 = unreachable, 11 = answer lost,

@@ -21,12 +21,12 @@ use crate::messages::{
 use crate::received::verify;
 use crate::service::{FragmentService, ListRange, PutFragment, ReadCells, Reservation};
 
-/// Answers `storage/…` calls with a node's own service.
+/// Answers the `storage/…` calls of other processes.
 ///
 /// # Limits
 /// Other processes can reserve room (memory for an incoming fragment). The code calls such a reservation a promise. At
-/// most [`RESERVATIONS_MAX`] reservations exist at once. Each expires within [`RESERVATION_KEEP_MAX`], so room reserved
-/// by a crashed gateway is released automatically.
+/// most [`RESERVATIONS_MAX`] reservations exist at once. Each expires within [`RESERVATION_KEEP_MAX`], so a gateway
+/// that has crashed cannot keep its room for ever.
 pub struct StorageHandler {
     service: Arc<dyn FragmentService>,
     clock: Clock,
@@ -38,7 +38,9 @@ struct Promises {
     /// Whether the node is stopping. It then still accepts fragments for which room is reserved, and refuses all other
     /// work.
     is_leaving: bool,
+    /// Number of the latest reservation.
     last: u64,
+    /// The open reservations by their number, each with the time at which it expires.
     kept: BTreeMap<u64, (Instant, Reservation)>,
 }
 
@@ -47,8 +49,8 @@ impl StorageHandler {
         Self { service, clock, promises: Mutex::new(Promises::default()) }
     }
 
-    /// Refuses new work from now on, as if the node were down. Returns when every fragment with reserved room has
-    /// arrived, or its reservation has expired. The caller must then let the running calls finish.
+    /// Refuses new work from now on, as if the node were down. Returns when every reservation is used, released or
+    /// expired. The caller must then let the running calls finish.
     pub async fn leave(&self) {
         self.promises.lock().is_leaving = true;
         while !self.promises.lock().kept.is_empty() {
@@ -57,7 +59,7 @@ impl StorageHandler {
         }
     }
 
-    /// Returns the placement group epochs that a `raise-epochs` call contains. Returns `None` for all other methods.
+    /// For a `raise-epochs` call, returns its epochs by placement group. Returns `None` for all other methods.
     pub fn epochs_raised_by(method: &str, message: &Message) -> Result<Option<BTreeMap<GroupId, Epoch>>, Failure> {
         if method != "raise-epochs" {
             return Ok(None);
@@ -76,7 +78,7 @@ impl StorageHandler {
             return Err(to_failure(&StorageError::Busy));
         }
         // Wait for only three quarters of the remaining time, so that a `Busy` answer reaches the caller before its
-        // deadline. Without an answer, the node would look dead.
+        // deadline. Otherwise the call would time out, and the caller would think that this node is down.
         let now = self.clock.now();
         let until = now + deadline.saturating_duration_since(now) * 3 / 4;
         let room = self.service.reserve(call.disk, call.bytes, until).await.map_err(|error| to_failure(&error))?;
@@ -143,8 +145,8 @@ impl StorageHandler {
     }
 
     /// Returns the reservation for a fragment that has arrived. If the sender made none, tries to reserve room now.
-    /// Never waits, because the fragment already occupies memory. After `Busy`, the sender can wait for room by calling
-    /// `reserve`.
+    /// Never waits for room, because the waiting fragment would occupy memory outside the budget. After `Busy`, the
+    /// sender can wait for room by calling `reserve`.
     async fn room(&self, call: &PutCall, bytes: u64) -> Result<Reservation, StorageError> {
         if call.number == NO_PROMISE {
             if self.is_leaving() {

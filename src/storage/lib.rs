@@ -1,4 +1,4 @@
-//! Storage node: the fragment service, and its client.
+//! The storage node, which keeps fragments on its disks, and the client that other processes use to call it.
 //!
 //! # Invariants
 //! The ids refer to `docs/architecture.md`. D2: a fragment is durable once its put has succeeded. D6: cells are sent

@@ -1,13 +1,14 @@
-//! Background work on a disk: compaction frees the space of deleted fragments, and the scrub looks for bit rot.
+//! Background work on a disk: compaction frees the space of deleted fragments, and the scrub reads all data to find
+//! damage.
 //!
 //! # Invariants
-//! A segment is freed only after all its live records were verified, copied to another segment and synced (D7 in
-//! `docs/architecture.md`). A segment that cannot be compacted is skipped for a while, so that it does not block the
-//! others.
+//! A segment is freed only after all its live (not deleted) records were verified, copied to another segment and synced
+//! (D7 in `docs/architecture.md`). A segment that cannot be compacted is skipped for a while, so that it does not block
+//! the others.
 //!
 //! # Concurrency
-//! Disks on one device compact one after the other: they share a reserve of free space that is only large enough to
-//! compact one segment at a time.
+//! Several disks can be directories on one device. Such disks compact one after the other: they share a reserve of
+//! free space that is only large enough to compact one segment at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,13 +33,15 @@ pub struct Maintenance {
     context: Context,
     /// Records the lost fragments that the scrub detects.
     lost: Arc<dyn LostFragments>,
+    /// The locks of each device (file system), by its id.
     devices: Mutex<BTreeMap<u64, DeviceLocks>>,
 }
 
 #[derive(Clone, Default)]
 struct DeviceLocks {
     compaction: Turn,
-    /// Held by the disk that keeps the device's ballast file, which is removed to free space when the device is full.
+    /// Held by the disk that keeps the device's ballast file. That file only occupies space, and is removed when the
+    /// device is full.
     ballast: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -47,7 +50,7 @@ impl Maintenance {
         Self { context, lost, devices: Mutex::default() }
     }
 
-    /// Starts the work on a disk. Shutting down the returned tasks ends it.
+    /// Starts the background tasks of a disk. To stop them, shut down the returned `Tasks`.
     pub fn start(&self, disk: &MountedDisk) -> Tasks {
         let context = Context { tasks: self.context.tasks.child(), ..self.context.clone() };
         let locks = self.devices.lock().entry(disk.directory.device()).or_default().clone();
@@ -86,7 +89,7 @@ impl DiskCompaction {
         loop {
             self.context.clock.sleep_about(MAINTENANCE_INTERVAL).await;
             if let Err(error) = self.store.make_space().await {
-                tracing::warn!(disk = %self.disk, %error, "spare segments could not be given back");
+                tracing::warn!(disk = %self.disk, %error, "cannot delete spare segment files to free space");
             }
             self.end_idle_segment().await;
             self.compact_all().await;
@@ -94,13 +97,14 @@ impl DiskCompaction {
     }
 
     /// Closes the newest segment if it is worth compacting and the disk is idle. Only a closed segment can be
-    /// compacted. Without this step, the space of fragments deleted from the newest segment would stay in use until new
-    /// writes fill that segment.
+    /// compacted. Without this step, deleted fragments would keep their space in the newest segment until new writes
+    /// have filled it.
     async fn end_idle_segment(&mut self) {
         let newest = self.store.segments().last().copied();
         let is_idle = newest == std::mem::replace(&mut self.newest, newest);
         let percent = self.store.compaction_live_percent().await;
         let is_worth_it = |segment: SegmentUsage| {
+            // A settled segment is closed already.
             !segment.is_settled
                 && segment.is_live_up_to(percent)
                 && segment.record_bytes - segment.live_bytes >= IDLE_SEGMENT_DEAD_BYTES_MIN
@@ -109,7 +113,7 @@ impl DiskCompaction {
             && newest.is_some_and(is_worth_it)
             && let Err(error) = self.store.end_segment().await
         {
-            tracing::warn!(disk = %self.disk, %error, "the newest segment could not be ended");
+            tracing::warn!(disk = %self.disk, %error, "cannot close the newest segment file for compaction");
         }
     }
 
@@ -128,6 +132,7 @@ impl DiskCompaction {
         }
     }
 
+    /// Returns the next segment to compact. Skips the segments whose compaction has failed recently.
     async fn next(&mut self) -> Option<FileId> {
         let now = self.context.clock.now();
         self.set_aside.retain(|_, again| *again > now);

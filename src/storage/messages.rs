@@ -38,7 +38,7 @@ record! {
 record! {
     /// Confirms a reservation.
     pub struct ReserveAnswer {
-        /// Number of the reservation, which the [`PutCall`] must name.
+        /// Number of the reservation. The [`PutCall`] must contain it.
         1 => pub number: u64,
     }
 }
@@ -73,7 +73,7 @@ record! {
 }
 
 record! {
-    /// Asks for cells of a fragment; they are the payload of the answer.
+    /// Asks for cells of a fragment.
     pub struct ReadCall {
         1 => pub disk: DiskId,
         2 => pub blob: BlobId,
@@ -94,7 +94,7 @@ record! {
 }
 
 record! {
-    /// Fragments of a disk that the caller asks about, verifies or deletes.
+    /// The arguments of `contains`, `verify` and `delete`: a list of fragments on one disk.
     pub struct FragmentsCall {
         1 => pub disk: DiskId,
         2 => pub fragments: Vec<FragmentId>,
@@ -110,7 +110,7 @@ record! {
 }
 
 record! {
-    /// Asks for the next fragments of a disk.
+    /// Asks for one page of the list of fragments on a disk.
     pub struct ListCall {
         1 => pub disk: DiskId,
         /// The answer begins after this fragment; `None` begins with the first one.
@@ -130,11 +130,12 @@ record! {
 }
 
 record! {
-    /// Tells a disk the swept floor of each session: the blob sequence number up to which unreferenced fragments have
-    /// been collected.
+    /// Tells a disk the swept floor of each session: the lowest blob number that the disk still accepts from the
+    /// session. The garbage collector can then list the disk and find every unreferenced fragment below the floor,
+    /// because no new one can arrive.
     pub struct NoteSweptCall {
         1 => pub disk: DiskId,
-        /// Each session with its swept floor. From now on, the disk refuses fragments of blobs below that floor.
+        /// Each session with its swept floor.
         2 => pub swept: Vec<(SessionId, u64)>,
     }
 }

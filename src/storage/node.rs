@@ -32,7 +32,7 @@ use crate::service::{
     Cells, DiskStatus, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard, Traffic,
 };
 
-/// An open disk that a [`StorageNode`] takes over.
+/// An open disk, ready to be given to a [`StorageNode`].
 pub struct MountedDisk {
     pub id: DiskId,
     pub store: Arc<FragmentStore>,
@@ -54,18 +54,20 @@ struct Mounted {
     room: ByteBudget,
     /// Divides the device's bandwidth between clients and rebuilding. All disks on one device share it.
     bandwidth: Arc<Bandwidth>,
+    /// Notices when writes hang.
     stall: Mutex<StallWatch>,
     /// Last known space of the device.
     space: Mutex<Space>,
+    /// Checks whether the device still answers, by reading one sector in each status call.
     probe: Mutex<DeviceProbe>,
     /// Whether the disk was last logged as full. Used to log only changes.
     is_full: AtomicBool,
 }
 
 impl Mounted {
-    /// Runs a read or write of the store. If the call succeeds after a long wait, the device is busy but working. This
-    /// is noted in `probe`, so that the device does not count as hanging. A quick success is not noted, because the
-    /// page cache also answers for a dead device.
+    /// Runs a read or write of the store. If the call succeeds after a long wait, tells `probe` that the device is only
+    /// busy, not hanging. A quick success proves nothing: it might come from the operating system's cache, which works
+    /// even if the device is dead.
     async fn watch_progress<T, E>(&self, clock: &Clock, call: impl Future<Output = Result<T, E>>) -> Result<T, E> {
         let began = clock.now();
         let done = call.await?;
@@ -131,8 +133,7 @@ impl StorageNode {
     /// Starts serving an additional disk.
     pub fn add(&self, disk: MountedDisk) {
         let MountedDisk { id, store, directory } = disk;
-        // Create the counter now. Prometheus misses the first increase of a counter unless it has seen the counter at
-        // 0.
+        // Create the counter now, with the value 0. Otherwise Prometheus would miss the counter's first increase.
         metrics::counter!("cairn_rebuilt_bytes_total", "disk" => id.0.to_string()).increment(0);
         let room = ByteBudget::new(self.room_bytes).shown_as("disk_room_bytes");
         let mut disks = self.disks.write();
@@ -250,7 +251,7 @@ impl FragmentService for StorageNode {
         let mounted = self.disk(room.disk)?;
         let bytes: usize = fragment.payload.iter().map(bytes::Bytes::len).sum();
         if bytes as u64 > room.bytes {
-            return Err(StorageError::Invalid("the fragment is longer than its room".to_owned()));
+            return Err(StorageError::Invalid("the fragment is larger than the memory reserved for it".to_owned()));
         }
         let put = async {
             let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;

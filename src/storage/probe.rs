@@ -1,8 +1,9 @@
-//! Finds out whether a device still answers, by reading one sector in each status call. Also notices that a device
-//! has stopped writing without reporting an error.
+//! Finds out whether a device still answers, by reading one sector whenever the storage node is asked for its status.
+//! Also notices a device whose writes hang without an error.
 //!
-//! This probe read waits in the same queue as the reads of clients, so on a busy device it may take many seconds.
-//! Therefore the device counts as hanging only if it also finishes no other read or write while the probe read waits.
+//! This probe read waits in the same queue as the reads of clients, so on a busy device it might take many seconds. A
+//! slow probe read alone therefore does not mean that the device hangs. The device counts as hanging only if it
+//! finishes no other read or write while the probe read waits.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -20,16 +21,18 @@ pub(crate) enum DeviceState {
     Working,
     /// The device has finished nothing for [`DEVICE_SILENCE_MAX`].
     Hanging,
-    /// Reads have failed for [`READ_ERRORS_MAX`], or one has waited for [`READ_STALL_MAX`].
+    /// Probe reads have kept failing for the duration [`READ_ERRORS_MAX`], or one probe read has waited for
+    /// [`READ_STALL_MAX`].
     Unreadable,
 }
 
 #[derive(Default)]
 pub(crate) struct DeviceProbe {
+    /// The file that the probe reads: the disk's identity file. The first probe read opens it.
     file: Arc<OnceLock<Arc<dyn File>>>,
     /// The probe read in progress, and its start time.
     reading: Option<(Instant, Reading)>,
-    /// Start time of the first failed read since the last successful read.
+    /// Start time of the first read in the current series of failed reads.
     errors_since: Option<Instant>,
     /// When the device last finished a read or write other than the probe read.
     last_progress: Option<Instant>,
@@ -48,6 +51,7 @@ impl DeviceProbe {
                     Some(file) => Arc::clone(file),
                     None => match DiskIdentity::open_file(directory.as_ref()).await {
                         Ok(file) => Arc::clone(known.get_or_init(|| file)),
+                        // "Not found" is an answer too, so the device counts as working.
                         Err(error) => return error.kind() == io::ErrorKind::NotFound,
                     },
                 };
@@ -64,7 +68,8 @@ impl DeviceProbe {
         self.last_progress = Some(now);
     }
 
-    /// Records the outcome of the probe read; `result` is `None` if the read is still running.
+    /// Records the outcome of the probe read, and returns the state of the device. `result` says whether the read
+    /// worked; it is `None` if the read is still running.
     pub(crate) fn note(&mut self, result: Option<bool>, now: Instant) -> DeviceState {
         // Several callers may share one read. Only the first one records its result.
         if let Some(has_worked) = result
@@ -86,7 +91,7 @@ impl DeviceProbe {
 }
 
 #[cfg(test)]
-#[allow(clippy::disallowed_methods, reason = "any moment will do: nothing here waits")]
+#[allow(clippy::disallowed_methods, reason = "the tests need some `Instant`, and never wait")]
 mod tests {
     use std::time::Duration;
 
@@ -138,8 +143,8 @@ mod tests {
     }
 }
 
-/// Detects a stalled disk by comparing its counts of begun and ended appends (journal writes) from one status call to
-/// the next.
+/// Detects a stalled disk. A disk counts how many appends (journal writes) have begun and how many have ended. Each
+/// status call compares these counts with those of the previous call.
 #[derive(Default)]
 pub(crate) struct StallWatch {
     /// Number of appends that had ended by the last call.

@@ -26,13 +26,13 @@ pub struct RemoteStorage {
     context: Context,
     transport: Arc<dyn Transport>,
     peer: Peer,
-    /// Disks that recently had no room (memory) for a fragment sent without a reservation. Until the stored time, every
-    /// put to such a disk reserves room first.
+    /// Disks that recently had no room (memory) for a fragment that came without a reservation. Until the given
+    /// `Instant`, the client reserves room before every put to such a disk.
     short_of_room: Mutex<BTreeMap<DiskId, Instant>>,
 }
 
 impl RemoteStorage {
-    /// Creates a client of the node that listens at `peer`.
+    /// Creates a client. The storage node listens at `peer`.
     pub fn new(context: Context, transport: Arc<dyn Transport>, peer: Peer) -> Self {
         Self { context, transport, peer, short_of_room: Mutex::default() }
     }
@@ -50,7 +50,7 @@ impl RemoteStorage {
         Ok((head, answer.into_payload()))
     }
 
-    /// Sends a call about one disk. The call has a head but no payload.
+    /// Sends a call about one disk. The call has only a head (its encoded arguments), and no fragment data.
     async fn ask<A: Record>(
         &self,
         disk: DiskId,
@@ -77,7 +77,7 @@ impl RemoteStorage {
         if there.len() == asked { Ok(there) } else { Err(StorageError::Lost) }
     }
 
-    /// Reserves room on a disk; waits in line until `deadline`.
+    /// Reserves room (memory for one fragment) on a disk. If there is none, waits for it until `deadline`.
     async fn promise(&self, disk: DiskId, bytes: u64, deadline: Instant) -> Result<Promise, StorageError> {
         let keep_ms = deadline.saturating_duration_since(self.context.clock.now()).as_millis() as u64;
         let head = ReserveCall { disk, bytes, keep_ms, ..ReserveCall::default() }.encode();
@@ -117,7 +117,7 @@ impl RemoteStorage {
         self.call::<EmptyAnswer>(CallClass::Disk(disk), PUT, message, deadline).await.map(drop)
     }
 
-    /// Returns whether the disk recently had no room for a short fragment.
+    /// Returns whether the disk recently had no room for a fragment that was sent without a reservation.
     fn is_short_of_room(&self, disk: DiskId) -> bool {
         let now = self.context.clock.now();
         self.short_of_room.lock().get(&disk).is_some_and(|until| *until > now)
@@ -128,13 +128,13 @@ impl RemoteStorage {
 /// bytes.
 type EmptyAnswer = ReleaseCall;
 
-/// Maps an undecodable answer to `Lost`: the node probably runs a different software version, and the call may have
-/// taken effect.
+/// Maps an undecodable answer to `Lost` (outcome unknown), because the call might have taken effect. The node probably
+/// runs a different software version.
 fn unreadable_answer(_: FieldError) -> StorageError {
     StorageError::Lost
 }
 
-/// Room on a disk of another process.
+/// Room (memory for one fragment) on a disk of another process.
 enum RemoteGuard {
     /// Not reserved yet: the put call asks for the room.
     WithData,
@@ -151,8 +151,8 @@ impl RoomGuard for RemoteGuard {
     }
 }
 
-/// A reservation of room (memory for one fragment) in the other process. Dropping an unused `Promise` tells the process
-/// to release the room.
+/// A reservation of room in the other process. Dropping an unused `Promise` tells that process to
+/// release the room.
 struct Promise {
     number: u64,
     used: bool,

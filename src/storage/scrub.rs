@@ -1,18 +1,17 @@
-//! Scrubs a disk: reads every byte again and again, slowly, so that bit rot is found while enough good fragments are
-//! left to rebuild from. One pass over all segments of the disk is called a round.
+//! Scrubs a disk: reads every byte again and again, slowly, so that damage is found while enough good fragments are
+//! left to rebuild the damaged one. One pass over all segments of the disk is called a round.
 //!
 //! # Invariants
 //! Every byte on a running disk is read and checked against its digest at least once within
 //! [`SCRUB_WITHIN`](crate::limits::SCRUB_WITHIN) (D4 in `docs/architecture.md`). To achieve this, a round begins every
-//! [`SCRUB_INTERVAL`] and is paced to take [`SCRUB_ROUND`] at most. Data written after a round began is read by the
-//! next round. Data moved by compaction was verified when it was moved. A lost fragment is recorded before the scrub
-//! goes on.
+//! [`SCRUB_INTERVAL`] and is paced to take [`SCRUB_ROUND`] at most. Data that is written during a round is read by the
+//! next round. Compaction verifies the data that it moves. A lost fragment is recorded before the scrub goes on.
 //!
 //! # Crash
 //! After a restart, the scrub resumes from the last saved position, which is always the start of a flush (one journal
-//! write). The saved position does not lie beyond a segment or fragment that must be read again, with one exception. If
-//! the next round is already due, the position may move past a segment that could not be read. The next round then
-//! reads that segment.
+//! write). If a segment or a fragment could not be read and must be tried again, the saved position stays before it.
+//! There is one exception: if the next round is already due, the position moves past a segment that could not be read.
+//! The next round then reads that segment.
 //!
 //! # Limits
 //! The scrub uses direct I/O. Between pauses it reads at most [`SCRUB_BURST_BYTES`] plus one record. Its target rate is
@@ -42,7 +41,7 @@ pub struct LostFragment {
     pub id: FragmentId,
 }
 
-/// Answer to the report of a lost fragment.
+/// The result of `LostFragments::note`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Noted {
     /// The loss is recorded, or the blob is not in use and needs no record.
@@ -51,7 +50,7 @@ pub enum Noted {
     Later,
 }
 
-/// Records lost fragments in the catalog, which counts the blobs that have lost redundancy.
+/// Records lost fragments in the metadata, so that the shards can count the blobs that lack a fragment.
 #[async_trait]
 pub trait LostFragments: Send + Sync + 'static {
     /// Records one lost fragment. Recording the same fragment again changes nothing.
@@ -65,8 +64,8 @@ pub(crate) struct DiskScrub {
     lost: Arc<dyn LostFragments>,
     bytes_since_pause: u64,
     bytes_since_save: u64,
-    /// Keeps the scrub at its target rate. After each burst of reads, this time advances by as long as the burst should
-    /// have taken at that rate. The scrub then pauses until this time.
+    /// The time at which the next burst of reads may begin. It keeps the scrub at its target rate: at 1 MiB per second,
+    /// a burst of 1 MiB moves this time forward by one second.
     schedule: Instant,
     /// For each segment that could not be read completely, the position at which the next attempt begins.
     failed: BTreeSet<Position>,
@@ -222,7 +221,7 @@ impl DiskScrub {
         Ok(())
     }
 
-    /// Handles damage: reports a lost fragment, remembers an unreadable one as suspect, and logs everything else.
+    /// Handles damage. Reports a corrupt fragment as lost, adds an unreadable one to `suspects`, and logs other damage.
     async fn found(&mut self, found: ScrubStep, position: Position) -> Result<(), Stopped> {
         match found {
             ScrubStep::Good { .. } => {}
@@ -239,12 +238,13 @@ impl DiskScrub {
             }
             ScrubStep::Damage(damage) => {
                 metrics::counter!("cairn_scrub_damage_total").increment(1);
-                tracing::error!(disk = %self.disk, %damage, "the disk is damaged");
+                tracing::error!(disk = %self.disk, %damage, "the scrub found damaged data on the disk");
             }
         }
         Ok(())
     }
 
+    /// Waits until every suspect fragment is due for its second read, then reads them all.
     async fn recheck_all_suspects(&mut self) -> Result<(), Stopped> {
         if !self.suspects.is_empty() {
             self.pause(SCRUB_RECHECK_PAUSE).await?;
@@ -252,7 +252,8 @@ impl DiskScrub {
         self.recheck_due_suspects().await
     }
 
-    /// Reads again each suspect fragment whose `due` time has passed. Reports the fragments that turn out to be lost.
+    /// Does the second read of each suspect fragment whose `due` time has passed. Reports the fragments that turn out
+    /// to be lost.
     async fn recheck_due_suspects(&mut self) -> Result<(), Stopped> {
         while let Some(Suspect { id, due, .. }) = self.suspects.front().copied()
             && due <= self.context.clock.now()
@@ -309,9 +310,10 @@ impl DiskScrub {
 
     async fn save(&mut self, progress: ScrubProgress) {
         self.bytes_since_save = 0;
-        // Save the earliest position that still needs reading, so that a restart skips no suspect and no failed
-        // segment. Once the round is overdue, failed segments are left out and `has_skipped` is set. Otherwise every
-        // restart would go back to a failing segment, and a process that restarts often would never end the round.
+        // Save the earliest position that still needs reading, so that a restart skips no suspect fragment and no
+        // failed segment. But once the next round is due, let the position pass the failed segments, and set
+        // `has_skipped`. Otherwise every restart would go back to a failing segment, and a process that restarts often
+        // would never end the round.
         let failed = self.failed.first().copied().filter(|_| !self.is_overdue(&progress));
         let unfinished = self.suspects.iter().map(|suspect| suspect.position).chain(failed);
         let has_skipped = progress.has_skipped || (failed.is_none() && !self.failed.is_empty());

@@ -8,8 +8,8 @@
 //! refused.
 //!
 //! # Cancel safety
-//! Dropping a call loses only the answer: the fragment may still be stored. It stays invisible until a version
-//! references its blob. An unreferenced fragment is garbage-collected once its blob can no longer be published.
+//! Dropping the future of a `put` loses only the answer: the fragment might still be stored. It stays invisible until a
+//! version references its blob. An unreferenced fragment is garbage-collected once its blob can no longer be published.
 
 use std::sync::Arc;
 
@@ -35,10 +35,11 @@ record_enum! {
 /// A fragment on its way to a disk.
 #[derive(Clone, Debug)]
 pub struct PutFragment {
-    /// Names the catalog row of the run that contains the blob.
+    /// Identifies the metadata row that lists the blob. The garbage collector reads that row to learn whether the
+    /// fragment is still needed.
     pub label: Label,
     pub blob: BlobId,
-    /// Position of the fragment's cells in each stripe.
+    /// Which of the blob's fragments this is, for example 0 to 5 in the geometry 4+2.
     pub index: FragmentIndex,
     pub geometry: Geometry,
     pub group: GroupId,
@@ -46,7 +47,7 @@ pub struct PutFragment {
     pub epoch: Epoch,
     /// Length of the blob, which determines the lengths of all cells.
     pub blob_bytes: u64,
-    /// All cells, one after the other; 4 KiB-aligned pieces are written without a copy.
+    /// All cells, one after the other. Buffers that are aligned to 4 KiB are written without a copy.
     pub payload: Vec<Bytes>,
     /// Digest of each cell, in order.
     pub digests: Vec<Digest128>,
@@ -91,8 +92,8 @@ pub struct Reservation {
 
 /// Keeps room reserved. Holds a memory permit for a local disk, or a reservation number for a remote disk.
 pub trait RoomGuard: std::any::Any + Send + Sync {
-    /// Returns whether the disk has already reserved the room. If not, room is requested by the put call itself. A
-    /// full, fenced or missing disk is then noticed only during the put.
+    /// Returns whether the disk has already reserved the room. If not, the call to `put` requests the room. A
+    /// full, read-only or missing disk is then noticed only during the put.
     fn is_promised(&self) -> bool {
         true
     }
@@ -115,7 +116,7 @@ record! {
     #[derive(Eq)]
     pub struct DiskStatus {
         1 => pub disk: DiskId,
-        /// Whether the disk takes writes; a fenced disk still serves reads.
+        /// `false` if the disk is fenced, that is, it refuses writes after a failed sync. It still serves reads.
         2 => pub writable: bool,
         /// Size of the device.
         3 => pub capacity_bytes: u64,
@@ -125,10 +126,10 @@ record! {
         5 => pub live_bytes: u64,
         /// Number of live fragments.
         6 => pub fragments: u64,
-        /// Bytes that must become free before the disk takes new fragments again; 0 while it takes them. Deletes always
-        /// work.
+        /// Bytes that must become free before a full disk takes new fragments again; 0 if the disk is not full. Deletes
+        /// always work.
         7 => pub missing_bytes: u64,
-        /// Free space of the device; 0 while the disk takes no new fragments.
+        /// Free space of the device; 0 while the disk is full (`missing_bytes` is above 0).
         8 => pub free_bytes: u64,
         /// Whether the device answers reads. If not, gateways avoid the disk.
         9 => pub is_readable: bool,
@@ -179,8 +180,8 @@ pub trait FragmentService: Send + Sync + 'static {
     ) -> Result<Vec<bool>, StorageError>;
 
     /// Returns for each of `fragments` whether the disk can read it back whole. Every cell is read and checked against
-    /// its digest, so keep the list short. A fragment found damaged counts as missing for [`FragmentService::contains`]
-    /// from then on.
+    /// its digest, so keep the list short. If a fragment is damaged, later calls to [`FragmentService::contains`]
+    /// report it as missing.
     async fn verify(
         &self,
         disk: DiskId,
@@ -188,7 +189,7 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError>;
 
-    /// Deletes fragments; returns when their tombstones are durable. Deleting a missing fragment succeeds.
+    /// Deletes fragments; returns when the deletion is durable. Deleting a missing fragment succeeds.
     async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, deadline: Instant) -> Result<(), StorageError>;
 
     /// Lists at most `limit` fragments of a disk in the order of their blob ids.
@@ -208,8 +209,9 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<(), StorageError>;
 
-    /// Durably records each session's swept floor: the blob sequence number up to which orphans have been collected.
-    /// From then on, the disk refuses fragments of blobs below that floor.
+    /// Durably records each session's swept floor: the lowest blob number that the disk still accepts from the session.
+    /// The garbage collector can then list the disk and find every unreferenced fragment below the floor, because no
+    /// new one can arrive.
     async fn note_swept(
         &self,
         disk: DiskId,
@@ -231,8 +233,8 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// correctness.
     fn is_up(&self, disk: DiskId) -> bool;
 
-    /// Returns whether the disk seems to be up and takes new fragments. Full, stalled, fenced and draining disks
-    /// only serve reads.
+    /// Returns whether the disk seems to be up and takes new fragments. Full, stalled, fenced and draining disks serve
+    /// reads, but take no new fragments.
     fn takes_writes(&self, disk: DiskId) -> bool;
 
     /// Returns how full the disk was at its last status, in percent; 0 while this is unknown.
@@ -241,8 +243,8 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// Notes whether a call to the disk worked, so that later choices use or avoid the disk.
     fn note(&self, disk: DiskId, worked: bool);
 
-    /// Checks whether the disks that count as down are back, by asking their nodes. An implementation that always knows
-    /// the present state has nothing to do.
+    /// For each disk that counts as down, asks its node whether the disk is back. The default does nothing, which
+    /// suits an implementation that always knows the present state.
     async fn recheck_down_disks(&self) {}
 
     /// Switches to `map`, unless it is older than the current cluster map.

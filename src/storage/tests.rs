@@ -28,6 +28,7 @@ use crate::{
 
 const DISK: DiskId = DiskId(4);
 const PORT: u16 = 7_100;
+/// The memory ("room") that the disk has for incoming fragments.
 const ROOM: u64 = 512 * KIB;
 /// Smallest fragment size for which the client always reserves room before sending.
 const LONG: u64 = ROOM_WITH_DATA_BYTES_MAX + 1;
@@ -36,7 +37,8 @@ fn geometry() -> Geometry {
     Geometry::new(2, 1).unwrap()
 }
 
-/// Makes fragment `index` of a blob of `len` bytes.
+/// Makes fragment `index` of a blob of `len` bytes. The blob has two data fragments, so each has about half of the
+/// bytes. `sequence` is the number of the blob in its session.
 pub(crate) fn fragment(sequence: u64, index: u8, len: u64) -> PutFragment {
     let blob = BlobId::new(SessionId(5), BlobSequence(sequence));
     let bytes = BlobEncoder::<Vec<u8>>::buffer_bytes(geometry(), len).unwrap();
@@ -273,7 +275,7 @@ fn a_node_reports_its_status_while_calls_wait_for_a_disk() {
     });
 }
 
-/// Creates a client of the node on `host` that records the methods it calls.
+/// Creates a client for the node on `host`. The client records the methods that it calls.
 fn recording_client(host: &SimNode) -> (Arc<dyn FragmentService>, Arc<Mutex<Vec<Method>>>) {
     let (here, methods) = (Context::current(), Arc::default());
     let transport =
@@ -306,7 +308,7 @@ async fn too_small_room(service: &Arc<dyn FragmentService>) -> crate::Reservatio
     crate::Reservation { disk: DISK, bytes: 1, guard: Box::new(NoGuard(Arc::clone(service))) }
 }
 
-struct NoGuard(#[allow(dead_code, reason = "a guard holds something")] Arc<dyn FragmentService>);
+struct NoGuard(#[allow(dead_code, reason = "only held, never read")] Arc<dyn FragmentService>);
 
 impl crate::RoomGuard for NoGuard {
     fn into_any(self: Box<Self>) -> Box<dyn std::any::Any> {

@@ -25,8 +25,8 @@ enum PingResult {
 }
 
 impl StorageDirectory {
-    /// Polls the status of every node until shutdown. This lets writes avoid a dead node without failing on it first,
-    /// and use the node again once it is back.
+    /// Polls the status of every node until shutdown. So writes can avoid a dead node without failing on it first.
+    /// Writes use the node again once it is back.
     pub fn watch(self: &Arc<Self>) {
         let directory = Arc::clone(self);
         self.context().tasks.spawn("storage ping", OnExit::Report, async move {

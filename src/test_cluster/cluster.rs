@@ -22,12 +22,13 @@ use parking_lot::MutexGuard;
 
 use crate::faulty::{Faults, FaultyNode};
 
-/// Cluster number 1: one metadata node, and storage nodes with one disk each. It begins without a map and without
-/// buckets.
+/// A simulated cluster with one metadata node and any number of storage nodes. Each storage node has one disk. The
+/// cluster has the id `cluster_id(1)`, and begins without a cluster map and without buckets.
 pub struct TestCluster {
     pub context: Context,
     pub client: MetadataClient,
     pub metadata: MetadataNode,
+    pub metadata_disk: SimDisk,
     pub session: WriterSession,
     /// The storage nodes. The first one has disk 1, the second one disk 2, and so on.
     pub nodes: Vec<Arc<FaultyNode>>,
@@ -44,7 +45,8 @@ pub struct StoreSizes {
 impl TestCluster {
     pub async fn start(storage_nodes: u64, sizes: StoreSizes) -> Self {
         let context = Context::current();
-        let (client, metadata) = start_metadata(&context, 1).await;
+        let metadata_disk = SimDisk::new("meta 1", 1);
+        let (client, metadata) = start_metadata_on(&context, 1, &metadata_disk).await;
         let mut nodes = Vec::new();
         for number in 1..=storage_nodes {
             let device = SimDisk::new(format!("disk {number}"), number);
@@ -52,7 +54,7 @@ impl TestCluster {
             nodes.push(Arc::new(FaultyNode::new(node, device, context.clock.clone())));
         }
         let session = open_session(&client).await;
-        Self { context, client, metadata, session, nodes }
+        Self { context, client, metadata, metadata_disk, session, nodes }
     }
 
     /// Creates a bucket without versioning that belongs to [`owner`].
@@ -82,17 +84,21 @@ impl TestCluster {
         self.node(DiskId(disk)).faults.lock()
     }
 
-    /// Lets the node that has the disk with this number work normally again.
+    /// Removes all faults from the node that has disk number `disk`.
     pub fn clear_faults(&self, disk: u64) {
         *self.faults(disk) = Faults::default();
     }
 }
 
-/// Starts a metadata node, and founds the cluster with the given number on it.
+/// Starts a metadata node, and creates a new cluster on it. The cluster's ids are derived from `number`.
 pub async fn start_metadata(context: &Context, number: u8) -> (MetadataClient, MetadataNode) {
+    start_metadata_on(context, number, &SimDisk::new(format!("meta {number}"), number.into())).await
+}
+
+async fn start_metadata_on(context: &Context, number: u8, device: &SimDisk) -> (MetadataClient, MetadataNode) {
     let directory = Directory::new();
     let client = MetadataClient::new(context.clone(), directory.clone());
-    let disk = SimDisk::new(format!("meta {number}"), number.into()).mount();
+    let disk = device.mount();
     let parts = NodeParts { context: context.clone(), disk, kv: SimKv::new().mount(), directory: directory.clone() };
     let settings = NodeSettings { log_file_bytes: 4 * MIB, ..NodeSettings::default() };
     let node = MetadataNode::open(parts, settings).await.expect("the metadata node starts");
@@ -129,7 +135,8 @@ pub async fn start_storage(context: &Context, disk: DiskId, device: &SimDisk, si
     Arc::new(StorageNode::new(context.clock.clone(), vec![mounted], sizes.room_bytes))
 }
 
-/// Returns a map in which every node has one disk whose id equals the node's id.
+/// Returns a cluster map with `nodes` storage nodes and their placement groups. Each node has one disk, whose id equals
+/// the node's id.
 pub fn map_of_nodes(nodes: u64) -> ClusterMap {
     let mut map = ClusterMap { epoch: Epoch(0), ..ClusterMap::default() };
     for number in 1..=nodes {
@@ -185,7 +192,8 @@ pub fn key(name: &str) -> ObjectKey {
     ObjectKey::parse(name.as_bytes().to_vec()).expect("the key is valid")
 }
 
-/// A transport that reaches nobody. All nodes run in this process.
+/// A transport on which every call fails. The test cluster needs no real one, because all its nodes run in this
+/// process.
 pub struct NoTransport;
 
 #[async_trait::async_trait]

@@ -1,4 +1,4 @@
-//! A storage node that fails as a test tells it to.
+//! A storage node into which a test can inject failures.
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -33,20 +33,21 @@ pub struct Faults {
     pub put_delay: Duration,
     /// Extra duration of each read.
     pub read_delay: Duration,
-    /// Flips a bit in every cell on its way to the reader. The disk's copy stays intact.
+    /// Flips one bit in the answer to every read. The disk's copy stays intact.
     pub corrupts_reads: bool,
-    /// The disk cannot read anything back.
+    /// All stored fragments seem damaged: reads return a flipped bit, and `verify` answers `false`.
     pub damaged: bool,
     /// Makes `reserve` succeed without reserving anything, as it does for short fragments that go to a remote node.
     /// `put` then reserves the memory itself.
     pub reserves_nothing: bool,
-    /// Calls to `verify`, which read fragments back, fail with an I/O error.
+    /// Calls to `verify` fail with an I/O error.
     pub verifies_fail: bool,
     /// The node answers deletes with `Busy`.
     pub deletes_are_busy: bool,
     /// The node never answers a delete.
     pub deletes_hang: bool,
-    /// Calls to `raise_epochs` fail, as if the node were cut off from the nodes that fill places.
+    /// Calls to `raise_epochs` fail, so the disk keeps its old epochs. This imitates a node that is cut off from the
+    /// nodes that rebuild fragments.
     pub keeps_epochs: bool,
 }
 

@@ -1,7 +1,7 @@
 //! A small cluster in one simulated process, for the tests of `objects`, `repair` and `replication`.
 //!
 //! The metadata node and the fragment stores are the real ones, on simulated disks. A `FaultyNode` stands in front of
-//! each store and fails as a test tells it to. Every function panics if the cluster cannot be set up.
+//! each store and injects the failures that a test asks for. Every function panics if the cluster cannot be set up.
 //!
 //! # Not here
 //! Clusters of several processes with a network between them (`tests/sim`).

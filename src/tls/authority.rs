@@ -35,7 +35,7 @@ pub struct Authority {
 /// Describes a certificate to be issued.
 pub struct CertificateOrder {
     pub identity: Identity,
-    /// See [`CertificateFacts::hosts`].
+    /// Further host names and IP addresses: see [`CertificateFacts::hosts`].
     pub hosts: Vec<String>,
     pub lifetime: Duration,
 }
@@ -50,8 +50,8 @@ pub struct Issued {
 impl Authority {
     pub fn generate() -> Result<Self, IssueError> {
         let mut parameters = parameters(Vec::new(), AUTHORITY_LIFETIME)?;
-        // Give each authority a unique name. While one authority replaces another, both are trusted, and some tools
-        // tell them apart only by name.
+        // Give each authority a unique name. During the change from an old authority to a new one, both are trusted,
+        // and some tools tell them apart only by name.
         let name = format!("Cairn authority {:016x}", u64::from_be_bytes(random()));
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -106,7 +106,7 @@ impl Authority {
     }
 
     /// Issues a certificate for a server with these host names, and returns it with its new private key. The
-    /// certificate has no [`Identity`], and lasts as long as an authority.
+    /// certificate has no [`Identity`], and is valid for `AUTHORITY_LIFETIME`.
     pub(crate) fn issue_for_server(
         &self,
         hosts: Vec<String>,
@@ -126,6 +126,7 @@ fn parameters(names: Vec<String>, lifetime: Duration) -> Result<CertificateParam
     }
     let mut parameters = CertificateParams::new(names)?;
     let now = OffsetDateTime::now_utc();
+    // The validity begins in the past, so that a machine with a slow clock accepts the new certificate too.
     parameters.not_before = now - CLOCK_SKEW_MAX;
     parameters.not_after = now + lifetime;
     parameters.serial_number = Some(SerialNumber::from_slice(&random::<16>()));

@@ -1,4 +1,4 @@
-//! The content of a certificate that matters to a cluster: name, role, serial number and lifetime.
+//! The fields that a cluster reads from a certificate: name, role, serial number and lifetime.
 //!
 //! Name and role are written as one DNS name, `NAME.ROLE.cairn.internal`, because every certificate tool can produce
 //! DNS names. The DNS name is never resolved.
@@ -116,7 +116,8 @@ pub struct CertificateFacts {
     pub serial: Serial,
     pub begins: UnixMillis,
     pub expires: UnixMillis,
-    /// Further host names and IP addresses. Only clients of the admin port, such as curl, look at them.
+    /// Host names and IP addresses besides the DNS name of `identity`. Only clients of the admin port, such as curl,
+    /// look at them.
     pub hosts: Vec<String>,
 }
 
@@ -172,7 +173,7 @@ fn host(name: &GeneralName<'_>) -> Option<String> {
 /// The reason why a certificate is refused.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum Untrusted {
-    #[error("no certificate was shown")]
+    #[error("the peer presented no certificate")]
     Missing,
     #[error("the certificate was not issued by an authority in ca.crt")]
     OtherAuthority,

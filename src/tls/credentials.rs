@@ -1,7 +1,7 @@
 //! Mutual TLS 1.3 between the processes of a cluster.
 //!
-//! A certificate can be revoked while a connection is open. So a server checks its caller for every call, and a client
-//! opens new connections whenever [`Credentials::version`] changes.
+//! A certificate can be revoked while a connection is open. So a server checks the caller's certificate on every call,
+//! and a client opens new connections whenever [`Credentials::version`] changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -39,15 +39,17 @@ pub struct Credentials(Arc<Shared>);
 struct Shared {
     files: Followed<Loaded>,
     peers: RwLock<KnownPeers>,
+    /// Certificates that other nodes report as revoked. Such a report might be false.
     reported_revocations: RwLock<BTreeSet<Serial>>,
     has_fresh_roster: AtomicBool,
-    /// Counts the events after which a server may no longer be trusted: revocations, removals and expiries.
+    /// Counts revocations, removals and expiries. After each of them, a connected server might no longer be trusted.
     refusal_changes: AtomicU64,
     /// The earliest expiry among the certificates of connected servers, in seconds since 1970.
     next_server_expiry: AtomicU64,
 }
 
-/// The root shard's list of registered nodes, revoked certificates and removed names (the roster).
+/// A copy of the *roster*: the root shard's list of registered nodes, revoked certificates and the names of removed
+/// nodes.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct KnownPeers {
     pub nodes: BTreeMap<NodeId, Identity>,
@@ -58,13 +60,13 @@ pub struct KnownPeers {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ExpectedName {
     Exactly(Arc<str>),
-    /// Any name except that of a removed node. Used for the addresses in the setting `metadata` (first contacts),
-    /// because the names behind these addresses are not known yet.
+    /// Any name except that of a removed node. Used for the first contact with the addresses in the setting `metadata`,
+    /// because the names of these nodes are not known yet.
     Any,
     /// Any name, even that of a removed node. Used for a node that an administrator is adding to the cluster.
     AnyEvenRemoved,
-    /// Like `Any`, but ignores the revocations that other nodes report. Used for the status calls that find out whether
-    /// these reports are true.
+    /// Like `Any`, but also accepts a certificate that other nodes report as revoked. Such a report might be false. To
+    /// check it, the process must be able to ask the certificate's holder for its status.
     AnyEvenReported,
 }
 
@@ -73,6 +75,8 @@ impl Credentials {
     /// the certificate is valid now and has this role.
     pub fn read(directory: &Path, role: Role) -> Result<Self, TlsError> {
         let paths = [CERTIFICATE_FILE, KEY_FILE, AUTHORITIES_FILE].map(|name| directory.join(name));
+        // The closure runs again whenever the files change. Every later certificate must have the name of the first
+        // one.
         let first_name = OnceLock::new();
         let files = Followed::read(paths.into(), move |files| {
             let loaded = Loaded::parse(files)?;
@@ -108,7 +112,7 @@ impl Credentials {
     }
 
     /// Raises `version` if the certificate of a connected server has expired, so that clients open new connections.
-    /// Also resets `next_server_expiry`, which the handshakes of the new connections set again.
+    /// Also resets `next_server_expiry`. Each new connection then sets it again.
     pub(crate) fn notice_expired_servers(&self, now: UnixMillis) {
         if now.seconds() > self.0.next_server_expiry.load(Ordering::Acquire) {
             self.0.next_server_expiry.store(u64::MAX, Ordering::Release);
@@ -117,7 +121,7 @@ impl Credentials {
     }
 
     /// Registers metrics for the expiry times of the certificates, the number of trusted authorities, and the number of
-    /// revoked certificates. `revoked_max` is the limit for the last number.
+    /// revoked certificates. `revoked_max` is the largest allowed number of revoked certificates.
     pub fn register_gauges(&self, revoked_max: u64) {
         let revoked = |shared: &Shared| shared.peers.read().refusals.revoked.len() as u64;
         gauges::limit("revoked_certificates", revoked_max, &self.0, revoked);
@@ -153,7 +157,8 @@ impl Credentials {
         self.0.files.changes() + self.0.refusal_changes.load(Ordering::Acquire)
     }
 
-    /// Replaces the known nodes and refusals with `peers`. A revoked certificate stays revoked.
+    /// Replaces the known nodes and the names of removed nodes with those in `peers`. The lists of revoked certificates
+    /// are merged, so a revoked certificate stays revoked.
     pub fn learn(&self, mut peers: KnownPeers) {
         self.change_peers(|known| {
             peers.refusals.revoked.append(&mut known.refusals.revoked);
@@ -171,15 +176,15 @@ impl Credentials {
         self.0.has_fresh_roster.load(Ordering::Acquire)
     }
 
-    /// Adds revoked certificates and removed names from a source that may be out of date, such as a file or a single
-    /// node. The removed names are used only if they are newer than the known ones.
+    /// Adds refusals from a source that might be out of date, such as a file or a single node. Revoked certificates are
+    /// always added. The list of removed nodes is used only if it is newer than the known list.
     pub fn add_refusals(&self, refusals: Refusals) {
         self.change_peers(|known| known.refusals.merge(refusals));
     }
 
-    /// Replaces the revocations that other nodes report. These certificates are refused like all revoked ones, but
-    /// [`Self::refusals`] leaves them out. So if an attacker with a stolen node key reports a false revocation, this
-    /// process neither stores it nor passes it on.
+    /// Replaces the set of certificates that other nodes report as revoked. These certificates are refused like revoked
+    /// ones, but [`Self::refusals`] leaves them out. So if an attacker with a stolen node key reports a false
+    /// revocation, this process neither stores it nor passes it on.
     pub fn set_reported_revocations(&self, serials: BTreeSet<Serial>) {
         let mut reported = self.0.reported_revocations.write();
         if !serials.is_subset(&reported) {
@@ -205,7 +210,7 @@ impl Credentials {
         self.0.peers.read().refusals.clone()
     }
 
-    /// Returns whether the node is registered under another name or role than `identity`.
+    /// Returns whether the roster lists `node` with a name or role that differs from `identity`.
     pub fn is_other_node(&self, identity: &Identity, node: NodeId) -> bool {
         self.0.peers.read().nodes.get(&node).is_some_and(|registered| registered != identity)
     }
@@ -214,7 +219,7 @@ impl Credentials {
         self.0.peers.read().refusals.removed.contains(identity)
     }
 
-    /// Checks that a client's certificate chain is valid now, and belongs to an operator.
+    /// Checks that a client's certificate chain is valid now, and that it belongs to an operator.
     pub fn verify_operator(&self, chain: &[CertificateDer<'_>]) -> Result<Identity, Untrusted> {
         let facts = self.0.files.current().authorities.verify_client(chain)?;
         expect_holder(&facts.identity, Role::Operator, None)?;
@@ -233,6 +238,7 @@ impl Credentials {
         role: Role,
         name: &ExpectedName,
     ) -> io::Result<(BoxStream, CertificateFacts)> {
+        // The TLS library needs a server name, so pass a fixed one. The server's real name and role are checked below.
         let domain = ServerName::try_from(DOMAIN).expect("the domain is a valid DNS name");
         let handshake = TlsConnector::from(self.client_config()).connect(domain, buffered(socket));
         let mut stream = Box::pin(handshake).await.map_err(explain)?;
@@ -278,8 +284,7 @@ pub struct CertifiedPeer {
     credentials: Credentials,
     facts: CertificateFacts,
     chain: Vec<CertificateDer<'static>>,
-    /// The value of `Followed::changes` when `chain` was last verified. It counts how often this process has loaded
-    /// changed certificate files.
+    /// The value of `Followed::changes` when `chain` was last verified. It counts the reloads of the certificate files.
     verified_at: AtomicU64,
 }
 

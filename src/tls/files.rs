@@ -54,8 +54,8 @@ impl PemFile {
 
     /// Combines the certificates in this file with the private key in `key_file`. Fails unless they belong together.
     pub fn with_key(&self, key_file: &Self) -> Result<CertifiedKey, TlsError> {
-        // Parse the certificates before the key. Only rustls wipes the decoded key from memory, so nothing may fail
-        // between decoding the key and passing it to rustls.
+        // Parse the certificates first, so that nothing can fail between decoding the key and passing it to rustls.
+        // Only rustls wipes the decoded key from memory.
         let certificates = self.certificates()?;
         let key = PrivateKeyDer::from_pem_slice(&key_file.content)
             .map_err(|_| key_file.invalid("expected a private key in PEM format, without a password"))?;
@@ -111,7 +111,7 @@ impl<T: Send + Sync + 'static> Followed<T> {
         Arc::clone(&self.0.value.read())
     }
 
-    /// Returns how often the value was replaced.
+    /// Returns how many times the value was replaced.
     pub(crate) fn changes(&self) -> u64 {
         self.0.changes.load(Ordering::Acquire)
     }
@@ -134,14 +134,15 @@ impl<T: Send + Sync + 'static> Followed<T> {
                 continue;
             };
             failures += 1;
-            // Do not log the first failure. It is normal when somebody has replaced the key and is about to replace the
-            // certificate.
+            // Do not log the first failure. One failure is normal: somebody may have replaced the key but not yet the
+            // certificate. Log only failures 2, 4, 8 and so on, to keep the log short.
             if failures > 1 && failures.is_power_of_two() {
                 tracing::error!("{error}. The earlier certificates stay in use; repair the file before a restart");
             }
         }
     }
 
+    /// Reads the files, and replaces the value if their contents have changed. After an error, the old value stays.
     pub(crate) fn read_again(&self) -> Result<(), TlsError> {
         let mut known = self.0.digests.lock();
         let files = read_all(&self.0.paths)?;

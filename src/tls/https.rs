@@ -18,8 +18,9 @@ use rustls::{ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertSto
 use crate::certificate::expiry_of;
 use crate::{Credentials, Followed, Greeted, Identity, PemFile, TlsError, Untrusted, provider};
 
-/// A special TLS server name (SNI) that operators send. For this name, an admin port shows the certificate of its
-/// process, which the cluster's CA has issued, instead of a configured HTTPS certificate.
+/// A special TLS server name (SNI). A client with an operator's certificate sends this name to the admin port.
+/// The port then presents the process's own certificate, issued by the cluster's certificate authority, instead of a
+/// configured HTTPS certificate.
 pub const ADMIN_HOST_NAME: &str = "admin.cairn.internal";
 
 /// The PEM files of one certificate.
@@ -52,7 +53,8 @@ pub struct HttpsConnection {
     pub client_certificate: Option<ClientCertificate>,
 }
 
-/// A certificate whose private key the client holds. Its issuer has not been checked yet.
+/// A certificate that a client presented. The client has proved that it holds the private key, but the issuer has not
+/// been checked yet.
 pub struct ClientCertificate {
     chain: Vec<CertificateDer<'static>>,
     verifier: Credentials,
@@ -62,8 +64,8 @@ impl HttpsAcceptor {
     /// Reads the certificates, and starts tasks that read them again when their files change. Returns `None` if there
     /// is no certificate at all.
     ///
-    /// An admin port passes the `credentials` of its process. The port then asks clients for an operator's certificate,
-    /// and can also show the certificate of the process.
+    /// For an admin port, pass the `credentials` of the process. The port then asks clients for an operator's
+    /// certificate, and can also show the certificate of the process.
     pub fn start(
         context: &Context,
         files: &[CertificateFiles],
@@ -127,7 +129,8 @@ impl ClientCertificate {
     }
 }
 
-/// Returns the settings of a client that trusts the certificate authorities in a PEM file, and checks host names.
+/// Returns the settings for a client. The client trusts the certificate authorities in a PEM file, and checks host
+/// names.
 pub fn https_client_config(authorities: &Path) -> Result<Arc<ClientConfig>, TlsError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(PemFile::read(authorities)?.certificates()?);
@@ -145,7 +148,8 @@ struct Certificates {
 
 impl ResolvesServerCert for Certificates {
     /// Chooses the first certificate that is valid for the requested host name. If none is valid for that name, chooses
-    /// the first certificate in the list.
+    /// the first certificate in the list. An admin port instead presents the process's own certificate if the list is
+    /// empty, or if the client asks for `ADMIN_HOST_NAME`.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if let Some(credentials) = &self.credentials
             && (self.configured.is_empty() || hello.server_name() == Some(ADMIN_HOST_NAME))
@@ -170,8 +174,8 @@ fn is_valid_for(certificate: &CertifiedKey, host: &ServerName<'_>) -> bool {
 }
 
 /// If a client presents a certificate, checks only that the client has the matching private key.
-/// [`ClientCertificate::verify_operator`] checks the rest when the request arrives, so a revocation also applies to
-/// open connections and to resumed TLS sessions.
+/// [`ClientCertificate::verify_operator`] checks issuer, role and revocation later, when a request arrives. So a
+/// revocation also applies to open connections and to resumed TLS sessions.
 #[derive(Debug)]
 struct ProofOfKey(WebPkiSupportedAlgorithms);
 

@@ -1,11 +1,11 @@
 //! TLS for connections from clients, and for connections between Cairn's processes (docs/security.md).
 //!
-//! An [`Authority`] issues certificates. Each certificate states an [`Identity`]: a name and a role. A process reads
-//! its certificate, its private key and the trusted authorities into [`Credentials`], and makes handshakes with them.
+//! An [`Authority`] issues certificates. Each certificate states an [`Identity`]: a name and a role. A process makes
+//! handshakes with its [`Credentials`]: its certificate, its private key and the trusted authorities.
 //!
 //! # Invariants
-//! Both ends of a connection between processes have proved their name and role (X7 in `docs/architecture.md`). An
-//! invalid file never replaces a valid one in a running process.
+//! Both ends of a connection between processes have proved their name and role (X7 in `docs/architecture.md`). If a
+//! certificate file becomes invalid, a running process keeps using the last valid contents.
 //!
 //! # Limits
 //! [`limits`].
@@ -49,7 +49,7 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
-/// Adds a read buffer to a socket. Without it, rustls makes a system call for every 4 KiB. Writes pass through.
+/// Adds a read buffer to a socket. Without it, rustls makes a system call for every 4 KiB. Writes are not buffered.
 pub fn buffered<S: AsyncRead>(socket: S) -> BufReader<S> {
     BufReader::with_capacity(limits::RECEIVE_BUFFER_BYTES, socket)
 }

@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
-/// Pause between two reads of certificate files. A changed file must be in use within 10 seconds.
+/// Pause between two reads of certificate files. A process must start using a changed file within 10 seconds.
 pub const FILES_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Pause between two checks whether the certificate of a connected server has expired.
 pub const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Bytes that one system call reads from a socket. Every connection keeps a buffer of this size.
+/// Largest number of bytes that are read from a socket with one system call. Every connection keeps a buffer of this
+/// size.
 pub const RECEIVE_BUFFER_BYTES: usize = 64 << 10;
 
-/// Bytes that are encrypted for one system call. This is enough for one 256 KiB fragment of a 1 MiB object, together
-/// with the head of its message. The memory is only taken while the bytes wait to be sent.
+/// Bytes that TLS encrypts and then sends with one system call. This is enough for one 256 KiB fragment of a 1 MiB
+/// object, together with the headers of its message. The memory is only taken while the bytes wait to be sent.
 pub const SEND_BUFFER_BYTES: usize = 272 << 10;
 
 /// Longest name of a process. The name becomes one label of a DNS name.

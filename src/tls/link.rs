@@ -1,9 +1,11 @@
-//! TLS for the link between regions.
+//! TLS for the link: the connection over which one region (cluster) calls a gateway of another.
 //!
-//! Each cluster has a *link CA*, which is separate from the CA of its processes. A caller always asks for the server
-//! name [`LINK_HOST_NAME`], whichever address it connects to. It trusts only the link CA of the region that it is
-//! calling. So the link needs no DNS names and no configured certificates. Behind a load balancer that ends TLS, the
-//! caller instead trusts the balancer's CA, and checks the host name as every HTTPS client does.
+//! Each cluster has a *link CA*: a certificate authority (CA) that is used only for the link. A caller always asks for
+//! the server name [`LINK_HOST_NAME`], regardless of the address that it connects to. The caller trusts only the link
+//! CA of the region that it is calling. So the link needs no DNS names and no configured certificates.
+//!
+//! The exception is a region behind a load balancer that terminates TLS. The caller then trusts the balancer's CA, and
+//! checks the host name as every HTTPS client does.
 
 use std::io;
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use crate::certificate::hosts_of;
 use crate::https::HttpsConnection;
 use crate::{Authority, IssueError, provider};
 
-/// The TLS server name (SNI) for which an S3 port shows a certificate of the link CA.
+/// If a client asks for this TLS server name (SNI), an S3 port presents a certificate issued by the link CA.
 pub const LINK_HOST_NAME: &str = "link.cairn.internal";
 
 /// The error by which [`RegionVerifier`] reports a certificate of another cluster.
@@ -155,8 +157,8 @@ fn connector<'a>(cas: impl IntoIterator<Item = &'a [u8]>, cluster: ClusterId) ->
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Accepts exactly the certificates that `chains` accepts. If a refused certificate names another cluster, the error
-/// says so.
+/// Accepts exactly the certificates that `chains` accepts. If a refused certificate contains the id of another cluster,
+/// the error says so.
 #[derive(Debug)]
 struct RegionVerifier {
     chains: Arc<WebPkiServerVerifier>,

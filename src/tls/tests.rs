@@ -11,6 +11,7 @@ use crate::{
     Identity, IssueError, KEY_FILE, KnownPeers, Refusals, Role, Serial, Untrusted,
 };
 
+/// Stands for one process: its certificate files, and the credentials that were read from them.
 struct Holder {
     directory: TempDir,
     credentials: Credentials,
@@ -85,6 +86,7 @@ async fn a_client_refuses_a_removed_or_revoked_server_and_a_revocation_is_final(
 async fn a_reported_revocation_applies_but_is_not_passed_on_and_can_end() {
     let ours = authority();
     let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
+    // A "reported" revocation is one that another node has told us about. Such a report might be false.
     client.credentials.set_reported_revocations([server.credentials.certificate().serial].into());
     assert!(matches!(client.connect(&server, None).await, Err(Untrusted::Revoked { .. })));
     assert_eq!(client.credentials.refusals(), Refusals::default());
@@ -145,6 +147,7 @@ async fn a_client_gives_its_connections_up_once_when_a_server_has_expired() {
     let ours = authority();
     let (client, server) = (Holder::new(&ours, Role::Gateway, "gate"), Holder::new(&ours, Role::Metadata, "one"));
     client.connect(&server, None).await.unwrap();
+    // When `version` grows, clients open new connections. It must grow only once for one expired certificate.
     for (millis_after, version) in [(0, 0), (1_000, 1), (2_000, 1)] {
         client
             .credentials

@@ -1,4 +1,4 @@
-//! Verifies certificates against the authorities of a cluster. Host names and addresses play no part.
+//! Verifies certificates against the authorities of a cluster. Host names and addresses are not checked.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -109,10 +109,11 @@ impl ServerCertVerifier for TrustedAuthorities {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Refusals {
     pub revoked: BTreeSet<Serial>,
+    /// The names and roles of nodes that were removed from the cluster.
     pub removed: BTreeSet<Identity>,
-    /// The version of `removed`. It rises with each registration and removal of a node. Two lists of removed names
-    /// cannot be merged, because a removed name can be admitted again. So `merge` uses this number to pick the newer
-    /// list.
+    /// The version number of the list `removed`. It rises with each registration and removal of a node. `merge` uses it
+    /// to pick the newer of two lists. Joining both lists would be wrong, because a removed node's name can be used
+    /// again.
     pub node_changes: u64,
 }
 
@@ -130,7 +131,7 @@ impl Refusals {
         Ok(())
     }
 
-    /// Adds the revocations of `other`, and takes its removed names if they are newer.
+    /// Adds the revocations of `other`, and replaces `removed` with the list of `other` if that list is newer.
     pub(crate) fn merge(&mut self, other: Self) {
         self.revoked.extend(other.revoked);
         if other.node_changes > self.node_changes {

@@ -55,8 +55,8 @@ impl BlobId {
         Self::new(SessionId(number(session)), BlobSequence(number(sequence)))
     }
 
-    /// Returns the seed of every digest over this blob's bytes. Seeds differ between blobs, so the bytes of another
-    /// blob never verify as this one's.
+    /// Returns the seed (the hash function's start value) for the digests of this blob's bytes. Seeds differ between
+    /// blobs, so verification fails if a read returns the bytes of another blob.
     pub fn digest_seed(self) -> u64 {
         // Session ids are small numbers that differ only in their low bits. The rotation moves these bits into the
         // upper half of the seed.
@@ -71,7 +71,7 @@ impl fmt::Display for BlobId {
 }
 
 record! {
-    /// Identifies a fragment: the cells of one blob that have the same index in their stripes. Ids sort by blob first.
+    /// Identifies a fragment: the piece of an encoded blob that one disk stores. Ids sort by blob first.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct FragmentId without unknown {
         1 => pub blob: BlobId,

@@ -66,7 +66,7 @@ impl DigestBuilder {
     }
 }
 
-/// Bytes together with the digest recorded for them. Readers get the bytes by calling [`Digested::verify`].
+/// Bytes together with their stored digest. Readers get the bytes by calling [`Digested::verify`].
 #[derive(Clone, Debug)]
 pub struct Digested {
     bytes: Bytes,
@@ -87,7 +87,7 @@ impl Digested {
         Self { bytes, digest }
     }
 
-    /// Computes the digest of bytes that are correct by definition: just received or just encoded.
+    /// Computes the digest of bytes that have none yet, because they were just received or just encoded.
     pub fn of(seed: u64, bytes: Bytes) -> Self {
         let digest = Digest128::of(seed, &bytes);
         Self { bytes, digest }

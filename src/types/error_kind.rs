@@ -10,13 +10,14 @@ pub enum ErrorKind {
     Denied,
     /// The request names something that does not exist.
     NotFound,
-    /// The request does not fit the present state.
+    /// The request conflicts with the current state.
     Conflict,
     /// A limit is reached: back off, then retry.
     Busy,
     /// This process cannot serve the request now. Nothing happened: retry elsewhere.
     Unavailable,
-    /// The request may or may not have taken effect. Read the state before sending a different command.
+    /// The request may or may not have taken effect. The same command may be sent again. Before sending a different
+    /// one, read the state to learn what happened.
     Unknown,
     /// Stored bytes differ from the bytes that were written: an operator must investigate.
     Corrupt,

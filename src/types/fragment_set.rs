@@ -5,7 +5,7 @@ use std::fmt;
 use crate::geometry::{FRAGMENTS_MAX, FragmentIndex};
 use crate::record::{Field, FieldError, Reader, Writer};
 
-/// Fragment indexes of one stripe, stored as one bit each. [`FRAGMENTS_MAX`] is 32.
+/// A set of fragments of one blob, with one bit for each fragment index. 32 bits are enough for [`FRAGMENTS_MAX`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct FragmentSet(u32);
 

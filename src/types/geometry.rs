@@ -20,10 +20,10 @@ pub struct Geometry {
     parity: u8,
 }
 
-/// `data` is 0 or `data + parity` is over [`FRAGMENTS_MAX`].
+/// The geometry is invalid: `data` is 0, or `data + parity` is greater than [`FRAGMENTS_MAX`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{data}+{parity} is no valid geometry: it needs 1 or more data cells, and at most {FRAGMENTS_MAX} cells in all"
+    "{data}+{parity} is not a valid geometry: it needs 1 or more data cells and at most {FRAGMENTS_MAX} cells in all"
 )]
 pub struct GeometryError {
     data: u8,
@@ -38,23 +38,23 @@ impl Geometry {
         Ok(Self { data, parity })
     }
 
-    /// `k`.
+    /// Returns the number of data fragments, `k`.
     pub const fn data(self) -> u8 {
         self.data
     }
 
-    /// `m`.
+    /// Returns the number of parity fragments, `m`.
     pub const fn parity(self) -> u8 {
         self.parity
     }
 
-    /// `k + m`.
+    /// Returns the number of all fragments, `k + m`.
     pub const fn fragments(self) -> u8 {
         self.data + self.parity
     }
 
     /// Returns the minimum number of fragments, each in a different failure domain, that must be durable before a blob
-    /// may be published: `min(k+m, k + max(1, ceil(m/2)))`. For 4+2 the result is 5.
+    /// may be published. This is `k + m/2`, rounded up: 5 for 4+2, and 10 for 8+4.
     pub const fn write_floor(self) -> u8 {
         let half = self.parity.div_ceil(2);
         let above = if half == 0 { 1 } else { half };

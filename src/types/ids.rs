@@ -1,4 +1,4 @@
-//! One type for each kind of id, so that two swapped arguments do not compile.
+//! One type for each kind of id. So a call does not compile if it passes one kind of id in place of another.
 
 use std::fmt;
 
@@ -56,8 +56,8 @@ number_id!(
     BucketId(u64), "{:016x}"
 );
 number_id!(
-    /// A process that takes part in the cluster. Ids are never reused: a node that was quarantined rejoins under a new
-    /// id.
+    /// A process that takes part in the cluster. Ids are never reused. For example, a metadata node whose log was
+    /// damaged rejoins under a new id.
     NodeId(u64), "n{}"
 );
 number_id!(
@@ -65,7 +65,7 @@ number_id!(
     DiskId(u64), "d{}"
 );
 number_id!(
-    /// One range of the metadata key space, served by one Raft group.
+    /// A shard: one part of the metadata, which its members replicate with Raft.
     ShardId(u32), "s{}"
 );
 number_id!(GroupId(u32), "g{}");
@@ -74,7 +74,7 @@ number_id!(
     FormatNumber(u32), "{}"
 );
 number_id!(
-    /// Version of a placement group or of a map. Only grows.
+    /// A version number that only grows, for example of a placement group or of the cluster map.
     Epoch(u64), "e{}"
 );
 number_id!(
@@ -100,7 +100,7 @@ number_id!(
     LogIndex(u64), "{}"
 );
 number_id!(
-    /// Number of a region, given at `cluster init`. It decides the order of two versions that have the same timestamp.
+    /// Number of a region, given at `cluster init`. It decides the order of object versions with equal timestamps.
     RegionNumber(u16), "r{}"
 );
 

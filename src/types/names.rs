@@ -15,10 +15,10 @@ pub enum NameError {
     #[error("not a bucket name")]
     Bucket,
     /// S3: `KeyTooLongError`.
-    #[error("an object key has 1 to {KEY_BYTES_MAX} bytes")]
+    #[error("an object key must have 1 to {KEY_BYTES_MAX} bytes")]
     KeyLength,
     /// S3: `InvalidURI`.
-    #[error("an object key is UTF-8 without NUL")]
+    #[error("an object key must be UTF-8 without NUL")]
     KeyText,
 }
 

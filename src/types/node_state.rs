@@ -1,4 +1,4 @@
-//! The life cycle of a node, which both the catalog and the cluster map store.
+//! The states in the life cycle of a node. Both the node's row in the metadata and the cluster map store the state.
 
 use crate::record::record_enum;
 

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! Only builds with the feature `planted` contain these bugs, and such a build must have debug assertions. In every
-//! other build [`Bug::is_planted`] is the constant `false`. With the feature, a bug is active only on the thread that
-//! planted it, until its `Planted` is dropped. One thread is enough: the simulated cluster runs on a single one.
+//! other build [`Bug::is_planted`] is the constant `false`. With the feature, a bug is active until its `Planted` guard
+//! is dropped. It affects only the thread that planted it, because a simulated cluster runs on one thread.
 
 #[cfg(feature = "planted")]
 use self::with_bugs::PLANTED;
@@ -21,7 +21,7 @@ pub enum Bug {
     MarkerLost,
     /// A gateway keeps using the first configuration of a bucket that it saw.
     ConfigurationNeverRefreshed,
-    /// A rename leaves the version under the old key too.
+    /// After a rename, the version exists under both the old and the new key.
     SecondHolder,
     /// A missing disk is removed from the cluster although no operator asked for it.
     AbsentDiskRemoved,
@@ -30,8 +30,8 @@ pub enum Bug {
     CopyNotReadBack,
     /// A disk accepts fragments that were written with an outdated epoch of their placement group.
     OldEpochAccepted,
-    /// A place (one position in a placement group) is marked as fully rebuilt while writes with an older epoch can
-    /// still succeed.
+    /// A place (one position in a placement group) is marked as fully rebuilt too early: disks still accept writes that
+    /// carry an older epoch. Such writes do not reach the new disk.
     WholeTooEarly,
     /// When a place in a placement group moves to a new disk for the second time, its original disk is forgotten.
     FirstDiskForgotten,
@@ -41,15 +41,15 @@ pub enum Bug {
     OnlyCopySwept,
     /// The sweep never deletes the old copies of fragments that have moved to another disk.
     MovedCopiesKept,
-    /// The count of blobs in danger ignores that fragments on missing disks are unavailable.
+    /// Fragments on missing disks count as available, so too few blobs are reported as being in danger.
     MissingDisksNotCounted,
     /// A re-encoded blob replaces the original in its run (the list of blobs of one body), although the run has
     /// meanwhile become garbage.
     SwappedIntoGarbage,
-    /// A change of a shard's voters stays unfinished if the leader that began the change fails.
+    /// A change of a shard's voting members stays unfinished if the leader that began the change fails.
     JointConfigurationKept,
-    /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member needs
-    /// afterwards.
+    /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member will need
+    /// next.
     LogCutDuringCopy,
     /// A replicator moves its cursor past a change before the destination has acknowledged the change.
     CursorBeforeAck,
@@ -72,7 +72,8 @@ pub enum Bug {
     WriteMissedAfterEnable,
     /// When a feed drops changes that a reader has not read, the reader is not marked as having a gap.
     CutFeedReadOn,
-    /// A comparison removes a version that only the destination has, although the source never removed it.
+    /// A comparison of two buckets removes a version that only the destination has, although the source never
+    /// removed it.
     ResyncRemovesUnsent,
 }
 

@@ -1,8 +1,9 @@
-//! The encoding of rows, commands and messages that outlive a process or cross the network.
+//! The encoding of rows, commands and messages, for storing them or sending them over the network.
 //!
-//! A record is a sequence of fields, each a tag and a value, in the wire format of Protocol Buffers (varint and
-//! length-delimited values only; <https://protobuf.dev/programming-guides/encoding/>). Any tool that reads that format
-//! reads our records. A missing field has its default value, and a tag is never reused.
+//! A record is a sequence of fields. Each field has a tag (its number) and a value. The bytes follow the wire format of
+//! Protocol Buffers (<https://protobuf.dev/programming-guides/encoding/>), so any tool for that format reads our
+//! records. Only two of its wire types are used: varints (numbers of variable length), and bytes preceded by their
+//! length. A missing field has its default value, and a tag is never reused.
 //!
 //! During an upgrade, a node of the old release may rewrite a row that a node of the new release wrote. To avoid losing
 //! data, a reader keeps the fields that it does not know and writes them back ([`Unknown`]).
@@ -24,7 +25,8 @@ pub use crate::__record_enum as record_enum;
 pub enum FieldError {
     #[error("the record ends within a field")]
     Truncated,
-    /// The tag is 0, the wire type is one that we never write, or a field does not fit the record.
+    /// A field has the wrong form. Examples: its tag is 0, it holds a number where bytes are expected, or its tag is
+    /// unknown to a record that cannot keep unknown fields.
     #[error("the record has a field that does not belong there")]
     Form,
     /// The field's type cannot hold the value.
@@ -93,9 +95,10 @@ impl Writer {
 }
 
 /// Reads the fields of a record one after the other: call [`Reader::next_tag`], then the method for the type of the
-/// field's value. Byte values share the record's buffer.
+/// field's value. A returned `Bytes` shares the record's buffer.
 pub struct Reader {
     rest: Bytes,
+    /// Whether the current field holds bytes with a length (wire type 2) rather than a number (wire type 0).
     delimited: bool,
 }
 
@@ -109,6 +112,7 @@ impl Reader {
         if self.rest.is_empty() {
             return Ok(None);
         }
+        // The lowest three bits are the wire type. The other bits are the tag.
         let head = self.raw_varint()?;
         self.delimited = match head & 7 {
             0 => false,
@@ -201,11 +205,11 @@ impl Unknown {
 
 /// A type whose values can be fields of a record.
 pub trait Field: Default {
-    /// Returns whether the value is the default, which is left out of the record.
+    /// Returns whether the value is the default. Default values are not written to the record.
     fn is_absent(&self) -> bool;
     /// Writes the value, even if it is the default.
     fn write(&self, tag: u32, out: &mut Writer);
-    /// Reads the reader's current field into `self`. Lists and maps gain an element with each call.
+    /// Reads the reader's current field into `self`. For a list or a map, each call adds one element.
     fn merge(&mut self, reader: &mut Reader) -> Result<(), FieldError>;
 }
 
@@ -577,8 +581,9 @@ macro_rules! __record_enum {
 /// A variant without data is encoded as an empty record. Never add data to such a variant: an older release would drop
 /// the data when it rewrites the row. Add a new variant instead.
 ///
-/// A variant that this release does not know is refused. Shard members never receive such a variant: a leader proposes
-/// a command only if the format number of the shard allows it.
+/// A variant that this release does not know is refused. Shard members never receive such a variant, because a leader
+/// uses a new variant only after the shard's format number was raised. That happens when all processes run the new
+/// release.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! __record_choice {

@@ -6,12 +6,13 @@ use crate::RegionNumber;
 use crate::record::record;
 
 record! {
-    /// Orders the versions of one key: by hybrid logical time, then region, then log index. Inside a region the Raft
-    /// log alone decides which write is last. The time is needed only to order versions that arrive from other regions.
+    /// Orders the versions of one key: by `time`, then `region`, then `index`. Within one region, the order of the
+    /// versions is their order in the Raft log. The time is needed only to order versions that arrive from other
+    /// regions.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct VersionOrder without unknown {
-        /// The hybrid logical time, in milliseconds since 1970. It is greater than the time of the key's latest
-        /// version, and never below the clock of the leader that proposed the write.
+        /// Milliseconds since 1970, from the clock of the leader that proposed the write. If necessary, the value is
+        /// raised so that it exceeds the time of the key's latest version (a "hybrid logical time").
         1 => pub time: u64,
         /// Region that wrote the version.
         2 => pub region: RegionNumber,
@@ -20,8 +21,8 @@ record! {
     }
 }
 
-/// This bit of `VersionOrder::index` marks a version id that a multipart upload reserved when it began. A real Raft
-/// index never has this bit, because no log grows that long.
+/// A multipart upload gets its version id when it begins, before its position among the versions is known. This bit of
+/// `VersionOrder::index` marks such a reserved id. A real Raft index never has the bit: no log grows that long.
 const RESERVED_ID_BIT: u64 = 1 << 63;
 
 impl VersionOrder {
@@ -62,7 +63,8 @@ impl VersionOrder {
 pub enum VersionId {
     /// The version written while versioning was off or suspended.
     Null,
-    /// A version written while versioning was on. Holds its order, or the id that its multipart upload reserved.
+    /// A version written while versioning was on. Holds the version's order, or a reserved id if the version comes from
+    /// a multipart upload.
     Ordered(VersionOrder),
 }
 
@@ -72,7 +74,8 @@ pub enum VersionId {
 pub struct VersionIdError;
 
 impl VersionId {
-    /// Returns the id of a version, from the fields that rows and replies store.
+    /// Returns the id of a version, from the fields that rows and replies store. `reserved_id` is the id that the
+    /// version's multipart upload reserved, if any.
     pub fn of(order: VersionOrder, is_null: bool, reserved_id: Option<VersionOrder>) -> Self {
         if is_null { Self::Null } else { Self::Ordered(reserved_id.unwrap_or(order)) }
     }
@@ -94,7 +97,8 @@ impl VersionId {
     }
 }
 
-/// Sixteen letters instead of hexadecimal digits, so that no client mistakes an id for a number.
+/// Version ids are written with these sixteen letters instead of hexadecimal digits, so that no client mistakes an id
+/// for a number.
 const DIGITS: &[u8; 16] = b"ABCDEFGHJKLMNPQR";
 
 fn digit(letter: u8) -> Result<u8, VersionIdError> {

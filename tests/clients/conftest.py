@@ -1,4 +1,4 @@
-"""Fixtures of the client suites. README.md says how to run them, and what they expect of the binary."""
+"""Fixtures of the client suites. README.md says how to run the suites, and what they expect of the binary."""
 
 import os
 import random
@@ -75,7 +75,8 @@ def pytest_terminal_summary(terminalreporter):
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     """Sorts tests into stages: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by the
-    kind of store that they run against (a server or a cluster), so that each store starts only a few times."""
+    kind of store that they run against (a server or a cluster), so that each store starts only a few times.
+    Also marks the tests that are listed in skips.toml and open.toml."""
     skips = tomllib.loads((HERE.parent / "skips.toml").read_text())
     still_open = tomllib.loads((HERE.parent / "open.toml").read_text()).get("open", [])
     for item in items:
@@ -85,8 +86,8 @@ def pytest_collection_modifyitems(config, items):
 
 
 def order_of(item):
-    """Returns the sort key of a test. Heavy tests go through the stores in reverse order, so that they begin with the
-    store that is still running after the fast tests."""
+    """Returns the sort key of a test. Fast tests run against the server first, then against the cluster. Later stages
+    use the reverse order, so that the heavy tests begin with the cluster that is still running."""
     stage = next((n for n, name in reversed(list(enumerate(STAGES))) if item.get_closest_marker(name)), 0)
     kind = kind_of(item)
     place = KINDS.index(kind) if kind in KINDS else -1
@@ -118,10 +119,11 @@ def mark_open(item, still_open):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item, call):
-    """Attaches the logs of the running stores to a failure."""
+    """Attaches the logs of the running stores to a failure. The store that was started last comes first, because it
+    is usually the test's own, and long reports get cut off."""
     report = yield
     if report.failed:
-        for deployment in item.config.stash[DEPLOYMENTS]:
+        for deployment in reversed(item.config.stash[DEPLOYMENTS]):
             report.sections.append((f"log of the {deployment.kind}", deployment.logs()))
     return report
 
@@ -137,7 +139,7 @@ def work_directory():
 
 @pytest.fixture(scope="session", params=KINDS)
 def store(request, work_directory):
-    """A running store. A test with this fixture runs twice: against `cairn server` and against a cluster."""
+    """A running S3 store. A test with this fixture runs twice: against `cairn server` and against a cluster."""
     deployment = start_deployment(request.param, Path(tempfile.mkdtemp(prefix=f"{request.param}-", dir=work_directory)))
     request.config.stash[DEPLOYMENTS].append(deployment)
     yield deployment
@@ -189,7 +191,7 @@ def seed(request):
 
 @pytest.fixture(scope="session")
 def full_form(request):
-    """Whether tests of restarts under load run in their long form."""
+    """Whether `--full-form` was given. The tests that restart processes under load then run in their long form."""
     return request.config.getoption("--full-form")
 
 
@@ -247,7 +249,7 @@ def tree(work_directory):
 
 @pytest.fixture(scope="session")
 def podman(work_directory):
-    """A podman with its own image storage. Both container images of the binary under test are loaded into it."""
+    """A podman with its own image storage. Cairn's two container images are loaded, and contain the tested binary."""
     if obstacle := obstacle_to_containers():
         pytest.skip(obstacle)
     engine = Podman(work_directory / "podman")

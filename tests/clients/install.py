@@ -3,8 +3,10 @@
 
 From Debian: s3cmd, rclone, restic, Chromium, Prometheus, HAProxy, nginx, podman, QEMU and systemd.
 From their own registries: the SDKs for JavaScript, Go and Java, and MinIO's mc.
-Skips everything that is installed already. Without root and without sudo, prints the command to run as root, and fails.
-Packages and built drivers go to ~/.cache/cairn, so that nothing is written to the source tree.
+Skips everything that is installed already.
+If the script cannot become root, it prints the `apt-get` command that root must run, and fails.
+Also builds the drivers: small programs through which the tests call the SDKs for Go and Java.
+Everything except Debian's packages goes to ~/.cache/cairn, so that nothing is written to the source tree.
 """
 
 import filecmp
@@ -50,7 +52,7 @@ DEBIAN_COMMANDS = {
 
 
 def main():
-    """Installs what is missing. Returns exit status 0 if everything is there afterwards."""
+    """Installs the missing clients. Returns exit status 0 if everything is there afterwards."""
     failed = install_debian_packages(DEBIAN_COMMANDS)
     failed += install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
@@ -62,7 +64,7 @@ def main():
 
 
 def install_debian_packages(commands):
-    """Installs missing commands with apt; returns an error text for each that is still missing."""
+    """Installs missing commands with apt. `commands` maps each command to its Debian package. Returns error texts."""
     packages = [package for command, package in commands.items() if not shutil.which(command)]
     if not packages:
         return []
@@ -73,7 +75,7 @@ def install_debian_packages(commands):
     environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
     subprocess.run([*privilege, "apt-get", "update", "-q"], check=False, env=environment)
     subprocess.run([*privilege, *line], check=False, env=environment)
-    # Debian starts a newly installed server, nginx on port 80. The tests need only the programs.
+    # Debian starts each newly installed server, such as nginx on port 80. Stop them: the tests need only the programs.
     servers = [package for package in packages if package in ("haproxy", "nginx", "prometheus", "containerd")]
     if servers and Path("/run/systemd/system").is_dir():
         subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
@@ -101,7 +103,7 @@ def install_mc():
 
 
 def install_javascript():
-    """Installs the pinned JavaScript packages; returns what failed."""
+    """Installs the pinned JavaScript packages; returns a list of error texts."""
     if javascript_is_current():
         return []
     NPM_DIRECTORY.mkdir(parents=True, exist_ok=True)
@@ -123,7 +125,7 @@ def javascript_is_current():
 
 
 def built(target, sources, build):
-    """Builds a driver, unless the existing one was built from the same sources. Returns an error text if that fails."""
+    """Builds a driver, unless the existing one was built from the same sources. Returns a list of error texts."""
     stamp, wanted = target / "sources", digest_of(sources)
     if stamp.is_file() and stamp.read_text() == wanted:
         return []

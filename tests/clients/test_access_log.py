@@ -1,4 +1,4 @@
-"""Tests the access log: its fields, that it contains no secrets, and log files that are rotated, full or slow."""
+"""Tests the access log: its fields, the absence of secrets, rotation, a full disk, and a slow reader."""
 
 import http.client
 import json
@@ -70,6 +70,16 @@ def test_each_request_has_one_line_without_secrets(own_server, tmp_path):
         assert secret not in log.read_text()
 
 
+def test_a_signed_request_that_is_malformed_is_logged_with_its_account(own_server, tmp_path):
+    server = logging_to(own_server, tmp_path / "access")
+    malformed = plain("GET", "/logged", server.host, [("max-keys", "many")])
+    assert send(server.address, server.signer().sign(malformed)).status == 400
+    account = server.client("sts").get_caller_identity()["Account"]
+    server.stop()
+    line = lines_of(tmp_path / "access")[0]
+    assert (line["operation"], line["account"]) == ("Unknown", account)
+
+
 def test_an_abandoned_download_counts_only_the_bytes_that_were_sent(own_server):
     server, size = logging_to(own_server, "stdout"), 48 * 1024 * 1024
     server.s3().create_bucket(Bucket="logged")
@@ -94,7 +104,7 @@ def test_the_log_follows_a_rotation_and_outlives_a_full_disk(own_server, tmp_pat
     server.s3().list_buckets()
     wait_until(lambda: lines_of(log), "the first line is written", 30)
     old = log.rename(tmp_path / "access.1")
-    log.symlink_to("/dev/full")
+    log.symlink_to("/dev/full")  # every write to this device fails as on a full disk
     server.s3().list_buckets()
     wait_until(lambda: metrics(server)[LOST] == 1, "the lost line is counted", 30)
     log.unlink()
@@ -110,8 +120,9 @@ def test_a_stuck_log_delays_no_request_and_counts_every_lost_line(own_server, tm
     with open(os.open(log, os.O_RDONLY | os.O_NONBLOCK), "rb") as pipe:
         server = logging_to(own_server, log)
         connection = http.client.HTTPConnection(server.host, timeout=10)
+        # Nobody reads the pipe yet. It fills up, and the server must drop log lines.
         for _ in range(requests):
-            connection.request("GET", "/absent/" + "%01" * 1_000)  # JSON needs 6 KB for this key
+            connection.request("GET", "/absent/" + "%01" * 1_000)  # escaped as JSON, this key takes 6 KB of the log
             connection.getresponse().read()
         connection.close()
         lost = metrics(server)[LOST]

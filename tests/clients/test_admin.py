@@ -12,7 +12,7 @@ from harness.raw_http import send
 from harness.signing import Signer, flip_last, plain
 from harness.waiting import wait_until
 
-REVOKED_SECONDS = 5  # every gateway must refuse a revoked access key after this time (X6 in docs/architecture.md)
+REVOKED_SECONDS = 5  # every gateway must refuse a revoked access key within this time (X6 in docs/architecture.md)
 
 
 @pytest.fixture
@@ -160,8 +160,8 @@ def refusal_of(client):
 
 
 def all_refused(clients):
-    """Returns whether every client is refused. Sends a request from every client on each call, so that no connection
-    goes idle."""
+    """Returns whether every client is refused. Does not stop at the first client that is served: the server might close
+    the idle connections of the others."""
     return all([refusal_of(client) == "InvalidAccessKeyId" for client in clients])
 
 
@@ -207,7 +207,7 @@ READ_ONLY = """{
 
 @pytest.fixture
 def policy_file(tmp_path):
-    """Writes a policy to a file."""
+    """A function that writes a policy to a file, and returns the path."""
 
     def write(text):
         path = tmp_path / "policy.json"

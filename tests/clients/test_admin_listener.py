@@ -1,5 +1,7 @@
-"""Tests the admin listener: callers without credentials get only health checks and metrics, the number of connections
-is limited, and operations are logged."""
+"""Tests the admin listener: the port on which a process serves `cairn admin`, health checks and metrics.
+
+Callers without credentials get only health checks and metrics. The listener limits the number of connections. It also
+logs each operation."""
 
 import os
 import re
@@ -44,6 +46,7 @@ def page(server, path):
 
 
 def connect_with_certificate(admin, folder):
+    """Opens a TLS connection that presents the client certificate in `folder`, or none if `folder` is None."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.load_verify_locations(Path(admin.certificates) / "ca.crt")
@@ -71,7 +74,7 @@ def admin_of_each_role(cluster):
 
 def operations():
     """Returns the URL path of each admin operation, as found in the Rust sources."""
-    files = [*REPOSITORY.glob("src/gateway/admin/*.rs"), *REPOSITORY.glob("cmd/cairn/**/*.rs")]
+    files = [*REPOSITORY.glob("src/gateway/admin/**/*.rs"), *REPOSITORY.glob("cmd/cairn/**/*.rs")]
     return {path for file in files for path in re.findall(r'const PATH: .* = "(.*)"', file.read_text())}
 
 
@@ -142,6 +145,7 @@ def test_waiting_status_requests_share_a_page_and_later_ones_get_a_new_page(own_
     server = own_server.start()
 
     def pages_built():
+        """Returns how many times the server has computed its answer to a status request."""
         return int(re.search(r"^cairn_status_pages_total (\d+)", page(server, "/metrics"), re.MULTILINE)[1])
 
     server.admin.status()
@@ -184,6 +188,7 @@ def test_only_administrators_see_the_names_of_objects_that_cannot_be_rebuilt(own
     for line in server.admin.show("disk", "list"):
         if line["directory"] in map(str, lost):
             server.admin.show("disk", "replace", str(line["disk"]), "--lose", "100000")
+    # A blob is "stuck" if it cannot be rebuilt.
     stuck = wait_until(lambda: server.admin.show("heal", "status")["stuck"], "blobs are stuck", HEAL_SECONDS)
     assert all(line["bucket"] == bucket and line["key"] in expected for line in stuck), stuck
     unsigned = page(server, "/admin/v1/heal")

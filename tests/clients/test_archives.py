@@ -1,4 +1,4 @@
-"""Archives that are unpacked on arrival, an extension of MinIO."""
+"""A client uploads a tar archive, and the server unpacks it into objects. This is MinIO's extension of S3."""
 
 import gzip
 import io
@@ -18,7 +18,7 @@ from harness.waiting import wait_until
 
 MIB = 1024 * 1024
 EXTRACT = ("x-amz-meta-snowball-auto-extract", "true")
-END = bytes(1024)
+END = bytes(1024)  # two blocks of zeros end a tar archive
 
 
 def entry(name, body=b"", tar_format=tarfile.PAX_FORMAT, **fields):
@@ -30,6 +30,7 @@ def entry(name, body=b"", tar_format=tarfile.PAX_FORMAT, **fields):
 
 
 def unpack(s3, bucket, archive, metadata=None, **more):
+    """Uploads an archive with the metadata that asks the server to unpack it."""
     metadata = {"snowball-auto-extract": "true", **(metadata or {})}
     s3.put_object(Bucket=bucket, Key="in/archive.tar", Body=archive, Metadata=metadata, **more)
 
@@ -120,6 +121,7 @@ def test_an_archive_with_a_wrong_signature_or_checksum_changes_nothing(store, s3
         ("SignatureDoesNotMatch", streaming_put(signer, chunked, [archive], tamper=forge_last_chunk)),
     ]:
         assert send(store.address, request).error_code() == code
+    # A presigned URL cannot be used to unpack an archive.
     assert b"cannot unpack" in send(store.address, signer.presign(put, signed=("host", EXTRACT[0]))).body
     assert contents(s3, bucket) == {"small": b"old"}
     assert send(store.address, streaming_put(signer, chunked, [archive])).status == 200
@@ -148,6 +150,7 @@ def test_a_bad_archive_changes_nothing(s3, bucket):
 
 
 def test_bombs_stop_at_the_configured_limits(own_server):
+    """A bomb is a small compressed archive that unpacks to very many bytes or files."""
     own_server.extra = ["--archive-size-max", "4MiB", "--archive-memory", "2MiB"]
     s3 = own_server.start().s3()
     s3.create_bucket(Bucket="bombs")
@@ -158,8 +161,9 @@ def test_bombs_stop_at_the_configured_limits(own_server):
     ]:
         with pytest.raises(s3.exceptions.ClientError, match=key):
             unpack(s3, "bombs", gzip.compress(archive))
-    # Together, these small files are larger than one account's share of `--archive-memory`. So the gateway must stage
-    # most of them on the disks until the archive ends.
+    # Together, these small files are larger than the part of `--archive-memory` that one account may use. So the
+    # gateway must write most of them to the disks while it still reads the archive. They become visible only at the
+    # end.
     files = {f"f{number}": pattern(16_000, number) for number in range(80)} | {"tiny": b"1", "empty": b""}
     unpack(s3, "bombs", b"".join(entry(*file) for file in files.items()), ServerSideEncryption="AES256")
     assert contents(s3, "bombs") == files
@@ -179,6 +183,7 @@ def test_stalled_archives_of_one_account_leave_memory_for_others(own_server):
     other.create_bucket(Bucket="other")
     server.s3().create_bucket(Bucket="stalled")
     put = plain("PUT", "/stalled/a.tar", server.host, headers=[EXTRACT, ("Expect", "100-continue")], body=END)
+    # These uploads never send their bodies. The first two use up the account's share of `--archive-memory`.
     connections = [connect(server.address) for _ in range(4)]
     for connection, status in zip(connections, [b"100", b"100", b"503", b"503"]):
         connection.sendall(server.signer().sign(put).head_bytes())

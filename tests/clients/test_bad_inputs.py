@@ -1,4 +1,7 @@
-"""Every bad request gets its exact error, and nothing changes."""
+"""Every bad request gets its exact error, and nothing changes.
+
+The test cases are in the package `bad_inputs`. Each belongs to a "row", which is one numbered kind of bad input
+(see bad_inputs/table.py)."""
 
 from pathlib import Path
 
@@ -18,7 +21,7 @@ class WatchedArena:
     """An arena (buckets with known contents), and a snapshot of its contents at the last check."""
 
     arena_buckets = set()
-    """The buckets of all arenas. `contents` leaves them out when it lists the other buckets of the store. Otherwise an
+    """The buckets of all arenas. The method `contents` leaves them out when it lists the store's buckets. Otherwise an
     arena that is created between two snapshots would look like a change."""
 
     def __init__(self, store, kind):
@@ -36,7 +39,7 @@ class WatchedArena:
         return {"held": [self.fingerprint(self.s3, bucket) for bucket in held], "beside": beside}
 
     def assert_unchanged(self):
-        """Fails if anything has changed since the last snapshot. Also takes a new snapshot for the next case."""
+        """Fails if the contents differ from the last snapshot. Also takes a new snapshot for the next case."""
         before, self.last = self.last, self.contents()
         assert self.last == before
 

@@ -1,4 +1,5 @@
-"""Uploads from a web page of another origin, in headless Chromium, which enforces the bucket's CORS rules."""
+"""A web page uploads objects to a store at a different origin. The page runs in headless Chromium, which enforces the
+CORS rules."""
 
 from concurrent.futures import ThreadPoolExecutor
 
@@ -9,12 +10,12 @@ from harness.browser import Browser
 pytestmark = pytest.mark.client("chromium")
 
 PART = 5 << 20
-# The page and the test both compute the bytes from the length, so that the test need not send them to the page.
+# The page and the test both compute a body from its length, so the test sends only the length to the page.
 BYTES = "const bytes = length => Uint8Array.from({length}, (_, at) => (at * 7 + (at >> 8)) & 255);"
 
 
 def page_bytes(length):
-    """Returns the bytes that the script BYTES makes on the page."""
+    """Returns the same bytes as the JavaScript function in BYTES."""
     return bytes((at * 7 + (at >> 8)) & 255 for at in range(length))
 
 

@@ -1,5 +1,5 @@
-"""Processes identify each other by their certificates. Tests that callers without a valid certificate are refused, and
-that certificates can be replaced under load.
+"""Processes identify each other by their certificates. Callers without a valid certificate must be refused, and
+certificates must be replaceable under load.
 
 The expected rights come from the tables in docs/security.md, so these tests also keep that page true."""
 
@@ -28,10 +28,11 @@ pytestmark = [
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 ROLES = ["metadata", "storage", "gateway", "operator"]
-# The tests' calls have a message head that cannot be decoded, or name a shard that does not exist. So a call that
-# passes the check of rights still fails, and changes nothing.
+# The calls in these tests must change nothing, even if they are allowed. So each call either has arguments (its "head")
+# that cannot be decoded, or names a shard that does not exist.
 UNREADABLE_HEAD, NO_SUCH_SHARD = b"\xff", 9_999
 ROOT_SHARD = 0
+# A process must refuse a revoked certificate within REFUSAL_SECONDS, and load changed files within FILES_SECONDS.
 REFUSAL_SECONDS, FILES_SECONDS = 5, 10
 
 
@@ -51,7 +52,7 @@ def documented_rights(heading):
 
 
 def variants(path, enum):
-    """Returns the tag of each variant of an enum in the sources."""
+    """Reads an enum in a Rust source file. Returns {variant name: the number that encodes the variant}."""
     body = source(path).split(f"pub enum {enum} {{")[1].split("\n    }")[0]
     return {name: int(tag) for tag, name in re.findall(r"(\d+) => (\w+)", body)}
 
@@ -62,8 +63,10 @@ QUERY_TAGS = variants("src/catalog/query/mod.rs", "Query")
 
 
 def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
-    # Two commands have a number as their body; all others have a record. The type must be right, because a body of the
-    # wrong type fails before the rights are checked.
+    """Sends the command `name` to a metadata node. `fields` maps field tags to values. The tags are the numbers in the
+    command's definition in src/catalog/command/."""
+    # Two commands have a number as their body; all others have a record. The type must be correct, because a body of
+    # the wrong type fails before the rights are checked.
     fields = 1 if name in ("RaiseFormat", "SetRegionNumber") else fields
     return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
 
@@ -74,7 +77,7 @@ def query(connection, name, shard=NO_SUCH_SHARD):
 
 @pytest.fixture
 def cluster(own_cluster):
-    """A small cluster. Unlike in other tests, its logs may show calls that were refused for lack of a right."""
+    """A small cluster. In other tests, a call that is refused for lack of a right fails the test. Not here."""
     own_cluster.storage_count, own_cluster.expects_missing_rights = 2, True
     return own_cluster.start()
 
@@ -136,8 +139,10 @@ def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
 
     refused = []
     for method, allowed in METHODS.items():
-        # Each bad certificate states a role that may call the method, so the role is never the reason for the refusal.
+        # The role in each bad certificate is allowed to call the method, so the role is never the reason for the
+        # refusal.
         server, role = server_of(cluster, method), min(allowed)
+        # The cases: no certificate, one of another authority, an expired one, TLS 1.2, and no TLS at all.
         for stranger in ([None], [foreign[role]], [expired[role]], [valid[role], ssl.TLSVersion.TLSv1_2], [None, None]):
             with pytest.raises((ssl.SSLError, ConnectionError, http.client.BadStatusLine)):
                 connect(server, *stranger).call(method, UNREADABLE_HEAD)
@@ -175,6 +180,7 @@ def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
 
 def test_a_node_cannot_pose_as_another(cluster):
     def refusals(holder, call):
+        """Makes `call` on each metadata node, with the certificate of the process `holder`. Joins the refusals."""
         folder = cluster.authority.directory / holder
         return "".join(call(connect(process, folder)).refusal for process in cluster.processes("metadata"))
 
@@ -183,9 +189,12 @@ def test_a_node_cannot_pose_as_another(cluster):
         wait_until(lambda: f"no right to {reason}" in refusals(holder, call), f"{holder} may not {reason}", 10)
 
     def register(claim, name, role):
+        """Returns a call that registers a node. A claim is the random bytes by which a node identifies itself."""
+        # Field 4 is the node's profile, which holds its name and role.
         return lambda node: submit(node, "RegisterNode", {2: claim, 4: {1: name, 3: role}}, ROOT_SHARD)
 
     victim, voter = node_id(cluster, "storage-2"), node_id(cluster, "metadata-2")
+    # storage-1 tries to register with the claim of storage-2.
     claim = bytes.fromhex((Path(cluster.process("storage-2")["data"][0]) / "node").read_text())
     wait_for_refusal("storage-1", register(claim, "storage-1", "storage"), "register a node")
     wait_for_refusal("storage-1", register(claim, "storage-2", "storage"), "register a node")

@@ -1,4 +1,4 @@
-"""The chart's output. These tests need no running Kubernetes."""
+"""The manifests that the Helm chart renders. These tests need no running Kubernetes."""
 
 import pytest
 

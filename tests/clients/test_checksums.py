@@ -10,6 +10,7 @@ from harness.raw_http import Request, send
 from harness.signing import STREAMING_SIGNED_TRAILER, STREAMING_UNSIGNED_TRAILER, plain, streaming_put
 
 PART = 5 * 1024 * 1024
+# An "inline" object is stored with the metadata. One with "stripes" is large enough to be stored as fragments.
 SIZES = {"empty": 0, "inline": 1000, "stripes": 300_001}
 FULL_OBJECT_ALGORITHMS = ("CRC32", "CRC32C", "CRC64NVME")
 

@@ -58,7 +58,7 @@ def test_only_one_of_several_conditional_creates_of_one_key_succeeds(store, s3, 
 
 
 def copy(s3, bucket, key="object", body=b"bytes", **conditions):
-    """Puts a source object with these bytes and copies it, under conditions on the destination; returns the ETag."""
+    """Puts a source object with `body`, and copies it. `conditions` apply to the destination. Returns the ETag."""
     source = {"Bucket": bucket, "Key": f"source of {key}"}
     s3.put_object(**source, Body=body)
     return s3.copy_object(Bucket=bucket, Key=key, CopySource=source, **conditions)["CopyObjectResult"]["ETag"]
@@ -125,7 +125,8 @@ def condition_values(s3, bucket):
 
 
 READS = [
-    # Pairs of (conditions, expected status). Conditions follow the precedence rules of RFC 9110, as on S3.
+    # Pairs of (conditions, expected status). The value of each condition is a key of `condition_values`.
+    # If two conditions disagree, the precedence rules of RFC 9110 decide, as on S3.
     ({"IfMatch": "etag"}, 200),
     ({"IfMatch": "other"}, 412),
     ({"IfNoneMatch": "etag"}, 304),

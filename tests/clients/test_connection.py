@@ -13,7 +13,7 @@ SLOW_SECONDS_MAX = 150
 
 
 def read_response_head(connection):
-    """Reads up to the end of the first response head."""
+    """Reads the status line and the headers of the next response, but not its body."""
     data = b""
     while b"\r\n\r\n" not in data:
         piece = connection.recv(1)

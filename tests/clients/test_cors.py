@@ -1,4 +1,7 @@
-"""CORS: bucket rules, unsigned preflight requests, and response headers for cross-origin requests."""
+"""CORS: a bucket has rules that say which web pages of other origins may use the bucket from a browser.
+
+Tests the rules, the response headers, and preflights: unsigned OPTIONS requests by which browsers ask for permission.
+"""
 
 import pytest
 from botocore.exceptions import ClientError
@@ -197,8 +200,8 @@ def test_answers_to_unauthenticated_requests_have_cors_headers(store, s3, cors_b
 
 
 def test_new_cors_rules_apply_at_once_on_every_gateway(store, s3, bucket):
-    """Every gateway has the bucket cached. It must still notice new rules, even for preflights and refused requests,
-    which never look up an object."""
+    """Every gateway has cached the bucket's configuration, but must still notice new rules. This includes preflights
+    and refused requests, although they never look up an object."""
     gateways = range(len(store.endpoints))
     s3.put_object(Bucket=bucket, Key="key", Body=b"x")
     for gateway in gateways:

@@ -19,7 +19,7 @@ from harness.waiting import wait_until
 CONNECTIONS = 16  # the smallest limit that a server accepts
 DOCUMENT_BYTES = 2 * 1024 * 1024  # the longest DeleteObjects document
 DOWNLOADS = 40
-DOWNLOAD_BYTES = 24 * 1024 * 1024  # too large to fit in socket buffers and the gateway's read-ahead
+DOWNLOAD_BYTES = 24 * 1024 * 1024  # more than the socket buffers and the gateway can hold for a paused download
 PAUSE_SECONDS = 15
 
 
@@ -107,7 +107,7 @@ def test_a_refused_request_is_logged_on_one_line_without_its_signature(own_serve
 
 
 def begin_download(store, target):
-    """Starts a download and reads one byte of the body."""
+    """Starts a download and reads one byte of the body. The receive buffer is small, so the server soon has to wait."""
     connection = socket.socket()
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 * 1024)
     connection.settimeout(120)

@@ -1,4 +1,8 @@
-"""Disks are added, replaced, drained and admitted while the store runs. A refused command says what to do."""
+"""Disks are added, replaced, drained and admitted while the store runs. A refused command says what to do.
+
+To admit a disk means to take it back into use after it was drained, removed or fenced. A disk is fenced (closed for
+writes) after a failed sync. To drain a disk means to move all its data to other disks. `--narrower` lets the cluster
+change to a geometry with fewer fragments if too few disks are left."""
 
 import os
 import shutil
@@ -12,7 +16,7 @@ from harness.accounts import AdminCli
 from harness.deployment import Server
 from harness.load import Load, assert_all_read, put_all
 from harness.waiting import wait_until
-from test_faults import create_filled_bucket, disk_states, mount, unmount, wrong_or_missing
+from test_faults import create_filled_bucket, disk_states, mount, unmount, wait_for_active_disks, wrong_or_missing
 from test_healing import HEAL_SECONDS, assert_survives_the_loss_of_two_disks, endangered_blobs, wait_until_healed
 
 pytestmark = [
@@ -27,14 +31,14 @@ def disk_lines(store):
     return {line["disk"]: line for line in store.admin.heal_status()["disks"] if line["state"] != "removed"}
 
 
-def wait_until_filled(store, disk):
+def wait_until_filled(store, disk, load=None):
     """Waits until a new disk holds data, and all blobs have their full redundancy."""
     wait_until(lambda: disk_lines(store)[disk]["used_bytes"] > 0, f"disk {disk} holds data", HEAL_SECONDS)
-    wait_until_healed(store)
+    wait_until_healed(store, load=load)
 
 
 def wait_for_three_members(server, directories):
-    """Waits until every shard has three voters, and exactly three of `directories` contain metadata."""
+    """Waits until every shard has three voting members, and exactly three of `directories` contain metadata."""
 
     def is_complete():
         mounted = sum((directory / "metadata" / "metadata.identity").exists() for directory in directories)
@@ -44,7 +48,8 @@ def wait_for_three_members(server, directories):
 
 
 def kill_and_start(server, load):
-    """Kills the server and starts it again. Requests of the load's single writer may fail only while it is down."""
+    """Kills the server and starts it again. Fails if the load saw errors before the kill. Errors during the restart are
+    ignored."""
     assert not load.refusals
     server.kill()
     server.start()
@@ -68,11 +73,11 @@ def test_all_six_disks_are_replaced_in_turn_under_load(own_server, seeded_random
                 kill_and_start(server, load)
             repeated = server.admin.show("disk", "replace", str(number))
             assert repeated | {"left_bytes": new["left_bytes"]} == new, "a repeated command changes nothing"
-            wait_until_filled(server, new["disk"])
+            wait_until_filled(server, new["disk"], load)
             wait_for_three_members(server, server.disks())
             assert_all_read(server, bucket, expected)
     assert load.count() > 0 and not load.refusals
-    # No file of the first start is left. The new disks must have everything, including the cluster key.
+    # All original disks are gone now. The new disks must hold everything that a start needs, including the cluster key.
     server.kill()
     server.start()
     assert_survives_the_loss_of_two_disks(server, bucket, expected | load.acknowledged)
@@ -95,6 +100,7 @@ def test_disks_that_are_added_by_command_survive_a_kill(own_server):
     wait_for_three_members(server, server.disks() + added)
     server.kill()
     server.start()
+    wait_for_active_disks(server, 3)
     assert disk_states(server) == {"disk1": "active", "second": "active", "third": "active"}
     wait_until_filled(server, 3)
     assert_all_read(server, bucket, expected)
@@ -105,7 +111,11 @@ def test_a_rebuild_on_a_storage_node_survives_random_kills(own_cluster, seeded_r
     bucket, expected = create_filled_bucket(cluster)
     storage = cluster.processes("storage")
     directory = Path(storage[0]["data"][0])
-    old = next(line for line in disk_lines(cluster).values() if line["directory"] == str(directory))
+
+    def lines_of_directory():
+        return [line for line in disk_lines(cluster).values() if line["directory"] == str(directory)]
+
+    (old,) = wait_until(lines_of_directory, "the disk is listed", 30)
     assert "is in use and works" in cluster.admin.refusal("disk", "replace", str(old["disk"]))
     unmount([directory])
     wait_until(lambda: endangered_blobs(cluster), "the blobs of the unmounted disk are in danger", 30)
@@ -161,6 +171,7 @@ def test_a_disk_that_lost_its_segment_files_is_filled_again(own_server):
     assert server.stop() == 0
     shutil.rmtree(server.disks()[3] / "fragments" / "segments")
     server.start()
+    # This file exists while the server does not know yet which of the disk's fragments are lost.
     marker = server.disks()[3] / "fragments" / "unverified"
     wait_until(marker.exists, "the disk notices the loss", 30)
     # Stop the server after it has rebuilt the disk's index, but before it knows which fragments are lost. The next
@@ -184,6 +195,7 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
     for disk in ("4", "5", "6"):
         refusal = server.admin.refusal("disk", "remove", disk)
         assert "would be lost for good" in refusal and ("other missing disks" in refusal) == (disk != "6")
+        # The refusal ends with the number of blobs that would be lost. `--lose` accepts that loss.
         server.admin.show("disk", "remove", disk, "--lose", refusal.split()[-1])
     assert "cannot be read" in server.admin.refusal("disk", "admit", "6")
     for number, (directory, elsewhere) in enumerate(aside.items(), 4):
@@ -245,6 +257,8 @@ def test_a_refused_disk_of_another_cluster_keeps_its_ballast(small_device, own_s
     other = Server(own_server.directory / "other", data=small_device)
     own_server.disk_count = other.disk_count = 1
     other.start().close()
+    # The ballast is a file that only reserves space. A node normally deletes this file when the device is full. But on
+    # a disk of another cluster, the file must stay.
     ballast = other.disks()[0] / "fragments" / "ballast"
     ballast.touch()
     with (small_device / "filler").open("wb") as filler:
@@ -292,6 +306,7 @@ def test_a_server_of_six_disks_shrinks_to_five_with_a_narrower_geometry(own_serv
     server.admin.show("disk", "drain", "6", "--narrower")
 
     def is_drained():
+        # Successors are the disks that are still taking over fragments from this one.
         line = disk_lines(server)[6]
         return line["places"] == line["successors"] == 0
 

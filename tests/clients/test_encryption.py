@@ -1,4 +1,7 @@
-"""Encryption at rest: tests every mode, and searches the store's files for plaintext."""
+"""Encryption at rest: tests every mode, and searches the store's files for plaintext.
+
+With SSE-S3, the store manages the key. SSE-KMS uses a named key of the key management service (KMS). DSSE-KMS also uses
+such a key, but encrypts twice. With SSE-C, the client (the "customer") sends the key with each request."""
 
 import base64
 import json
@@ -33,12 +36,12 @@ WRITE = {
     "SSE-C": CUSTOMER,
 }
 ENCRYPTED = [kind for kind in WRITE if kind != "plain"]
-SEGMENT = 64 * 1024
+SEGMENT = 64 * 1024  # a body is encrypted in segments of this size
 SIZES = [0, 1, 100, 16 * 1024, SEGMENT - 1, SEGMENT, SEGMENT + 1, 1_000_003, 5 * 1024 * 1024]
 
 
 def read_options(kind):
-    """Returns the options that a read of an object with this encryption needs."""
+    """Returns the options needed to read an object with this encryption."""
     return CUSTOMER if kind == "SSE-C" else {}
 
 
@@ -303,7 +306,7 @@ def test_a_put_with_an_unknown_kms_key_is_refused(s3, bucket):
 
 @pytest.fixture
 def named_key(store):
-    """A new key in the key service, and the commands that manage keys."""
+    """A new KMS key, and the `AdminCli` with which a test can manage it."""
     if store.kind == "external":
         pytest.skip("needs the commands of the store")
     admin = AdminCli(store)
@@ -406,14 +409,14 @@ def test_the_deletion_of_a_key_waits_and_can_be_cancelled(s3, bucket, named_key)
         with pytest.raises(CommandRefused, match="cancel-deletion"):
             admin.call("kms", change, name)
     assert admin.call("kms", "cancel-deletion", name)["state"] == "active"
-    wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to serve again", 10)
+    wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be active again", 10)
 
 
 def test_immediate_deletion_of_a_kms_key_must_be_confirmed_with_its_name(s3, bucket, named_key):
     key, admin = named_key
     name = key["key_name"]
     s3.put_object(Bucket=bucket, Key="key", Body=b"x", ServerSideEncryption="aws:kms", SSEKMSKeyId=name)
-    with pytest.raises(CommandRefused, match="repeated"):
+    with pytest.raises(CommandRefused, match="repeat its name"):
         admin.call("kms", "delete", name, "--now", "another")
     assert get_error_code(s3, bucket) is None
     assert admin.call("kms", "delete", name, "--now", name)["state"] == "deleted"
@@ -433,7 +436,7 @@ def put_error_code(s3, request):
 
 
 def get_error_code(s3, bucket):
-    """Returns the error code of a read, or None if it succeeds."""
+    """Returns the error code of a read of the object "key", or None if it succeeds."""
     try:
         s3.get_object(Bucket=bucket, Key="key")["Body"].read()
     except ClientError as error:
@@ -500,7 +503,7 @@ def store_marked_object(s3, bucket, kind, size):
     """Stores an object that contains a unique marker string; returns the marker."""
     marker = f"marker-{secrets.token_hex(24)}"
     key = f"{kind}-{size}"
-    # The marker appears once in every 4 KiB, so that every cell contains it.
+    # The marker appears once in every 4 KiB, so that it can be found in every data fragment.
     text = (marker.encode() + b"-" * (4096 - len(marker))) * (2 if size == "inline" else 256)
     if size != "parts":
         s3.put_object(Bucket=bucket, Key=key, Body=text, **WRITE[kind])

@@ -1,4 +1,4 @@
-"""Error documents have the same extra elements as on AWS, such as `<Key>`, besides `<Code>` and `<Message>`."""
+"""An error document has more elements than `<Code>` and `<Message>`, such as `<Key>`. They are the same as on AWS."""
 
 import pytest
 

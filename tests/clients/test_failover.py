@@ -1,5 +1,11 @@
-"""Failover between regions: accounts that exist in both regions ("carried"), buckets that only one region may write to,
-and the commands in the section "Fail over to another region" of docs/operations.md."""
+"""Failover between the regions east and west, with the commands under "Fail over to another region" in
+docs/operations.md.
+
+- A carried account exists in both regions. It can be changed only in one region: its home.
+- Paired buckets are a bucket and its copy. Only one of the two accepts writes from clients.
+- A handover is a planned failover that loses nothing. A takeover follows the loss of a region. Both are called moves.
+- A stranded version was written in the lost region, and was not replicated before the takeover.
+- A route is the replication from one bucket to one destination."""
 
 import itertools
 import json
@@ -26,7 +32,7 @@ PUBLIC_READ = {
 
 
 def follow(store, heading, words=""):
-    """Runs a code block of docs/operations.md against a region, and returns the output."""
+    """Finds the code block with `words` under `heading` in docs/operations.md. Runs it and returns the output."""
     return manual.run(heading, words, environment=admin_environment(store), seconds=120)
 
 
@@ -246,7 +252,11 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     ann = shop.user("ann")
     shop.policy(ALLOW_ALL, ann)
     east.put_object(**PHOTOS, Key="delivered", Body=b"x")
-    wait_until(lambda: status_of(ann.client(own_regions.west).head_object, **PHOTOS, Key="delivered") == 200, "all", 30)
+    wait_until(
+        lambda: status_of(ann.client(own_regions.west).head_object, **PHOTOS, Key="delivered") == 200,
+        "the delivered object in west",
+        30,
+    )
 
     # While replication is paused, east delivers nothing, but still tells west how many versions are waiting.
     administer(own_regions.east, "replication", "pause", "photos")
@@ -269,7 +279,7 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     admin_cli(own_regions.west).call("key", "delete", ann.access_key)
     admin_cli(own_regions.west).call("kms", "create", "new-in-west", "--account", "shop")
 
-    # Slow the network down, so that the first write reaches east before its replicator learns of the takeover.
+    # Slow the network down, so that a client's write reaches east before east's replicator learns of the takeover.
     own_regions.restore()
     own_regions.set_round_trip(0.4)
     own_regions.east.start()
@@ -298,6 +308,8 @@ def test_a_region_that_is_cut_off_writes_until_it_hears_of_the_takeover(own_regi
     for wire in regions.wires:
         wire.freeze()
 
+    # Before the first write, east asks west whether there was a takeover, and waits a few seconds for the answer.
+    # Later writes must not wait again.
     east.put_object(Bucket="one-way", Key="first", Body=b"waits for the question to west")
     began = time.monotonic()
     east.put_object(Bucket="one-way", Key="second", Body=b"does not wait")
@@ -332,7 +344,9 @@ def test_a_one_way_destination_removes_an_original_only_after_the_source_has_agr
 
     administer(regions.west, "region", "takeover", "east")
     west.delete_object(**first)
-    failures = wait_until(lambda: administer(regions.west, "replication", "failures", "photos")["failures"], "one", 30)
+    failures = wait_until(
+        lambda: administer(regions.west, "replication", "failures", "photos")["failures"], "a failed delivery", 30
+    )
     assert failures[0]["reason"].startswith("DstDelObjNotPermitted")
     assert status_of(east.head_object, **first) == 200
     administer(regions.east, "replication", "accept", "photos", "--from", "west")
@@ -344,7 +358,7 @@ def test_a_one_way_destination_removes_an_original_only_after_the_source_has_agr
     handed["VersionId"] = east.put_object(**handed, Body=b"x")["VersionId"]
     administer(regions.east, "region", "handover", "west")
     west.delete_object(**handed)
-    wait_until(lambda: status_of(east.head_object, **handed) == 404, "a handover is an agreement", 30)
+    wait_until(lambda: status_of(east.head_object, **handed) == 404, "the delete arrives in east", 30)
 
 
 def test_a_stranded_version_survives_although_the_new_home_lacks_its_kms_key(own_regions):
@@ -439,7 +453,8 @@ def test_a_move_does_not_bring_back_a_rule_that_the_source_has_deleted(own_regio
     east, s3 = admin_cli(own_regions.link().east), own_regions.east.s3()
     own_regions.replicate("photos", "--prefix", "public/")
     s3.delete_bucket_replication(**PHOTOS)
-    # A hostile region could announce both of these takeovers by itself, without east's administrator.
+    # West takes over, and then east takes the bucket back. The rule that east has deleted must stay deleted. Otherwise
+    # a hostile west could restore the rule by announcing both takeovers, without the consent of east's administrator.
     assert administer(own_regions.west, "region", "takeover", "east")["buckets"] == ["photos"]
     east.call("region", "takeover", "west")
     assert east.call("replication", "status", "photos")["routes"] == []

@@ -27,7 +27,7 @@ pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
 ]
 
-LEADERLESS_SECONDS = 10
+LEADERLESS_SECONDS = 10  # the longest that a shard may be without a leader (L1 in docs/architecture.md)
 OBJECTS = [(f"before/{number}", SIZES[number % len(SIZES)]) for number in range(35)]
 
 
@@ -51,7 +51,8 @@ def multipart_object(store, bucket, key="parts"):
 
 
 def create_filled_bucket(store):
-    """Creates a bucket with inline, erasure-coded and multipart objects; returns its name and {key: digest}."""
+    """Creates a bucket with inline objects (stored with the metadata), erasure-coded objects and a multipart object.
+    Returns its name and {key: digest}."""
     bucket = create_bucket(store)
     return bucket, {**put_all(store, bucket, OBJECTS), **multipart_object(store, bucket)}
 
@@ -101,7 +102,7 @@ def test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503(own_cluste
 
 
 def put_when_possible(store, bucket, items, seconds=30):
-    """Puts objects, retrying on 500 and 503. The store may return these errors until it notices the dead processes."""
+    """Puts objects, retrying on 500 and 503. These errors are normal until the store notices the dead processes."""
 
     def attempt():
         try:
@@ -120,8 +121,8 @@ def wrong_or_missing(store, bucket, expected):
 
 
 def assert_right_or_503(store, bucket, expected):
-    """Checks that every read returns the right bytes, fails with 503 or is cut off. At least one read must fail, and
-    inline objects must stay readable."""
+    """Allows three outcomes for a read: the right bytes, the status 503, or a cut connection. At least one read must
+    fail. Inline objects must stay readable."""
     failed = wrong_or_missing(store, bucket, expected)
     for name, outcome in failed.items():
         assert not isinstance(outcome, str), f"{name}: wrong bytes"
@@ -153,8 +154,8 @@ def test_writes_resume_within_ten_seconds_after_a_leader_dies(own_cluster):
 
 
 def wait_until_every_shard_takes_writes(cluster, bucket, since):
-    """Waits until all shards accept writes. Fails `LEADERLESS_SECONDS` after the time `since`. To reach every shard,
-    this function writes to many new buckets, because buckets are spread over the shards."""
+    """Waits until all shards accept writes. The deadline is `since + LEADERLESS_SECONDS`. To reach every shard, this
+    function writes to many new buckets, because buckets are spread over the shards."""
 
     def attempt():
         try:
@@ -210,9 +211,14 @@ def disk_states(server):
     return {Path(disk["directory"]).name: disk["state"] for disk in server.admin.status()["disks"]}
 
 
+def wait_for_active_disks(server, count):
+    """Waits until `count` disks are in use. A server reports ready without waiting for a disk that is slow to open."""
+    wait_until(lambda: list(disk_states(server).values()).count("active") >= count, f"{count} disks are in use", 30)
+
+
 def wait_for_members(server, given_up=()):
-    """Waits until the root shard has three members, none of which is in `given_up`. The server replaces lost members in
-    the background."""
+    """Waits until the server has replaced lost metadata members. The root shard must then have three members.
+    `given_up` lists the ids of nodes that must not be among them."""
 
     def is_complete():
         members = {member["node"] for member in server.admin.status()["shards"][0]["members"]}
@@ -227,6 +233,7 @@ def test_unmounted_disks_stay_untouched_and_are_used_again_when_they_return(own_
     assert server.stop() == 0
     aside = unmount([server.disks()[index] for index in (2, 4, 5)])
     server.start()
+    wait_for_active_disks(server, 3)
     states = disk_states(server)
     assert [states[f"disk{number}"] for number in range(1, 7)] == ["active"] * 2 + ["missing", "active"] + ["missing"] * 2
     assert all(not any(disk.iterdir()) for disk in aside), "the server wrote to a directory whose disk is not mounted"
@@ -235,6 +242,7 @@ def test_unmounted_disks_stay_untouched_and_are_used_again_when_they_return(own_
     assert server.stop() == 0
     mount(aside)
     server.start()
+    wait_for_active_disks(server, 6)
     assert set(disk_states(server).values()) == {"active"} and len(disk_states(server)) == 6
     assert_all_read(server, bucket, expected)
     assert server.admin.status()["groups"]["impaired"] == 0
@@ -251,6 +259,7 @@ def test_an_empty_directory_replaces_a_disk_that_was_removed_by_command(own_serv
     run([*remove, "1"], root_environment())
     assert server.stop() == 0
     server.start()
+    wait_for_active_disks(server, 6)
     assert disk_states(server) == {f"disk{number}": "active" for number in range(1, 7)}
     wait_for_members(server, given_up=[1])
     assert_all_read(server, bucket, expected)
@@ -271,6 +280,7 @@ def test_metadata_members_dropped_by_a_recovery_never_rejoin(own_server):
     assert server.stop() == 0
     mount(aside)
     server.start()
+    wait_for_active_disks(server, 6)
     assert_all_read(server, bucket, expected)
     put_all(server, bucket, [("after", 300_000)])
     wait_for_members(server, given_up=[1, 2])
@@ -281,6 +291,7 @@ def test_a_server_loses_no_object_if_any_two_of_its_six_disks_are_wiped(own_serv
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
     assert server.stop() == 0
+    # Three of the six disks hold the metadata. If two of these three are wiped, a manual recovery is needed.
     recovered = []
     for first, second in itertools.combinations(range(6), 2):
         copy = copy_server(server, work_directory / f"wiped-{first + 1}-{second + 1}")
@@ -289,6 +300,7 @@ def test_a_server_loses_no_object_if_any_two_of_its_six_disks_are_wiped(own_serv
         try:
             if copy.start_or_recover():
                 recovered.append((first + 1, second + 1))
+            wait_for_active_disks(copy, 4)
             assert_all_read(copy, bucket, expected)
             put_when_possible(copy, bucket, [("after", 300_000)])
         except AssertionError as error:

@@ -31,7 +31,7 @@ from harness.waiting import wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
-GONE_SECONDS = 30
+GONE_SECONDS = 30  # the longest wait for a process to exit
 
 
 def config_command(tmp_path, text, subcommand, *options, **environment):
@@ -81,6 +81,7 @@ def test_the_error_for_an_unknown_key_suggests_the_nearest_one(tmp_path):
 
 
 def test_a_misspelt_variable_gets_a_warning_in_config_check_and_at_the_start(tmp_path):
+    # Kubernetes sets CAIRN_PORT by itself for a service named `cairn`, so this variable must cause no warning.
     variables = {"CAIRN_ACESS_LOG": "stdout", "CAIRN_PORT": "tcp://10.0.0.1:9000"}
     checked, said = config_command(tmp_path, minimal_configuration(tmp_path), "check", **variables)
     assert checked.returncode == 0, said
@@ -201,7 +202,7 @@ def test_root_keys_can_come_from_files(start_server, tmp_path):
     )
     daemon = start_server("disk{1...6}", environment)
     wait_ready(daemon.admin, daemon)
-    store = Server(tmp_path / "unused")
+    store = Server(tmp_path / "unused")  # never started: it only provides a client for `daemon`
     store.endpoints = [daemon.endpoint]
     store.access_key, store.secret_key = "AKFROMAFILE000000000", "from-a-file/with+signs-0123456789abcdef"
     assert store.s3().list_buckets()["Buckets"] == []
@@ -336,7 +337,7 @@ def authority(tmp_path):
 
 @pytest.fixture
 def metadata_node(authority, tmp_path):
-    """The address of a metadata node that runs and does not belong to a cluster yet."""
+    """The address of a running metadata node that does not belong to a cluster yet."""
     address, admin = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
     options = ["--data", tmp_path / "metadata", "--node-listen", address, "--metadata", address, "--admin-listen", admin]
     options += ["--certificates", authority.issue("metadata", "metadata-1")]
@@ -378,6 +379,7 @@ def test_cluster_grow_says_what_it_waits_for(metadata_node, authority, tmp_path)
 
 def test_no_process_outlives_the_supervisor(own_cluster):
     own_cluster.start()
+    # The supervisor is the process `cairn cluster up`. Kill it while it is stopping the other processes.
     own_cluster.daemon.send(signal.SIGINT)
     own_cluster.daemon.kill()
     pids = [process["pid"] for process in own_cluster.processes()]
@@ -479,6 +481,20 @@ def test_a_stop_lets_an_upload_finish(own_server):
     assert own_server.s3().get_object(Bucket=bucket, Key="object")["Body"].read() == body
 
 
+def test_a_signal_at_the_very_end_of_the_start_stops_the_server(own_server, tmp_path):
+    # The log goes to a full pipe, and its first line is "started". So the server hangs right after it becomes ready.
+    os.mkfifo(pipe := tmp_path / "log")
+    with open(os.open(pipe, os.O_RDWR | os.O_NONBLOCK), "r+b", buffering=0) as log:
+        while log.write(b"\n"):
+            pass
+        own_server.launcher = ("sh", "-c", f'exec "$@" 2> {pipe}', "sh")
+        own_server.extra = ["--log-level", "off,cairn::roles::frame=info"]
+        own_server.start().daemon.send(signal.SIGTERM)
+        assert own_server.admin.ready(), "the log does not hold the server up"
+        log.read()
+        assert own_server.daemon.wait(60) == 0
+
+
 def test_a_second_signal_ends_the_server_at_once(own_server):
     own_server.start()
     bucket = new_bucket_name()
@@ -532,6 +548,36 @@ def test_ctrl_c_stops_a_cluster_and_it_starts_again(own_cluster):
     assert own_cluster.stop() == 0
     own_cluster.start()
     assert own_cluster.s3(gateway=1).get_object(Bucket=bucket, Key="object")["Body"].read() == b"kept" * 30_000
+
+
+def test_a_cluster_names_the_process_whose_port_is_taken(own_cluster):
+    """The ports are chosen before the processes start, so another program can take one in between."""
+    own_cluster.launch()
+    wait_until(own_cluster.reload, "the ports are chosen", GONE_SECONDS)
+    own_cluster.daemon.kill()
+    port = int(own_cluster.process("metadata-2")["address"].rpartition(":")[2])
+    assert port == own_cluster.first_port + 3
+    wait_until(
+        lambda: not any(pid_alive(p["pid"]) for p in own_cluster.reload()["processes"] if p["pid"]),
+        "the processes have followed their supervisor",
+        GONE_SECONDS,
+    )
+    with wait_until(lambda: socket.create_server(("127.0.0.1", port)), "the port is free", GONE_SECONDS):
+        assert own_cluster.launch().daemon.wait() == 1
+    assert "metadata-2 has ended: its log" in own_cluster.daemon.log()
+    own_cluster.start()
+
+
+def test_a_new_cluster_refuses_a_first_port_that_it_cannot_use(tmp_path):
+    def refusal(port):
+        command = [cairn_binary(), "cluster", "up", "--dir", tmp_path, "--first-port", port]
+        done = run(command, seconds=GONE_SECONDS, check=False)
+        assert done.returncode == 1
+        return done.stderr.decode()
+
+    with socket.create_server(("127.0.0.1", port := free_port())):
+        assert f"127.0.0.1:{port}: choose another --first-port" in refusal(port)
+    assert "choose a lower --first-port" in refusal(65_535)
 
 
 def test_deleted_objects_are_garbage_collected(store, s3, bucket):

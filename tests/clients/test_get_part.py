@@ -45,13 +45,13 @@ class Upload:
         self.s3.abort_multipart_upload(**self.at)
 
     def states(self):
-        """Yields the status of the open upload, then completes the upload and yields its new status."""
+        """Lets a `for` loop run twice: before and after the upload is completed. Yields the expected upload status."""
         yield "IN_PROGRESS"
         self.complete()
         yield "COMPLETED"
 
     def get(self, number=1, by=None, **options):
-        """Returns the answer to GetPart, with the bytes as `Body`."""
+        """Returns the answer to GetPart, with the bytes as `Body`. `by` is the client, by default the uploader."""
         answer = (by or self.s3).get_part(**{**self.at, **options}, PartNumber=number)
         return {**answer, "Body": answer["Body"].read()}
 
@@ -70,7 +70,7 @@ def other_account(store):
 
 @pytest.fixture
 def allowed(store, s3, bucket, other_account):
-    """A function that allows another account exactly the given actions, and returns a client of that account."""
+    """A function that grants exactly the given actions to another account, and returns a client of that account."""
 
     def allow(*actions, **more):
         resource = f"arn:aws:s3:::{bucket}/*"
@@ -200,7 +200,7 @@ def test_a_running_read_never_gets_other_bytes(s3, bucket, change):
         again = pattern(32 * MIB, "second attempt")
         upload.put(1, again)
         assert upload.get()["Body"] == again
-    # The store may cut the connection.
+    # The old part is now garbage, so the store is allowed to cut the connection. It must never send other bytes.
     with suppress(BotoCoreError):
         while piece := stream.read(MIB):
             received += piece

@@ -1,6 +1,9 @@
-"""Disks that are lost, mounted late, added or drained. The store moves and rebuilds data automatically. `cairn admin
-heal status` must be accurate: if it shows 0 endangered blobs, the store must survive the loss of two more disks."""
+"""Disks that are lost, mounted late, added or drained. The store moves and rebuilds data automatically.
+If `cairn admin heal status` shows 0 endangered blobs, the store must survive the loss of any two disks.
 
+A blob is endangered if it can survive fewer failures than it should, for example because a fragment is missing."""
+
+import contextlib
 import json
 import os
 import shutil
@@ -22,6 +25,7 @@ from test_faults import (
     mount,
     put_when_possible,
     unmount,
+    wait_for_active_disks,
     wrong_or_missing,
 )
 
@@ -39,17 +43,22 @@ def endangered_blobs(store):
     page = store.admin.heal_status()
     if page["unreadable"] is None:
         return None
+    # `can_lose` counts the endangered blobs that are still readable. {"1": 5} means: 5 blobs survive one more loss.
     return page["unreadable"] + sum(page["can_lose"].values())
 
 
-def wait_until_healed(store, seconds=HEAL_SECONDS):
-    """Waits until every blob has its full redundancy and all data movement has finished."""
+def wait_until_healed(store, seconds=HEAL_SECONDS, load=None):
+    """Waits until every blob has its full redundancy and all data movement has finished. Pass a running `load`, so
+    that it pauses during the final `heal verify`. That command would count a fragment that is still on its way."""
 
     def is_healed():
         return endangered_blobs(store) == 0 and store.admin.heal_status()["places_not_whole"] == 0
 
     wait_until(is_healed, "all blobs have their full redundancy", seconds)
-    verified = store.admin.show("heal", "verify")
+    with load.paused() if load else contextlib.nullcontext():
+        if load:
+            wait_until(lambda: store.admin.status()["degraded_versions"] == 0, "the last writes are complete", 60)
+        verified = store.admin.show("heal", "verify")
     assert (verified["unreadable"], verified["can_lose"], verified["disks_down"]) == (0, {}, 0), verified
 
 
@@ -63,6 +72,7 @@ def assert_survives_the_loss_of_two_disks(server, bucket, expected):
     assert server.stop() == 0
     aside = unmount(disks_without_metadata(server)[-2:])
     server.start()
+    wait_for_active_disks(server, server.disk_count - 2)
     assert_all_read(server, bucket, expected)
     assert server.stop() == 0
     mount(aside)
@@ -127,6 +137,7 @@ def test_a_disk_is_drained_and_removed_without_a_loss(own_server):
     assert "4+2 needs 6 disks, 5 would be left" in server.admin.refusal("disk", "drain", "6")
 
     def is_drained():
+        # Successors are the disks that are still taking over fragments from this one.
         disk = next(disk for disk in server.admin.show("disk", "list") if disk["disk"] == 7)
         return disk["places"] == 0 and disk["successors"] == 0
 
@@ -151,7 +162,12 @@ def test_the_data_of_a_dead_storage_node_is_rebuilt_on_the_others(own_cluster):
     bucket, expected = create_filled_bucket(cluster)
     victim = cluster.processes("storage")[2]
     cluster.kill_processes([victim])
-    wait_until(lambda: endangered_blobs(cluster), "the blobs of the dead node are in danger", 30)
+
+    def is_loss_noticed():
+        page = cluster.admin.heal_status()
+        return any(disk["missing_minutes"] is not None for disk in page["disks"]) and endangered_blobs(cluster)
+
+    wait_until(is_loss_noticed, "the blobs of the dead node are in danger", 30)
     wait_until_healed(cluster)
     assert_all_read(cluster, bucket, expected)
     for directory in victim["data"]:
@@ -172,6 +188,7 @@ def test_a_storage_node_is_held_drained_and_removed(own_cluster):
 
     wait_until(lambda: len(cluster.admin.heal_status()["disks"]) == 5, "all disks are listed", 30)
     node = str(line()["node"])
+    # A hold announces maintenance. While the hold lasts, this node's data is not rebuilt elsewhere if the node is away.
     cluster.admin.show("node", "hold", node, "--for", "2h")
     assert wait_until(lambda: line()["held_minutes"], "the hold is shown", 30) in (119, 120)
     assert "drain it first" in cluster.admin.refusal("node", "remove", node)
@@ -202,7 +219,8 @@ def seconds_until_all_take_writes(s3, buckets):
 def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
     cluster = own_cluster.start()
     bucket = create_bucket(cluster)
-    # Each bucket lands in a random one of the eight shards. All slow preparations come before the measured time.
+    # Each bucket lands in a random one of the eight shards, so 40 buckets probably reach them all. Creating them is
+    # slow, so do it before the time measurement below begins.
     s3, spread = cluster.s3(), [new_bucket_name("spread") for _ in range(40)]
     for name in spread:
         s3.create_bucket(Bucket=name)
@@ -215,6 +233,7 @@ def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
         for directory in victim["data"]:
             empty(Path(directory))
         cluster.start_processes([victim], ready=False)
+        wait_until(lambda: "metadata add" in cluster.admin_of(victim).health("ready")[1], "the node is empty", 30)
         new = cluster.admin.show("metadata", "add", victim["address"])["node"]
         cluster.admin.show("metadata", "remove", str(old))
 
@@ -225,7 +244,7 @@ def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
             return all(len(lag) == 3 and lag.get(new) is not None and lag[new] < 100 for lag in lags)
 
         wait_until(is_complete, "the new node is up to date in every shard", 120)
-        # A member that has caught up is still a learner for a moment. The manual tells operators to wait for this, too.
+        # A new member first catches up, and gets its vote a moment later. Operators must wait for the vote, too.
         wait_until(lambda: cluster.admin.heal_status()["fewest_voters"] == 3, "the new node votes in every shard", 60)
         cluster.kill_processes([other])
         assert seconds_until_all_take_writes(s3, spread) <= LEADERLESS_SECONDS

@@ -1,4 +1,7 @@
-"""The health checks say when a node has caught up, whether writes are possible, and whether a node may stop."""
+"""The health checks under `/health/` on the admin port.
+
+`serving` says whether a process takes requests. `ready` says whether it has also caught up on everything it missed.
+`cluster` says whether writes are possible. `cluster?maintenance=true` says whether this node can be stopped."""
 
 import os
 import shutil
@@ -16,11 +19,12 @@ pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
 ]
 
-MAINTENANCE = "cluster?maintenance=true"
+MAINTENANCE = "cluster?maintenance=true"  # this check answers 200 if the node can be stopped safely, and 412 if not
 OBJECTS = [(f"object/{number}", 100_000) for number in range(10)]
 
 
 def wait_for_answer(admin, check, status, reason=""):
+    """Waits until `/health/{check}` answers with this HTTP status, and with a body that contains `reason`."""
     def is_expected():
         answer = admin.health(check)
         if answer[0] != status or reason not in answer[1]:

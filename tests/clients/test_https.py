@@ -1,4 +1,7 @@
-"""TLS on the S3 port and on the admin port, and clients behind proxies. The certificates come from OpenSSL."""
+"""TLS on the S3 port and on the admin port, and clients behind proxies. The certificates come from OpenSSL.
+
+A proxy reports its client's address in the HTTP header X-Forwarded-For, or with the PROXY protocol. That protocol
+sends one header at the start of the connection, before TLS and HTTP."""
 
 import os
 import socket
@@ -20,6 +23,7 @@ from test_policy import set_policy, statement
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
 
+# The servers trust PROXY but not STRANGER. CLIENT is the address that a proxy reports for its client.
 PROXY, STRANGER, CLIENT = "127.0.0.5", "127.0.0.9", "192.0.2.7"
 FORWARDED = [("X-Forwarded-For", CLIENT), ("X-Forwarded-Proto", "https")]
 ELLIPTIC = ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
@@ -52,7 +56,7 @@ def issue(folder, name, hosts, algorithm=ELLIPTIC):
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    """A folder with an authority and three certificates."""
+    """A folder with a certificate authority and three certificates that it has issued."""
     folder = tmp_path_factory.mktemp("certificates")
     new_certificate(folder, "ca", ELLIPTIC, "-addext", "keyUsage=keyCertSign")
     issue(folder, "first", "IP:127.0.0.1")
@@ -128,6 +132,7 @@ def facts(connection, headers=()):
 
 
 def shown_name(server, host, port):
+    """Returns the common name of the certificate that the server presents for this host name."""
     with dial(server, host=host, port=port) as connection:
         return connection.getpeercert()["subject"][0][0][1]
 
@@ -144,10 +149,12 @@ def location(server, connection, headers=()):
 
 
 def version_1():
+    """Returns a header in version 1 of the PROXY protocol, which names CLIENT as the source."""
     return f"PROXY TCP4 {CLIENT} 127.0.0.1 50000 443\r\n".encode()
 
 
 def version_2(tls=b""):
+    """Returns the same header in the binary version 2. `tls` is the TLS version that the proxy reports for CLIENT."""
     body = socket.inet_aton(CLIENT) + socket.inet_aton("127.0.0.1") + struct.pack("!HH", 50000, 443)
     if tls:
         body += struct.pack("!BHBIBH", 0x20, 8 + len(tls), 1, 0, 0x21, len(tls)) + tls

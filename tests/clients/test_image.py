@@ -1,4 +1,7 @@
-"""The container images, packed from the binary under test by the code of `make image`."""
+"""The container images. The tests build them from the tested binary, with the same code as `make image`.
+
+There are two images: `CAIRN`, and `CAIRN_MINIO`, the "drop-in" that can replace MinIO's image. "The manual" is
+docs/operations.md."""
 
 import filecmp
 import json

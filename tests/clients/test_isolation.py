@@ -46,6 +46,7 @@ POLICY = '{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resour
 VERSIONING = {"Status": "Enabled"}
 TAGS = {"TagSet": [{"Key": "a", "Value": "b"}]}
 PARTS = {"Parts": [{"PartNumber": 1, "ETag": '"x"'}]}
+# Each call gets the stranger's client `s3`, the victim's bucket `b` and upload id `u`, and the stranger's bucket `own`.
 CALLS = {
     "list": lambda s3, b, u, own: s3.list_objects_v2(Bucket=b),
     "list versions": lambda s3, b, u, own: s3.list_object_versions(Bucket=b),

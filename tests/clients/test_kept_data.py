@@ -1,4 +1,6 @@
-"""This build and the next release read the data directories that earlier releases have left."""
+"""Data directories of earlier releases must stay readable. They are archived in tests/clients/kept_data.
+
+The tests read them with this build, and with the stand-in: a build for tests that pretends to be the next release."""
 
 import pytest
 
@@ -10,8 +12,8 @@ from harness.waiting import wait_until
 pytestmark = pytest.mark.faults
 
 FORMATS = sorted(int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir())
-# The archived processes were killed, so their sessions are still registered with the old release. An upgrade cannot
-# finish until these sessions expire, about 30 seconds after the start.
+# The processes that wrote the archives were killed, so the metadata still lists their sessions. Each session looks like
+# a process that runs the old release. An upgrade must wait until these sessions expire, about 30 s after the start.
 OLD_SESSIONS_SECONDS = 90
 
 
@@ -42,6 +44,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
 
 
 def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):
+    # Upgrade from the previous format to this build. If only one format exists, upgrade from it to the stand-in.
     release, number = (THIS_BUILD, FORMATS[-2]) if len(FORMATS) > 1 else (STAND_IN, FORMATS[-1])
     with running(release):
         expected = restore(own_cluster, FOLDER / f"format-{number}")

@@ -1,6 +1,7 @@
-"""The chart in a real Kubernetes, with the commands of docs/operations.md.
+"""Tests the Helm chart in a real Kubernetes, which runs on this machine (the fixture `lab`).
 
-The tests of the cluster share one installation, and run in the order of this file. `--full-form` adds the slow ones.
+`follow("words")` runs the code block of docs/operations.md that contains these words. Most tests share one installed
+cluster, and run in the order of this file. The pytest option `--full-form` adds the slow tests.
 """
 
 import base64
@@ -58,7 +59,7 @@ def installed(lab, tmp_path_factory):
 
 @pytest.fixture
 def cairn(installed):
-    """The cluster. After each test, it must still have the objects that were stored right after the installation."""
+    """The installed Cairn cluster. After each test, the objects that `installed` stored must still be readable."""
     # Fail at once if the cluster is broken. Otherwise, after one failure, each later test would wait for its timeout.
     assert all(map(is_ready, installed.pods().values())), "an earlier test has left pods that are not ready"
     installed.wait_until_healthy()
@@ -113,6 +114,7 @@ def test_the_chart_installs_one_storage_pod_on_each_machine_in_its_zone(lab, cai
 
 
 def test_running_containers_have_their_own_keys_and_neither_the_authority_nor_a_token(lab, cairn):
+    # One line of the certificate authority's private key. The files of a running container must not contain this line.
     authority_key = base64.b64decode(lab.get("secret", "cairn-authority")["data"]["authority.pem"]).splitlines()[2]
     keys = set()
     for name, pod in cairn.pods(*ROLES, "admin").items():
@@ -163,6 +165,7 @@ def test_killed_pods_fail_no_request_after_the_retries_of_the_sdk(lab, cairn, bu
 
 
 def test_a_broken_revision_stalls_and_the_runbook_brings_the_old_one_back(lab, cairn, bucket):
+    # Kubernetes updates the pod with the highest number first. The update must stop there, because that pod crashes.
     old, last_pods = cairn.uids(), {max(cairn.pods(role)) for role in ROLES}
 
     def crashing():
@@ -174,6 +177,7 @@ def test_a_broken_revision_stalls_and_the_runbook_brings_the_old_one_back(lab, c
         lab.wait(lambda: crashing() == last_pods, "one pod of each role keeps crashing")
         assert "log-format" in cairn.follow("helm rollback")
         cairn.wait_until_healthy()
+    # Only one pod of each role was replaced. The other six pods were never restarted.
     assert len(old & cairn.uids()) == 6
 
 
@@ -223,7 +227,7 @@ def test_ingress_and_httproute_carry_requests(lab, cairn, bucket):
         item = {"apiVersion": "gateway.networking.k8s.io/v1", "kind": kind, "metadata": {"name": "public"}}
         lab.kubectl("create", "--filename=-", input=json.dumps({**item, "spec": spec}).encode())
     cairn.upgrade("--set 'ingress.hosts={localhost},httpRoute.parentRefs[0].name=public'")
-    # Each kind of route has a proxy of its own, so neither can hide a fault of the other.
+    # Each kind of route has a proxy of its own, so a working route cannot hide a broken one.
     proxies = {81: "kubernetesingress", 82: "kubernetesgateway"}
     for port, provider in proxies.items():
         lab.launch(provider, BIN / "traefik", f"--providers.{provider}", f"--entrypoints.web.address=:{port}")

@@ -8,6 +8,7 @@ from harness.files import pattern
 from harness.keys import AWKWARD_KEYS
 
 MULTIPART_BYTES = 17 * 1024 * 1024 + 12345  # every client sends it in parts; the last part is short
+# An object of up to 16 KiB (the inline limit) is stored with the metadata. A stripe holds 256 KiB of data.
 SIZES = {
     "empty": 0,
     "one byte": 1,

@@ -1,4 +1,4 @@
-"""The settings for limits take effect, and the setting `memory` is divided into parts as docs/operations.md says."""
+"""Configured limits take effect. The setting `memory` is divided into the parts that docs/operations.md lists."""
 
 import re
 from pathlib import Path
@@ -13,6 +13,7 @@ MIB = 1024 * 1024
 
 
 def computed(memory):
+    """Returns the defaults that a server derives from this value of `memory`, as {setting: value}."""
     settings = clean_environment(CAIRN_DATA="d{1...6}", CAIRN_MEMORY=memory)
     printed = run([cairn_binary(), "config", "print", "server"], settings).stdout.decode()
     return dict(re.findall(r"# (\S+) is not set: here it is (\S+)", printed))
@@ -45,6 +46,8 @@ def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
         upload.settimeout(20)
         assert idle.recv(1) == b""
         assert read_response(upload, "PUT").error_code() == "RequestTimeout"
+        # The test must not read from `download`, because the download would then continue. So it watches the server's
+        # end of the connection in /proc/net/tcp. There, 0100007F is 127.0.0.1 and the state 01 means "established".
         established = f":{server.port:04X} 0100007F:{download.getsockname()[1]:04X} 01 "
         wait_until(lambda: established not in Path("/proc/net/tcp").read_text(), "the download is cut off", 20)
 

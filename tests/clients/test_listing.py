@@ -1,4 +1,4 @@
-"""Compares listings with a model: random keys, random parameters, every page."""
+"""Compares listings with a simple model (`harness.listing_model`), page by page, for random keys and parameters."""
 
 import random
 from urllib.parse import unquote_plus
@@ -36,6 +36,7 @@ PIECES = [
     "\ud7ff",
     "\uffee",
 ]
+# For each kind of listing: the query parameters that select it, and the name of its "start after this key" parameter.
 LISTS = {
     "v1": ([], "marker"),
     "v2": ([("list-type", "2")], "start-after"),
@@ -45,7 +46,7 @@ LISTS = {
 
 def random_key(generator):
     """Returns a random key, built from a small set of pieces so that many keys share prefixes. The key never contains
-    `..`, because the server refuses such keys."""
+    `..`, because the server refuses some such keys, for example `../x`."""
     key = "".join(generator.choice(PIECES) for _ in range(generator.randint(1, 9)))
     return key if ".." not in key else key.replace(".", "x")
 
@@ -65,7 +66,7 @@ def bucket_and_keys(store, seed):
 
 
 class ListingRequest:
-    """A random request for a listing."""
+    """A random request for a listing. `after` is the key after which the first page begins."""
 
     def __init__(self, generator, keys):
         some = sorted(keys)
@@ -87,7 +88,7 @@ class ListingRequest:
         return pairs + ([(marker, after)] if after else [])
 
     def decode(self, text):
-        """Decodes a name in the answer."""
+        """Undoes the URL encoding of a key or prefix in the answer, if this request asked for that encoding."""
         if text is None or not self.encoded:
             return text or ""
         assert text.isascii() and not set(text) & set(' <>&"\\'), f"not encoded: {text!r}"
@@ -114,7 +115,8 @@ def entry_names(root, request):
 
 
 def next_query(root, request, page):
-    """Returns the parameters for the next page."""
+    """Returns the parameters for the next page. `root` is the XML of the current page, and `page` is the same page as
+    the model computed it."""
     if request.kind == "v2":
         return [*request.query(""), ("continuation-token", root.findtext("NextContinuationToken"))]
     if request.kind == "versions":

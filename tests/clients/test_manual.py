@@ -1,5 +1,7 @@
-"""An operator follows docs/operations.md on fresh machines. The commands come from the page itself, with its paths and
-addresses, and the processes run under the units of deploy/systemd."""
+"""Follows docs/operations.md on fresh machines (containers), as an operator would.
+
+`follow(heading, words)` runs the code block that is under that heading and contains those words. The tests use the
+same paths and addresses as that page. systemd runs the processes, with the units in deploy/systemd."""
 
 import re
 import shutil
@@ -13,7 +15,7 @@ from harness.releases import NEW, OLD
 pytestmark = pytest.mark.faults
 
 CLUSTER = "A cluster of many processes"
-# In the page's example, the addresses of these roles begin with 10.0.0, 10.0.1 and 10.0.2.
+# In docs/operations.md, metadata nodes have the addresses 10.0.0.x, storage nodes 10.0.1.x, and gateways 10.0.2.x.
 ROLES = ["metadata", "storage", "gateway"]
 CURL = (
     "curl --silent --show-error --fail-with-body --header x-amz-content-sha256:UNSIGNED-PAYLOAD "
@@ -28,7 +30,7 @@ ROOT_KEY = ". ./root-credentials; export CAIRN_ROOT_ACCESS_KEY CAIRN_ROOT_SECRET
 
 @pytest.fixture
 def new_machine(podman, tmp_path):
-    """Makes machines in one network, with Cairn installed."""
+    """A function that makes a machine with Cairn installed. All machines of a test share one network."""
     machines = []
 
     def make():
@@ -128,7 +130,8 @@ def test_a_cluster_is_installed_gets_new_certificates_and_is_upgraded(new_machin
 
 
 class ThreeMachines:
-    """Each machine has a metadata node and a storage node. The first one also has the gateway and the operator."""
+    """Each machine has a metadata node and a storage node. The first machine also has the gateway, and the operator's
+    commands run there."""
 
     def __init__(self, machines):
         self.machines = dict(enumerate(machines, start=1))
@@ -165,6 +168,7 @@ class ThreeMachines:
         self.change_certificates(manual.block("Renew certificates"), "cairn_certificate_expiry_timestamp_seconds")
 
     def replace_the_authority(self):
+        # A table in docs/operations.md lists the steps. Each row has a command, and a metric that shows its effect.
         page = (manual.CHECKOUT / manual.OPERATIONS).read_text()
         steps = re.findall(r"^\| `(cairn cluster cert rotate \w+)` \|.*\| `(\w+)` [^|]+\|$", page, re.MULTILINE)
         assert len(steps) == 3

@@ -22,23 +22,23 @@ from harness.steady_load import COUNTS_PREFIX
 MIB = 1024 * 1024
 UPLOADS = 256
 UPLOAD_BYTES = 12 * MIB  # several blobs; all uploads together are three times the memory limit
-DECLARED_BYTES = 1024 * MIB
+DECLARED_BYTES = 1024 * MIB  # the Content-Length of the uploads that are interrupted
 GATEWAY_BYTES_MAX = 1024 * MIB
 SHARED_MEMORY = Path("/dev/shm")
 
 pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
 
-# Each of these tests stores 4.5 GiB of fragments. Run them one at a time, so that the data fits in ROOM_BYTES.
+# Each test with this mark stores 4.5 GiB of fragments. They run one at a time, so that `ROOM_BYTES` is enough.
 ONE_AT_A_TIME = pytest.mark.xdist_group("floods")
-ROOM_BYTES = 8 * 1024 * MIB
+ROOM_BYTES = 8 * 1024 * MIB  # the free memory that is needed to keep a cluster's files in /dev/shm
 
 
 @pytest.fixture
 def cluster_in_memory(request, work_directory):
     """A cluster for this test alone, not started yet. Its files are in /dev/shm if there is room.
 
-    These tests write gigabytes within seconds. A virtual disk then holds back all syncs for five seconds and more,
-    and requests fail, also those of other tests that run at the same time.
+    These tests write gigabytes within seconds. On the disk of a virtual machine, every sync would then take five
+    seconds or more. Requests would fail, including those of other tests that run at the same time.
     """
     in_memory = SHARED_MEMORY.is_dir() and min(shutil.disk_usage(SHARED_MEMORY).free, available_bytes()) > ROOM_BYTES
     directory = tempfile.mkdtemp(prefix="cairn-flood-", dir=SHARED_MEMORY if in_memory else work_directory)
@@ -57,7 +57,7 @@ def kib_field(path, name):
 
 
 def begin(store, bucket, key, length):
-    """Begins an upload; returns its connection to the first gateway."""
+    """Sends the headers of a PUT to the first gateway. Returns the connection, on which the caller sends the body."""
     headers = [("Host", store.host), ("x-amz-content-sha256", UNSIGNED), ("Content-Length", str(length))]
     request = store.signer().sign(Request("PUT", f"/{bucket}/{key}", headers=headers))
     connection = connect(store.address)
@@ -127,7 +127,8 @@ def small_container():
 
 
 def upload_small_objects(store, bucket):
-    """Fills the caches, logs and write buffers of the metadata with 128 MiB of inline objects."""
+    """Uploads 128 MiB in objects so small that they are stored with the metadata. This fills the metadata's caches,
+    logs and write buffers."""
     body = pattern(16 * 1024, 3)
 
     def upload(number):
@@ -140,7 +141,8 @@ def upload_small_objects(store, bucket):
 
 
 def stall_downloads(store, bucket):
-    """Starts 400 downloads that nobody reads. Then finishes the last one, which began when no memory was free."""
+    """Starts 400 downloads without reading them, so that they use up the memory for downloads. The last download
+    therefore begins without free memory. Checks that it can still be read to its end."""
     connections = [connect(store.address) for _ in range(400)]
     for number, connection in enumerate(connections):
         request = plain("GET", f"/{bucket}/upload/{number % UPLOADS}", store.host)

@@ -1,4 +1,8 @@
-"""Metadata members go missing, return, move and are replaced. Small clusters lose a node."""
+"""Metadata nodes go missing, return, move and are replaced. Also tests how small clusters survive the loss of a node.
+
+Each of the nine shards has three members. `cairn server` keeps one member on each of its first three disks. So a test
+can take a member away by unmounting its disk. A voter is a member that has a vote in Raft.
+"""
 
 import json
 import os
@@ -28,7 +32,7 @@ def whole_log(daemon):
 
 
 def working_members(store):
-    """Returns the nodes that take part in each shard, as a list of sets."""
+    """Returns one set for each shard: the node ids of the members that have not failed."""
     shards = store.admin.status()["shards"]
     return [{member["node"] for member in shard["members"] if not member.get("failure")} for shard in shards]
 
@@ -39,6 +43,7 @@ def wait_for_three_voters(store, without=None):
     def is_complete():
         shards = store.admin.status()["shards"]
         members = [member for shard in shards for member in shard["members"]]
+        # Nine shards with three members each make 27.
         if len(members) != 27 or any(member.get("failure") or member["node"] == without for member in members):
             return False
         return all(shard["leader"] for shard in shards) and store.admin.heal_status()["fewest_voters"] == 3
@@ -54,7 +59,7 @@ def wait_until_served(store, bucket, expected):
 
 @pytest.fixture
 def start(tmp_path):
-    """Starts `cairn` with arguments in the background. Kills these processes after the test."""
+    """A function that starts `cairn` in the background. The processes are killed after the test."""
     daemons = []
 
     def start_one(*arguments, prefix=()):
@@ -219,7 +224,7 @@ def test_one_dns_name_leads_to_all_metadata_nodes(start, tmp_path):
 def test_cluster_up_finishes_a_first_start_that_was_killed(own_cluster):
     cluster = own_cluster
     cluster.storage_count = 1
-    # The first kill comes before the cluster is made, the second one before its disks are taken into use.
+    # Kill `cairn cluster up` twice: first before it has initialised the cluster, then before it has added the disks.
     for role in ("metadata", "storage"):
         cluster.launch()
         wait_until(lambda: cluster.reload() and cluster.processes(role)[0].get("pid"), f"{role} is starting", 120)
@@ -245,8 +250,8 @@ def test_processes_follow_a_metadata_node_to_a_new_address_and_need_only_one_con
     cluster.start_processes([moved])
     wait_until(lambda: address in [node["address"] for node in cluster.admin.status()["nodes"]], "it registers", 30)
     wait_for_three_voters(cluster)
-    # Give a gateway only the moved node as its first contact. That node has just started, so it does not lead the root
-    # shard. The gateway must find the leader through it.
+    # Give a gateway the address of only one metadata node: the moved one. That node has just started, so it does not
+    # lead the root shard. The gateway must ask that node where the leader is.
     gateway = cluster.processes("gateway")[1]
     cluster.kill_processes([gateway])
     configure(gateway, "metadata", f'["{address}"]')
@@ -269,7 +274,8 @@ def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_
     first, _, third = cluster.processes("metadata")
     cluster.kill_processes([third])
     wait_until_served(cluster, bucket, expected)
-    assert "would keep one voter: add a node first" in cluster.admin.refusal("metadata", "remove", "2")
+    assert "would be left with too few voters: add a node first" in cluster.admin.refusal("metadata", "remove", "2")
+    # `metadata remove` runs twice, to show that it can be repeated.
     for noun in ("metadata", "metadata", "node"):
         cluster.admin.show(noun, "remove", "3")
     cluster.start_processes([third], ready=False)
@@ -289,6 +295,8 @@ def test_a_restarted_storage_node_avoids_the_members_that_a_recovery_gave_up(own
     survivor, *old = cluster.processes("metadata")
     [storage] = cluster.processes("storage")
     cluster.kill_processes([survivor, *old])
+    # `metadata recover` lets the survivor continue alone. The command gives up the other two members: they must never
+    # be used again, even if they return.
     done = run([cairn_binary(), "admin", "metadata", "recover", "--json", "--data", survivor["data"][0]])
     shards = json.loads(done.stdout)["shards"]
     assert [(one["shard"], one["member"], one["lost_members"]) for one in shards] == [(n, 1, [2, 3]) for n in range(9)]

@@ -1,4 +1,4 @@
-"""Cairn's own `minio`, `mc` and `curl`, outside of containers."""
+"""Cairn's binary imitates `minio`, `mc` and `curl` when it is run under those names. Tested here without containers."""
 
 import json
 import os
@@ -32,8 +32,8 @@ MIB = 1 << 20
 
 @pytest.fixture(scope="module")
 def links():
-    """A folder with the links `minio`, `mc` and `curl` to the binary under test. Every user may enter the folder,
-    because servers keep their data in it after they have given up root privileges."""
+    """A folder with the links `minio`, `mc` and `curl` to the tested binary. The servers keep their data in it.
+    Every user may enter the folder, because a server that is started as root switches to another user."""
     with tempfile.TemporaryDirectory(prefix="cairn-minio-") as folder:
         os.chmod(folder, 0o755)
         for name in ("minio", "mc", "curl"):
@@ -69,7 +69,8 @@ def boto(url):
 @pytest.fixture
 def sh(links, url, tmp_path):
     """A function that runs a script and returns its output. The script's directory contains the folder `tree`, with the
-    files of `TREE`. The `mc` alias `s` points to the shared server."""
+    files of `TREE`. The `mc` alias `s` points to the server of the fixture `url`. The script must exit with
+    `status`."""
     for name, content in TREE.items():
         (tmp_path / "tree" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "tree" / name).write_bytes(content)
@@ -91,7 +92,8 @@ def keys(s3, bucket):
 
 @contextmanager
 def scripted_server(*answers):
-    """Answers each request with the next of these byte strings. Yields its URL and the headers of the requests."""
+    """Runs an HTTP server that answers each request with the next of `answers`. Yields the server's URL, and a list
+    that collects the headers of the requests."""
     seen = []
 
     class Handler(BaseHTTPRequestHandler):
@@ -288,6 +290,7 @@ def test_mirror_notices_a_change_that_is_older_than_the_copy(sh, target):
 
 
 def test_a_download_spares_the_unfinished_file_of_a_process_with_the_same_id(sh):
+    # `exec` gives `mc` the shell's process id. `mc` must not touch an existing temporary file whose name has that id.
     sh("printf other > .mc-$$-0; exec mc cp tree/css/site.css copy")
     assert sh("cat .mc-* copy") == "otherp {}"
 

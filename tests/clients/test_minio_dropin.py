@@ -1,4 +1,5 @@
-"""Runs the compose files in `minio_files/` with podman. Only the names of the images are changed."""
+"""Shows that Cairn can replace MinIO. The compose files in `minio_files/` are written for MinIO. The tests change only
+the names of the images, and run the files with podman."""
 
 import json
 import os
@@ -37,7 +38,7 @@ FILES = {
 
 
 class Project:
-    """The services of both compose files, and the folder with their volumes."""
+    """The services of the compose files in `minio_files/`, and the folder with their volumes."""
 
     def __init__(self, podman, folder):
         self.podman, self.folder, self.name = podman, folder, f"minio{os.getpid()}"
@@ -101,7 +102,8 @@ def project(podman, work_directory):
 
 
 def change_times(folder):
-    """Returns a value that changes with the content, the owner or the mode of anything in a folder."""
+    """Returns {path: ctime} for a folder and everything in it. A file gets a new ctime whenever its content, owner or
+    mode changes."""
     return {path: path.stat().st_ctime_ns for path in [folder, *folder.rglob("*")]}
 
 
@@ -177,7 +179,7 @@ def test_root_is_dropped_before_a_port_is_opened(project, service, volume, uid):
     status = {line.split()[0]: line.split()[1:] for line in (process / "status").read_text().splitlines()}
     assert status["Uid:"] == status["Gid:"] == [str(uid)] * 4
     assert status["Groups:"] == [] and int(status["CapPrm:"][0], 16) == 0
-    # The kernel remembers which user has created a socket. The state 0A means "listening".
+    # /proc/PID/net/tcp shows which user created each socket (`row[7]`). The state 0A means "listening".
     sockets = [line.split() for table in process.glob("net/tcp*") for line in table.read_text().splitlines()]
     owners = {int(row[1].rpartition(":")[2], 16): int(row[7]) for row in sockets if row[3] == "0A"}
     assert owners == {9000: uid, 9001: uid, 9002: uid}

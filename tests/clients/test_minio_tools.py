@@ -1,4 +1,5 @@
-"""MinIO's real `mc`, its health checks, and its exclusions from versioning."""
+"""Tests Cairn with MinIO's real `mc`. Also tests two MinIO extensions: health checks, and keys that are excluded from
+versioning."""
 
 import json
 from pathlib import Path

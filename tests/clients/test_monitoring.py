@@ -1,4 +1,4 @@
-"""The list of metrics, and the dashboards and alerts of deploy/monitoring with a real Prometheus."""
+"""Compares docs/metrics.md with the code. Tests the dashboards and alerts in deploy/monitoring with Prometheus."""
 
 import json
 import math
@@ -24,6 +24,8 @@ pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="sta
 MONITORING = CHECKOUT / "deploy/monitoring"
 RULES = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"][0]["rules"]
 REFERENCE = (CHECKOUT / "docs/metrics.md").read_text()
+# Three tables of docs/metrics.md. `LABELS` has the labels of each metric, and `LIMITS` has the values of the label
+# `limit`. `OLD_NAMES` maps the old name of a renamed metric to its new name.
 LABELS = {
     name: set(re.findall(r"\w+", labels))
     for name, labels in re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) \|(.*?)\|", REFERENCE, re.MULTILINE)
@@ -83,10 +85,10 @@ class Prometheus:
 
 @contextmanager
 def scraping(cluster, directory):
-    """Runs Prometheus with the shipped configuration, but with a shorter interval."""
+    """Runs Prometheus with the configuration in deploy/monitoring, but scrapes every 5 s instead of every 15 s."""
     shutil.copy(MONITORING / "alerts.yml", directory)
-    # The interval must stay above 4 s: it is also the timeout of a scrape, and a gateway takes 4 s to answer while the
-    # metadata is down.
+    # The interval must stay above 4 s, because it is also the timeout of a scrape. A gateway takes 4 s to answer a
+    # scrape while the metadata nodes are down.
     (directory / "prometheus.yml").write_text((MONITORING / "prometheus.yml").read_text().replace("15s", "5s"))
     targets = [process["admin_address"] for process in cluster.processes()]
     (directory / "targets.yml").write_text(json.dumps([{"targets": targets, "labels": {"__scheme__": "https"}}]))
@@ -116,6 +118,7 @@ def alert_queries():
 
 def check_pages(cluster):
     """Checks each process's `/metrics` page against Prometheus' rules for names, and against docs/metrics.md."""
+    # Labels must not reveal a bucket name, an object key, a client's address or an account id.
     private = [BUCKET, "steady/", "127.0.0.", cluster.client("sts").get_caller_identity()["Account"]]
     limits = set()
     for process in cluster.processes():

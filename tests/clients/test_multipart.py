@@ -1,4 +1,4 @@
-"""Multipart uploads: all or nothing, idempotent, readable by part."""
+"""Multipart uploads. An upload becomes visible as a whole. Its completion can be repeated. Its parts can be read."""
 
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
@@ -51,7 +51,7 @@ def bodies():
 
 def test_a_completed_upload_is_one_object(s3, bucket, bodies):
     upload = Upload(s3, bucket, ContentType="text/x-parts", Metadata={"a": "b"})
-    for number, body in ((7, bodies[1]), (2, bodies[0]), (9999, bodies[2])):  # gaps, in any order
+    for number, body in ((7, bodies[1]), (2, bodies[0]), (9999, bodies[2])):  # part numbers in any order, with gaps
         upload.part(number, body)
     answer = upload.complete()
     assert answer["ETag"] == f'"{multipart_etag(bodies)}"'

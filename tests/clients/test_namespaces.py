@@ -1,4 +1,8 @@
-"""Accounts with their own namespace of bucket names."""
+"""Accounts with their own namespace of bucket names.
+
+A plain bucket name is looked up in the caller's namespace. `space:photos` names the bucket `photos` in the namespace
+`space`. `:photos` names the one in the shared namespace. An account without a namespace of its own uses the shared
+one."""
 
 import pytest
 
@@ -27,8 +31,8 @@ def other_account(store):
 
 @pytest.fixture
 def common_name(store, s3, namespaced_account, bucket_names):
-    """A name shared by two buckets: the root account's bucket in the shared namespace, and a bucket of
-    `namespaced_account` in that account's own namespace."""
+    """A name that is shared by two buckets. One belongs to the root account and is in the shared namespace. The other
+    belongs to `namespaced_account` and is in that account's own namespace."""
     name, mine = bucket_names(), namespaced_account.client(store)
     s3.create_bucket(Bucket=name)
     mine.create_bucket(Bucket=name)

@@ -11,8 +11,7 @@ DAY = timedelta(days=1)
 
 
 def in_days(days):
-    """Returns the time `days` from now, truncated to whole seconds, because some date formats in requests cannot
-    express fractions."""
+    """Returns the time `days` from now, in whole seconds. Some date formats cannot express fractions of a second."""
     return (datetime.now(timezone.utc) + days * DAY).replace(microsecond=0)
 
 
@@ -30,8 +29,7 @@ def delete_locked_bucket(s3, name):
 
 @pytest.fixture
 def bucket_with_lock(store, s3, bucket_names):
-    """A bucket with object lock. If a test leaves a version in compliance mode, the bucket cannot be deleted and
-    stays."""
+    """A bucket with object lock. It is deleted after the test, unless it holds a version in compliance mode."""
     name = bucket_names("locks")
     s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
     yield name

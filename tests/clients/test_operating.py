@@ -1,4 +1,4 @@
-"""For operators and monitoring systems: status, metrics, full disks, and the disk space that a small server needs."""
+"""Tests `cairn admin status`, the metrics, the report of a full disk, and the disk space that a small server needs."""
 
 import os
 import urllib.request
@@ -57,7 +57,8 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
     server = own_server.start()
     server.s3().create_bucket(Bucket="photos")
     server.s3().put_object(Bucket="photos", Key="before", Body=b"b" * MIB)
-    assert status_check(server).returncode == 0
+    # The last fragment may become durable a moment after the answer.
+    wait_until(lambda: status_check(server).returncode == 0, "the status check passes", 30)
 
     filler = small_device / "filler"
     free = os.statvfs(small_device)
@@ -65,6 +66,7 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
         os.posix_fallocate(file.fileno(), 0, (free.f_bavail * free.f_frsize) - 100 * MIB)
 
     def missing_bytes():
+        """Returns, for each full disk, how many more free bytes it needs before it takes data again."""
         disks = server.admin.status()["disks"]
         return {disk["directory"].rpartition("/")[2]: disk["missing_bytes"] for disk in disks if disk["missing_bytes"]}
 
@@ -85,8 +87,8 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
 
 
 def allocated_bytes(directory):
-    """Returns the bytes that files below a directory occupy on the device. Leaves out the ballast file (an emergency
-    reserve of space), which exists only on devices with little free space."""
+    """Returns how many bytes of the device are used by the files below a directory. Leaves out the ballast file (an
+    emergency reserve of space), which exists only on devices with little free space."""
     files = (path for path in directory.rglob("*") if path.is_file() and path.name != "ballast")
     return sum(path.lstat().st_blocks * 512 for path in files)
 

@@ -32,6 +32,7 @@ def unsigned(store, endpoint):
 
 
 def statement(bucket, effect, principal, action, path="/*", **more):
+    """Returns a policy statement about all objects of the bucket. With `path=""`, it is about the bucket itself."""
     named = {} if principal is None else {"Principal": principal}
     return {"Effect": effect, **named, "Action": action, "Resource": f"arn:aws:s3:::{bucket}{path}", **more}
 
@@ -174,6 +175,18 @@ def test_a_deny_also_binds_the_owner_who_can_still_delete_the_policy(s3, bucket)
     assert read(s3, bucket) == b"body"
 
 
+@pytest.mark.parametrize(
+    ("key", "query", "headers"),
+    [("s3:prefix", [("prefix", "a")], []), ("s3:RequestObjectTag/team", [], [("x-amz-tagging", "team=a")])],
+)
+def test_a_value_that_the_operation_ignores_satisfies_no_condition(store, s3, bucket, key, query, headers):
+    put(s3, bucket)
+    set_policy(s3, bucket, statement(bucket, "Allow", "*", "s3:*", Condition={"StringEquals": {key: "a"}}))
+    assert send(store.address, plain("GET", f"/{bucket}/object", store.host, query, headers)).status == 403
+    publish = plain("PUT", f"/{bucket}/object", store.host, [("acl", None)], [("x-amz-acl", "public-read"), *headers])
+    assert send(store.address, publish).status == 403
+
+
 def test_a_policy_can_limit_listings_to_a_prefix(store, s3, bucket, other_account):
     for key in ("projects/a", "other/b"):
         put(s3, bucket, key)
@@ -213,8 +226,8 @@ def test_policies_decide_which_objects_may_be_copied(store, s3, bucket, other_ac
     copy("public/a b")
     with refused(403, "AccessDenied"):
         copy("private/a")
-    # The policy allows only sources below a prefix, no matter how the header spells the source (encoded, or with a
-    # leading slash).
+    # Now the destination's policy allows only sources below `public/`. The rule must also work if the header is
+    # percent-encoded or has a leading slash.
     tied = {"StringNotLike": {"s3:x-amz-copy-source": f"{bucket}/public/*"}}
     set_policy(reader, own, statement(own, "Deny", "*", "s3:PutObject", Condition=tied))
     copy("public/a b")
@@ -284,6 +297,7 @@ def test_an_append_is_decided_again_if_its_object_is_replaced(store, s3, bucket,
     set_policy(s3, bucket, statement(bucket, "Deny", "*", "s3:PutObject", Condition=final))
     headers = [("x-amz-write-offset-bytes", "4"), ("Expect", "100-continue"), ("User-Agent", "appender")]
     append = store.signer().sign(plain("PUT", f"/{bucket}/object", store.host, headers=headers, body=b"!"))
+    # Replace the object after the gateway has authorised the append, but before the append's body is sent.
     with connect(store.address) as connection:
         connection.sendall(append.head_bytes())
         assert connection.recv(100).startswith(b"HTTP/1.1 100"), "the append to the first object is allowed"

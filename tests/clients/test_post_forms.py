@@ -219,15 +219,16 @@ def conditioned(store, bucket, *conditions, key="key", more=(), **changes):
 
 
 def with_policy(store, text):
-    """Returns the fields of a correctly signed form whose policy is `text`, which may be malformed."""
+    """Returns the fields of a correctly signed form with the policy `text`. The policy may be malformed."""
     return sign_v4(store, [("key", "key"), *claims(store)], text)
 
 
 KEY = {"key": "key"}
 DENIED = (403, "AccessDenied")
 POLICY_REFUSED = (400, "InvalidPolicyDocument")
+# Each case is (status, error code, function). The function gets the store `s` and the bucket `b`, and returns fields.
 BAD_FORMS = {
-    # Forms that violate their policy (row 87 of the bad inputs, see bad_inputs/table.py).
+    # Forms that violate their policy (row 87 of the list of bad inputs in bad_inputs/table.py).
     "expired": (*DENIED, lambda s, b: conditioned(s, b, KEY, minutes=-1)),
     "another key": (*DENIED, lambda s, b: conditioned(s, b, {"key": "other"})),
     "key outside the prefix": (*DENIED, lambda s, b: conditioned(s, b, ["starts-with", "$key", "user/"])),
@@ -255,7 +256,7 @@ BAD_FORMS = {
             document([KEY, *({name: value} for name, value in claims(s))]),
         ),
     ),
-    # Size limits and malformed policies (row 88).
+    # Size limits and malformed policies (row 88 of the same list).
     "too large": (400, "EntityTooLarge", lambda s, b: conditioned(s, b, KEY, ["content-length-range", 0, 7])),
     "too small": (400, "EntityTooSmall", lambda s, b: conditioned(s, b, KEY, ["content-length-range", 9, 10])),
     "no base64": (*POLICY_REFUSED, lambda s, b: with_policy(s, "***")),
@@ -304,7 +305,7 @@ BAD_FORMS = {
     ),
     "no credentials": (*DENIED, lambda s, b: [("key", "key")]),
     "a token alone": (*DENIED, lambda s, b: [("key", "key"), ("x-amz-security-token", "t")]),
-    # Fields that mean the same as a header of a PUT.
+    # Form fields that correspond to headers of a PUT.
     "no key": (400, "InvalidArgument", lambda s, b: signed(s, b, [("acl", "private")])),
     "field twice": (400, "InvalidArgument", lambda s, b: [*signed(s, b, [("key", "key")]), ("Key", "other")]),
     "line break": (400, "InvalidArgument", lambda s, b: signed(s, b, [("key", "key"), ("x-amz-meta-a", "1\r\nb: 2")])),
@@ -372,7 +373,7 @@ def valid_form(store, bucket):
 
 
 BAD_BODIES = {
-    # Malformed multipart bodies (row 89).
+    # Malformed multipart bodies (row 89 of the list of bad inputs in bad_inputs/table.py).
     "no file": (400, "InvalidArgument", lambda s, b: body_of(signed(s, b, [("key", "key")]), data=None)),
     "long fields": (
         400,
@@ -409,10 +410,11 @@ def test_a_malformed_form_body_gets_its_error_and_stores_nothing(store, watched_
 
 
 def presigned(store, bucket, request):
-    """Returns the form request with a presigned URL as its target."""
+    """Returns `request` with a signature in its URL. The server must refuse this for a form."""
     return store.signer().presign(request)
 
 
+# Like `BAD_FORMS`, but each function also gets a valid request `r`, and returns a request with a fault.
 BAD_HEADS = {
     "no boundary": (400, "MalformedPOSTRequest", lambda s, b, r: post(s, b, r.body, kind="multipart/form-data")),
     "no form": (501, "NotImplemented", lambda s, b, r: post(s, b, r.body, kind="text/plain")),

@@ -1,4 +1,4 @@
-"""Cairn on old processors. QEMU emulates such a processor, and ends Cairn if it uses an unsupported instruction."""
+"""Cairn on old processors. QEMU emulates such a processor, and kills Cairn at the first unsupported instruction."""
 
 import shutil
 
@@ -7,6 +7,8 @@ import pytest
 from harness.images import ARCHITECTURE
 from harness.processes import cairn_binary
 from harness.releases import running
+from harness.waiting import wait_until
+from test_faults import wait_for_active_disks
 
 pytestmark = pytest.mark.skipif(ARCHITECTURE != "amd64", reason="needs a binary for amd64")
 
@@ -30,9 +32,11 @@ def test_a_processor_without_avx_aes_and_pclmul_reads_and_writes_the_same_bytes(
             bodies[key] = seeded_random.randbytes(300_001)
             options = {"ChecksumAlgorithm": checksum, "ServerSideEncryption": "AES256"}
             server.s3().put_object(Bucket="photos", Key=key, Body=bodies[key], **options)
+        wait_until(lambda: server.admin.status()["degraded_versions"] == 0, "all fragments are stored", 60)
         assert server.stop() == 0
 
     def read_back():
+        wait_for_active_disks(server, 4)
         for key, body in bodies.items():
             assert server.s3().get_object(Bucket="photos", Key=key)["Body"].read() == body
         assert server.stop() == 0
@@ -41,6 +45,7 @@ def test_a_processor_without_avx_aes_and_pclmul_reads_and_writes_the_same_bytes(
     write("native")
     with emulating("Nehalem", tmp_path):
         server.start()
+    wait_for_active_disks(server, 6)
     write("emulated")
 
     # Remove two disks, so that reads need parity. Each processor must then decode parity that the other has computed.

@@ -17,7 +17,8 @@ SIZES = (1, 100, 16_384, 16_385, 65_536, 262_144, 262_145, SIZE)
 
 @pytest.fixture(scope="module")
 def objects(store):
-    """A bucket with objects whose sizes lie at the limits of inline storage, of a cell and of a stripe."""
+    """A bucket and {key: body} of its objects. The sizes are close to three limits: the largest object that is stored
+    with the metadata (16 KiB), a cell (64 KiB), and a stripe (256 KiB)."""
     s3, bucket = store.s3(), f"reads-{random.SystemRandom().randrange(16**10):x}"
     s3.create_bucket(Bucket=bucket)
     bodies = {f"size-{size}": pattern(size, size) for size in SIZES}

@@ -15,7 +15,7 @@ GIB = 1024 * MIB
 pytestmark = [pytest.mark.heavy, pytest.mark.timeout(1200)]
 
 
-# The server and the cluster are each tested with two of the three clients. Only rclone is used with both.
+# The clients for each kind of store. "external" is a running S3 server, named by `CAIRN_TEST_ENDPOINT`.
 TREE_CLIENTS = {"server": [AwsCli, Rclone], "cluster": [Rclone, S5cmd], "external": [AwsCli, Rclone, S5cmd]}
 TREES = [pytest.param(store, kind, id=f"{store}-{kind.name}") for store in KINDS for kind in TREE_CLIENTS[store]]
 

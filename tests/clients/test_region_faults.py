@@ -19,8 +19,8 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(1500)]
 
 BUCKET = "photos"
 SIZES = (0, 100, 5_000, 16_385, 70_000, 4_000, 300_000)
-# After a network cut, replication needs time to catch up. Versions written within this many seconds after the cut may
-# be delayed, so they are left out of the measured lag.
+# After a network cut, replication needs time to catch up. So the test does not measure the lag of versions that are
+# written within this many seconds after the cut.
 CATCH_UP_SECONDS = 10
 
 
@@ -30,7 +30,7 @@ class SmallCluster(Cluster):
 
 
 class Mischief:
-    """The faults of one run, and the times at which the regions were cut off from each other."""
+    """Injects faults. `cuts` records when the regions were cut off from each other, as (start, end) pairs."""
 
     def __init__(self, regions, loads, random):
         self.regions, self.loads, self.random, self.cuts = regions, loads, random, []
@@ -55,12 +55,13 @@ class Mischief:
         self.cuts.append((began, time.time()))
 
     def corrupt(self):
+        """Damages data on the network between the regions, in a random direction."""
         self.random.choice(self.regions.wires).corrupt(3)
 
 
 def lags_outside(cuts, store, prefix):
-    """Returns the seconds between write and arrival of each replica, sorted. Leaves out replicas that a network cut may
-    have delayed."""
+    """Returns the sorted lags of the replicas. A lag is the number of seconds from the write to the arrival. Leaves out
+    replicas that a network cut may have delayed."""
     s3, lags = store.s3(retries=3), []
     for key, version, _, written, *_ in versions_of(store, BUCKET):
         if key.startswith(prefix):
@@ -85,7 +86,7 @@ def test_two_clusters_agree_after_cuts_and_kills(request, work_directory, seeded
         )
         mischief = Mischief(regions, [east, west], seeded_random)
         with east, west:
-            # One round takes about 100 s in the full form.
+            # The pytest option `--full-form` selects the long form of this test: six rounds of about 100 s each.
             for _ in range(6 if full_form else 1):
                 for role in ["metadata", "storage", *([None] * 3 if full_form else [])]:
                     mischief.let_writes_pass(10 if full_form else 2)
@@ -103,7 +104,7 @@ def test_two_clusters_agree_after_cuts_and_kills(request, work_directory, seeded
         f"{COUNTS_PREFIX}two regions: {east.count() + west.count()} versions, none lost; lag outside of "
         f"{len(mischief.cuts)} cuts: median {median:.2f} s, p99 {p99:.2f} s, longest {lags[-1]:.2f} s"
     )
-    # The short form shares the processors with other tests, so only the full form checks the promised times.
+    # Check the lag only with `--full-form`. Without that option, other tests use the processors at the same time.
     assert not full_form or (p99 < 5 and lags[-1] < 60)
 
 
@@ -160,8 +161,8 @@ def test_a_region_that_is_restored_from_a_backup_gets_its_lost_versions_back(own
     assert versions_of(east, BUCKET) == versions
     assert read_all(east, BUCKET, list(written)) == written
 
-    # The restore cannot have affected a rule that is set afterwards. So this rule must reach the state `in-step`
-    # without waiting for a comparison of the buckets.
+    # A restore starts a comparison of source and destination for each existing rule. A rule that is added after the
+    # restore needs no such comparison, so it must quickly reach the state `in-step` (everything is delivered).
     regions.wait_in_step(regions.replicate("later", "--two-way"), 20)
 
 

@@ -24,7 +24,7 @@ BALANCER = "127.0.0.5"
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    """A folder with a CA, its certificate for 127.0.0.1, and a second CA that has issued nothing."""
+    """A folder with two certificate authorities, `ca` and `other-ca`. `ca` has issued `host.crt` for 127.0.0.1."""
     folder = tmp_path_factory.mktemp("link-certificates")
     for name in ("ca", "other-ca"):
         new_certificate(folder, name, ELLIPTIC, "-addext", "keyUsage=keyCertSign")
@@ -34,6 +34,7 @@ def folder(tmp_path_factory):
 
 @pytest.fixture
 def third(own_server):
+    """A third server, which is linked to neither region."""
     own_server.disk_count = 1
     return own_server.start()
 
@@ -111,8 +112,12 @@ def balancer(folder, store, forwarded=(("X-Forwarded-Proto", "https"),)):
 
 @pytest.fixture
 def balanced(own_regions, folder):
-    """Linked regions, with west behind a load balancer. The attribute `hello` holds the headers of a real call from
-    east, including its `authorization` header."""
+    """Linked regions, with west behind a load balancer. The result has three more attributes:
+
+    - `front` is the balancer.
+    - `hello` holds the headers of a real call from east to west.
+    - `key` holds only that call's `authorization` header. It contains the link key, the secret that identifies east.
+    """
     both = own_regions
     restart_with(both.west, "--trusted-proxies", BALANCER)
     with balancer(folder, both.west) as front:
@@ -184,7 +189,7 @@ def test_each_fault_of_the_link_has_its_own_state(own_regions, third):
 
     assert state_at(link_url(third)) == "other-cluster"
     region(third, "invite")
-    assert state_at(link_url(third)) == "other-cluster", "also if that cluster has a link CA"
+    assert state_at(link_url(third)) == "other-cluster", "a link CA in that cluster must not change the state"
     assert state_at(f"https://127.0.0.1:{free_port()}") == "unreachable"
     assert state_at(own_regions.to_west.url) == "connected"
     own_regions.to_west.freeze()
@@ -275,7 +280,7 @@ def test_the_link_key_opens_only_the_link_and_only_over_tls(balanced):
         assert store.stop() == 0
         files = [file for disk in store.disks() for file in disk.glob("meta*/**/*") if file.is_file()]
         stored = b"".join(file.read_bytes() for file in files)
-        assert b"https://127.0.0.1:" in stored, "these files hold the link"
+        assert b"https://127.0.0.1:" in stored, "these files hold the settings of the link"
         assert bytes.fromhex(secret) not in stored and b"PRIVATE KEY" not in stored
 
 

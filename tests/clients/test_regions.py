@@ -1,4 +1,4 @@
-"""Two linked regions, seen by S3 clients: what arrives, what stays local, and what happens when the network fails."""
+"""Two linked regions, seen by S3 clients: which changes are replicated, and what happens when the network fails."""
 
 import hashlib
 import time
@@ -71,7 +71,8 @@ def put(s3, bucket, key, body=b"body", **options):
 
 
 def put_in_parts(s3, bucket, key, parts, **options):
-    """Completes a multipart upload with the part numbers 2, 4, 6 and so on. Returns the same as `put`."""
+    """Completes a multipart upload with the part numbers 2, 4, 6 and so on. Returns the parameters that name the new
+    version in later requests."""
     name = {"Bucket": bucket, "Key": key}
     upload = {**name, "UploadId": s3.create_multipart_upload(**name, **options)["UploadId"]}
     listed = [
@@ -107,7 +108,8 @@ def test_the_five_commands_of_the_manual_link_two_fresh_servers(own_regions):
     assert "in step" in manual.run(heading, "replication status photos", environment=admin_environment(east))
     assert "equal" in manual.run(heading, "replication verify photos\n", environment=admin_environment(east))
 
-    # The commands in docs/operations.md call the other region `east`, so they fail until it is given that name.
+    # West knows the other region under a generated name. The failover commands in docs/operations.md call that region
+    # `east`, so they fail until it is renamed.
     assert b"is linked with us-east-1-2" in admin_cli(west).run("region", "takeover", "east").stderr
     manual.run(heading, "region set us-east-1-2", environment=admin_environment(west))
     assert "east has answered" in manual.run("Take over", environment=admin_environment(west))

@@ -15,7 +15,7 @@ PART = 5 * 1024 * 1024
 @pytest.fixture
 def rename(store, bucket):
     """A function that renames an object and returns (status, code). It uses raw HTTP, because boto3 sends this
-    operation only to directory buckets."""
+    operation only to AWS's directory buckets. Keyword arguments become headers: `if_match` is sent as `if-match`."""
 
     def ask(source, key, gateway=0, **headers):
         named = [("x-amz-rename-source", source)]

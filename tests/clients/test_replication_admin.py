@@ -23,7 +23,8 @@ def regions(request, work_directory):
 
 
 class Source:
-    """A new source bucket in a store, with methods that run `cairn admin replication` commands on it."""
+    """A new source bucket in a store, with methods that run `cairn admin replication` commands on it. `copy` is the
+    name of the destination bucket that `enable` uses."""
 
     def __init__(self, store, name=None):
         self.store, self.s3, self.admin = store, store.s3(), admin_cli(store)
@@ -209,7 +210,7 @@ def test_verify_finds_no_difference_while_both_sides_write(source):
     with ThreadPoolExecutor() as pool:
         writers = [pool.submit(write, source.name, source.copy), pool.submit(write, source.copy, source.name)]
         try:
-            wait_until(verified_often, "verify has met changes in flight twelve times", 120)
+            wait_until(verified_often, "verify has seen undelivered changes twelve times", 120)
         finally:
             stop.set()
         for writer in writers:
@@ -281,17 +282,20 @@ def test_a_region_creates_a_limited_number_of_buckets_for_root(own_regions):
     east, west = Source(own_regions.link().east), own_regions.west
 
     def create(number):
-        # The source already has a `--one-writer` destination, so this command always fails, but only after it has tried
-        # to create the bucket in west. The message shows whether the bucket was created.
+        # Returns whether west has created one more bucket. `enable` first asks west to create the destination bucket.
+        # Then `enable` always fails, because this source already has its one `--one-writer` destination. The error
+        # message shows whether west created the bucket.
         with pytest.raises(Refused) as refusal:
             east.call("enable", "--to", "west", "--bucket", f"made-{number}", "--one-writer")
         return "is ready to receive" in str(refusal.value)
 
     east.call("enable", "--to", "west", "--one-writer")
+    # West creates at most 256 buckets for east. The command above has created the first one.
     assert all(map(create, range(255)))
     assert not create(255) and len(west.s3().list_buckets()["Buckets"]) == 256
+    # The limit does not count deleted buckets, or buckets that west's administrator has accepted.
     west.s3().delete_bucket(Bucket="made-0")
     admin_cli(west).call("replication", "accept", east.name, "--from", "east")
     assert create(255)
-    wait_until(lambda: create(256), "the deleted bucket counts no longer", 90)
+    wait_until(lambda: create(256), "the deleted bucket no longer counts", 90)
     assert not create(257)

@@ -1,5 +1,5 @@
-"""Which versions a destination bucket accepts, depending on its policy and on encryption keys, and which owner and ACL
-the replicas get."""
+"""A destination bucket accepts or refuses replicated versions, depending on its policy and on encryption keys. These
+tests check this decision. They also check which owner and ACL the replicas get."""
 
 import json
 import secrets

@@ -1,4 +1,4 @@
-"""S3's replication configuration: its documents, the versions that its rules select, and the status headers."""
+"""S3's replication configuration: its documents, which versions its rules select, and the status headers."""
 
 import json
 import subprocess
@@ -270,8 +270,8 @@ def test_an_arn_means_a_local_bucket_first_and_otherwise_the_one_in_the_linked_r
         create_versioned(east, name)
     own_regions.replicate("remote")
     create_versioned(west, "archive")
-    # `replicate` has recorded that both regions allow the replication of `remote`. That permission stays when the rule
-    # is deleted and set again through the S3 API.
+    # `own_regions.replicate` has recorded that both regions allow the replication of the bucket "remote". That
+    # permission stays when the rule is deleted and set again through the S3 API.
     east.delete_bucket_replication(Bucket="remote")
     for region in ("", "west", own_regions.west.region):
         set_rules(east, "remote", rule("remote", region=region))

@@ -21,6 +21,7 @@ def replicate(store):
 
 
 def route(store):
+    """Returns the status of the replication from SOURCE to COPY. The state `in-step` means: nothing is left to send."""
     (only,) = administer(store, "replication", "status", SOURCE)["routes"]
     return only
 

@@ -38,8 +38,8 @@ def answer_on(connection):
 
 
 def assert_passes_requests_unchanged(cluster, balancer, tls):
-    """Sends PUTs with awkward object keys through the load balancer. Checks that their signatures stay valid, that the
-    gateway sees the client's real address, and that it knows that the client used TLS."""
+    """Sends PUTs with awkward object keys through the load balancer. Checks that their signatures stay valid. The
+    gateway must also learn the client's real address, and that the client used TLS."""
     bucket = create_bucket(cluster)
     deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
     conditions = [{"NotIpAddress": {"aws:SourceIp": "127.0.0.7"}}, {"Bool": {"aws:SecureTransport": "false"}}]

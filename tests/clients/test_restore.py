@@ -1,4 +1,4 @@
-"""All metadata is lost, and comes back from a backup. The commands are those of docs/operations.md."""
+"""Loses all metadata and restores it from a backup, with the commands in docs/operations.md."""
 
 import json
 import os
@@ -31,7 +31,7 @@ BODY = body_of("any", 50_000)
 
 
 def runbook(store, heading, words="", replace=None):
-    """Runs a code block of docs/operations.md in the store's directory."""
+    """Finds the code block with `words` under `heading` in docs/operations.md. Runs it in the store's folder."""
     environment = {**root_environment(), "CAIRN_ADMIN_ENDPOINT": store.admin.url}
     return manual.run(heading, words, replace=replace, environment=environment, cwd=store.directory)
 
@@ -70,8 +70,8 @@ def begin_upload(s3, key):
 
 
 def make_doomed_objects(store):
-    """Makes a renamed object, an old version, a multipart object and an open upload, which the test deletes after the
-    backup. Returns the entries with which `check-restore` must report them as lost."""
+    """Makes a renamed object, an old version, a multipart object and an open upload. The test deletes all four after
+    the backup. Returns the entries that `check-restore` must then list as lost."""
     s3 = store.s3()
     s3.put_object(Bucket=BUCKET, Key="first-name", Body=BODY)
     source = [("x-amz-rename-source", "first-name")]
@@ -112,6 +112,8 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     runbook(server, "Take a backup")
 
     delete_all(server, doomed)
+    # Collect now. Otherwise the deleted blobs might be encoded again, and `check-restore` would rescue them.
+    collect_all(server)
     assert server.stop() == 0
     server.disk_count = 6
     server.start()
@@ -122,7 +124,8 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     restore_server(server)
     assert server.admin.show("kms", "show", "payroll")["delete_at"] > delete_at
 
-    # `finish-restore` stores the re-encoded blobs again, which needs all six disks. So it must fail while one is away.
+    # After the backup, the blobs were encoded again for six disks, so the restored rows are out of date.
+    # `finish-restore` writes such blobs once more, which needs all six disks. So it must fail while one disk is away.
     aside = unmount(server.disks()[-1:])
     wait_until(lambda: server.admin.status()["disks"][-1]["state"] == "missing", "the disk is away", 30)
     refused = server.admin.command("metadata", "finish-restore", "--lose", "99", "--json", check=False)
@@ -145,7 +148,7 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
 
 
 def restore_cluster(cluster):
-    """Restores into the first metadata node, and starts it. The other two keep their old state."""
+    """Kills all metadata nodes, restores the backup on the first, and starts that one. The others keep their state."""
     first = cluster.process("metadata-1")
     cluster.kill_processes(cluster.processes("metadata"))
     shutil.rmtree(first["data"][0])
@@ -168,7 +171,7 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
     s3.create_bucket(Bucket="versioned")
     s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
     version_ids = put_versions(cluster)
-    # These objects are stored inline. They make their shard so large that it is restored in several pieces.
+    # These objects are stored with the metadata. They make their shard so large that it is restored in several pieces.
     expected = put_all(cluster, BUCKET, [(f"inline/{number}", 16_000) for number in range(80)])
     with SteadyLoad(cluster, BUCKET, "backup") as load:
         load.wait_for_requests(150)
@@ -200,7 +203,8 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
     with pytest.raises(ClientError, match="NoSuchBucket"):
         s3.get_object(Bucket="later", Key="later")
 
-    # The other two nodes return with their old state. They are a majority of the old members, but must drop that state.
+    # The other two metadata nodes return with their state from before the restore. They must discard that state,
+    # although they are a majority of the old members.
     old = cluster.processes("metadata")[1:]
     cluster.start_processes(old, ready=False)
     for process in old:
@@ -237,8 +241,13 @@ def test_fragments_that_moved_to_disks_unknown_to_the_backup_are_found(own_clust
     wait_until(lambda: not any(pid_alive(process["pid"]) for process in storage), "nodes with unknown disks exit", 60)
     cluster.start_processes(storage)
     wait_until(Path(storage[0]["data"][0], "given-up-below").exists, "the node remembers the restore", 30)
+    # `heal verify` records the moved fragments as missing, because the map is not corrected yet.
+    assert cluster.admin.show("heal", "verify")["unreadable"] == 11
+    assert cluster.admin.status()["degraded_versions"] == 11
     report = cluster.admin.show("metadata", "check-restore")
     assert (report["lost"], report["moved_fragments"], report["reencoded_blobs"]) == ([], 22, 0)
+    # The gateway that did not run the check may still have the old map.
+    assert_all_read(cluster, BUCKET, expected)
     wait_until_healed(cluster)
     assert_all_read(cluster, BUCKET, expected | fill(cluster, "new"))
 
@@ -357,6 +366,7 @@ def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_serv
     finally:
         other.close()
     files = sorted(server.data.glob("disk*/*"))
+    # The length of the header is stored in bytes 10 to 13 of the file, and the header follows it.
     header_end = 14 + int.from_bytes(backup[10:14], "little")
     assert "still has metadata" in refusal(backup, flags=())
     assert "another cluster key" in refusal(backup, CAIRN_CLUSTER_KEY="5a" * 32)

@@ -23,7 +23,8 @@ def client(request, store, tmp_path_factory):
 
 
 def clients_with(feature):
-    """Runs a test with all clients that have a feature. `cannot` lists the missing features of a client."""
+    """Returns a decorator that runs a test with each client that supports `feature`. A client lists the features that
+    it lacks in its attribute `cannot`."""
     able = [kind for kind in WHOLE_CLIENTS if feature not in kind.cannot]
     return pytest.mark.parametrize("client", able, ids=lambda kind: kind.name, indirect=True, scope="module")
 
@@ -134,7 +135,7 @@ def test_a_presigned_form_can_upload_an_object(client, s3, bucket):
 
 
 def post_form(url, fields):
-    """Posts a form as a page does, with the file last; returns status and body."""
+    """Posts a form as a browser does, with the file last; returns status and body."""
     parts = [f'--line\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n' for name, value in fields.items()]
     body = ("".join(parts) + "--line--\r\n").encode()
     return send_request("POST", url, body, {"Content-Type": "multipart/form-data; boundary=line"})

@@ -1,8 +1,8 @@
 """Compares botocore's description of the S3 API (its "service model") with the names that Cairn knows.
 
-A new SDK version may add operations, headers and parameters. Each of them must be an operation in `src/s3/operation/`
-or appear in one of the lists in `src/s3/names.rs`: read, harmless to ignore, or not implemented ("not built"). The
-lists must also be accurate: if a header is listed as read, the code must really read it.
+A new SDK version may add operations, headers and parameters. Each of them must appear in `src/s3/operation/` or in a
+list in `src/s3/names.rs`. These lists say whether Cairn reads a name, can safely ignore it ("harmless"), or does not
+implement it ("not built"). If the lists say that Cairn reads a header, the code must really do so.
 """
 
 import re
@@ -90,6 +90,7 @@ def test_every_parameter_is_read_or_listed_as_not_built():
 def test_every_name_listed_as_read_is_read_somewhere(listed):
     files = [path for path in SOURCE.parent.rglob("*.rs") if path != NAMES and "tests" not in path.parts]
     source = "\n".join(path.read_text().partition("#[cfg(test)]")[0] for path in files)
+    # The code refers to these standard headers by constants, so the search for their names would miss them.
     constants = {"content-length", "content-type", "content-encoding", "content-disposition", "content-language"}
     constants |= {"cache-control", "expires", "range"}
     names = [name for name in lists()[listed] if name not in constants]

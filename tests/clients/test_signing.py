@@ -1,4 +1,5 @@
-"""Every correct way to sign a request and to send its body."""
+"""Cairn accepts every correct way to sign a request and to send its body. The first two tests compare the signer in
+`harness.signing` with botocore and with the AWS documentation."""
 
 import re
 import time
@@ -58,7 +59,8 @@ def test_our_signer_agrees_with_botocore():
 
 DOCUMENTED = {
     # The two examples from the AWS documentation, one without a trailer and one with. Both send two chunks, of 65,536
-    # and 1,024 bytes, filled with the letter "a".
+    # and 1,024 bytes, filled with the letter "a". Each entry is (signature of the headers, trailer, expected signatures
+    # in the body).
     "plain": (
         "4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9",
         None,
@@ -264,7 +266,8 @@ def test_a_plus_in_the_path_is_a_plus_in_the_key(store, s3, bucket):
 
 @pytest.fixture
 def domain(store):
-    """The domain of virtual hosts. Skips the test if the store has none."""
+    """The domain for requests that name the bucket in the host, as in `bucket.domain`. Skips the test if the store has
+    no such domain."""
     if store.domain is None:
         pytest.skip("this store serves no domain")
     return store.domain

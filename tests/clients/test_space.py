@@ -16,7 +16,7 @@ pytestmark = [
 
 MIB = 1024 * 1024
 BUCKET = "photos"
-RESERVE_BYTES = (2 * 64 + 256) * MIB  # a disk reserves space for two segment files and for its index
+RESERVE_BYTES = (2 * 64 + 256) * MIB  # the space that Cairn keeps free on a disk: two segment files and the index
 
 
 def leave_free(device, free_bytes):

@@ -1,5 +1,5 @@
-"""A thief has the private key of a certificate that the cluster refuses, or has no certificate at all. These tests show
-that the thief gains nothing."""
+"""A thief gains nothing from a revoked or otherwise refused certificate, even with its private key. A stranger without
+any certificate gains nothing either."""
 
 import re
 import resource
@@ -74,8 +74,8 @@ def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, r
     cluster.start_processes([gateway])
     assert_all_read(cluster, bucket, expected)
 
-    # A process with a data directory has stored that the thief must be refused. So it refuses the thief even while all
-    # real metadata nodes are down.
+    # A process with a data directory has recorded the revocation or removal there. So it refuses the thief even while
+    # all real metadata nodes are down.
     cluster.kill_processes([*real, storage])
     for process in remembering:
         Path(process["log"]).write_text("")
@@ -106,8 +106,8 @@ def test_an_invented_recovery_is_undone_as_the_manual_says(cluster):
     storage, bucket = cluster.process("storage-1"), create_bucket(cluster)
     cluster.stop_processes([deceived])
     expected = put_when_possible(cluster, bucket, [("before", 100_000)])
-    # `recover` marks the other two members as given up in this node's directory. The node would store the same list if
-    # it believed a thief who claimed a recovery.
+    # A thief can falsely tell a node that the other two members were given up (excluded from the shards). The test
+    # imitates this with `metadata recover`, which records the same claim in the node's directory.
     recover(deceived)
     cluster.start_processes([deceived], ready=False)
     for process in (kept, other):
@@ -169,6 +169,8 @@ def test_a_revoked_key_and_strangers_cannot_use_up_a_server(cluster):
     early, watched = connect(node, stolen), OpenConnections(servers(cluster), stolen)
     revoke(cluster, "stolen")
     watched.wait_for_refusal("is revoked")
+    # Begin two calls that each announce a huge message. One uses a connection from before the revocation, the other a
+    # new connection. The server must end both calls without waiting for the message.
     early.announce(16_000_000)
     with pytest.raises(CLOSED):
         for _ in range(8):
@@ -181,12 +183,14 @@ def test_a_revoked_key_and_strangers_cannot_use_up_a_server(cluster):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     for server in (cluster.process("metadata-2"), cluster.process("storage-1")):
         method, kept = f"{server['role']}/status", []
+        # A refused peer may keep 16 connections (`REFUSED_CONNECTIONS_MAX` in src/rpc/limits.rs).
         for _ in range(16):
             kept.append(connect(server, stolen))
             assert "is revoked" in kept[-1].call(method).refusal
         with pytest.raises(CLOSED):
             connect(server, stolen).call(method)
 
+        # Strangers open 1,200 connections and send nothing. An operator must still be served.
         with ExitStack() as silent:
             for source in ["127.0.0.2", "127.0.0.3"] * 600:
                 silent.enter_context(socket.create_connection(server["address"].split(":"), 10, (source, 0)))

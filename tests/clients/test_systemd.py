@@ -12,10 +12,10 @@ from harness.machines import UNITS
 from harness.processes import cairn_binary, run
 
 ROLES = ("server", "metadata", "storage", "gateway", "replicator")
-EXPOSURE_MAX = 20  # on systemd's scale, where a unit without hardening has 96
+EXPOSURE_MAX = 20  # the score of `systemd-analyze security`: 0 is best, and a unit without hardening has 96
 WATCHDOG_SECONDS = 1
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
-WAIT_FOR_THREADS = 0x40000000
+WAIT_FOR_THREADS = 0x40000000  # Linux's `__WALL`, which lets `waitpid` wait for threads too
 
 
 @pytest.mark.parametrize("role", ROLES)
@@ -43,7 +43,7 @@ def test_the_watchdog_is_fed_only_while_the_threads_for_requests_run(own_server)
         assert systemd.recv(4096) == b"WATCHDOG=1\nSTATUS=ready"
 
         with hanging_workers(server.daemon.pid):
-            waiting_messages(systemd)
+            waiting_messages(systemd)  # discards the messages that were sent before the threads stopped
             systemd.settimeout(WATCHDOG_SECONDS)
             with pytest.raises(TimeoutError):
                 systemd.recv(4096)
@@ -66,7 +66,7 @@ def waiting_messages(systemd):
 
 @contextlib.contextmanager
 def hanging_workers(pid):
-    """Stops the runtime's worker threads as a debugger does. The main thread and the threads of the disks go on."""
+    """Suspends the threads that serve requests, as a debugger would. The main thread and the disks' threads go on."""
     ptrace = ctypes.CDLL(None).ptrace
     threads = [path for path in Path(f"/proc/{pid}/task").iterdir() if path.name != str(pid)]
     workers = [int(path.name) for path in threads if (path / "comm").read_text() == "cairn\n"]

@@ -1,4 +1,4 @@
-"""Replays the requests that Terraform's AWS provider sends for a bucket and its replication, and checks the answers."""
+"""Replays requests of Terraform's AWS provider that manage a bucket and its replication. Checks the answers."""
 
 import json
 from pathlib import Path
@@ -92,8 +92,8 @@ class Replay:
 
 
 def documents(answers):
-    """Returns the status and body of each answer, which must be equal in two Terraform plans. For an error, returns the
-    error code instead of the body, because the body contains a request id."""
+    """Returns the name, status and body of each answer, so that two runs of `terraform plan` can be compared. For an
+    error, returns the error code instead of the body, because the body contains a request id."""
     return [(name, answer.status, answer.error_code() or answer.body) for name, answer in answers]
 
 
@@ -110,7 +110,8 @@ def test_a_bucket_is_created_planned_and_destroyed(store, bucket_names):
 
 
 def content_of(element):
-    """Returns the content of an XML element. The order of its children matters only among those with the same name."""
+    """Converts an XML element into a value that can be compared. The children are sorted by name, so their order
+    matters only among children with the same name."""
     children = sorted(element, key=lambda child: child.tag)
     return element.tag, element.text or "", [content_of(child) for child in children]
 

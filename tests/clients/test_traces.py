@@ -1,4 +1,4 @@
-"""OpenTelemetry traces. The receiver decodes them with the official definitions of the protocol."""
+"""OpenTelemetry traces. The tests decode them with OpenTelemetry's official Protocol Buffers definitions."""
 
 import os
 import secrets
@@ -59,7 +59,8 @@ def attributes(holder):
 
 
 def traced(store, method, path, body=b"", flags="01", status=200):
-    """Sends a request with a `traceparent`, and returns the id of its trace."""
+    """Sends a request with a `traceparent` header, and returns the id of its trace. `flags` is the last field of that
+    header: "01" asks the server to record the trace, and "00" asks it not to."""
     trace = secrets.token_bytes(16)
     request = store.signer().sign(plain(method, path, store.host, body=body), UNSIGNED)
     answer = send(store.address, request.with_headers(("traceparent", f"00-{trace.hex()}-{CLIENT_SPAN.hex()}-{flags}")))

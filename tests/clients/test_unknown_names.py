@@ -1,4 +1,4 @@
-"""Requests with unknown headers and parameters, such as a newer SDK, a cache or a web page might add."""
+"""Requests with unknown headers and parameters. A newer SDK, a cache or a web page might add them."""
 
 import os
 

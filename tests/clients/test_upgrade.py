@@ -47,8 +47,8 @@ def install(cluster, load, name, release):
 
 
 def shards_that_differ(cluster):
-    """Returns the shards whose members have different digests, which means that they wrote different bytes at some
-    time. Stop the load before calling this function."""
+    """Returns the shards whose members report different digests. Such members have at some time written different
+    bytes. Stop the load before calling this function."""
 
     def settled():
         shards = upgrade_status(cluster)["shards"]
@@ -164,7 +164,8 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     assert b"is not finished: the old release can still come back" in cluster.admin.command("status").stdout
     cluster.stop_processes([cluster.process("gateway-2")])
 
-    # The third node cannot write the new format number into its directory, so `finish` waits. Kill `finish` meanwhile.
+    # Make `finish` hang, then kill it. `finish` waits until each metadata node has written the new format number to
+    # its data directory. A folder named `format.new` makes that write fail on the third node.
     first, _, third = (Path(process["data"][0]) for process in cluster.processes("metadata"))
     old_format = format_of(first)
     (third / "format.new").mkdir()

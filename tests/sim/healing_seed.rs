@@ -1,6 +1,6 @@
-//! Runs a whole cluster from one seed. While clients work, every disk and every metadata node that the cluster began
-//! with is destroyed, one after the other. The cluster must return to full redundancy after each loss, and every object
-//! must still be readable.
+//! Simulates a whole cluster, with all random choices taken from one seed. While clients work, the test destroys all of
+//! the cluster's original disks and metadata nodes, one after the other. The cluster must return to full redundancy
+//! after each loss, and every object must still be readable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,7 +26,7 @@ const KEPT_KEYS: &[&str] = &["1", "2", "3", "4", "5", "6", "7", "8", "9", "10", 
 /// Length of each object in the `KEPT` bucket: long enough for two blobs.
 const KEPT_LEN: usize = 300_000;
 
-/// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
+/// The default seeds. Set `CAIRN_SIM_SEED` to run a single seed instead.
 const SEEDS: &[u64] = &[1, 2];
 
 fn seeds() -> Vec<u64> {
@@ -146,7 +146,8 @@ fn one_seed_keeps_every_promise_while_all_disks_are_lost() {
 
 #[test]
 fn one_seed_gives_one_log_while_all_disks_are_lost() {
-    // Use only one seed: these runs are long, and the other two workloads already test determinism with several seeds.
+    // Use only one seed: these runs are long, and `one_seed.rs` and `versioned_seed.rs` already test determinism with
+    // several seeds.
     let seed = seeds()[0];
     println!("seed {seed}, twice");
     let (first, second) = (run(seed), run(seed));

@@ -1,5 +1,5 @@
-//! Collects the warnings and errors that the code under test logs. They become part of a run's log, and an unexpected
-//! error fails the run.
+//! Collects the warnings and errors that the tested code writes to its log. They become part of a run's log, and an
+//! unexpected error fails the run.
 //!
 //! `CAIRN_SIM_LOG=info` (or debug, trace) prints events to standard error as they come.
 
@@ -14,7 +14,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::DefaultGuard;
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// Errors that injected faults may cause, as pairs of (prefix of the log target, substring of the log line).
+/// Errors that do not fail a run. Each is a pair of (prefix of the log target, substring of the log line).
 const EXPECTED: &[(&str, &str)] = &[];
 
 /// Collects what this thread logs, until dropped.

@@ -1,4 +1,5 @@
-//! Runs a whole cluster from one seed: clients work while nodes crash and links fail. Then every invariant is checked.
+//! Simulates a whole cluster, with all random choices taken from one seed. Clients work while nodes crash and network
+//! links fail. Then every invariant is checked.
 
 use std::time::Duration;
 
@@ -22,10 +23,10 @@ const OPERATIONS: usize = 40;
 /// Longest allowed time from the last fault to the next successful write (invariant L1 in `docs/architecture.md`).
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 
-/// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
+/// The default seeds. Set `CAIRN_SIM_SEED` to run a single seed instead.
 const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
 
-/// The client id recorded in the history for the final reads that the checks make.
+/// The checks read every key at the end. The history records these reads under this client id.
 const READER: usize = CLIENTS;
 
 fn seeds() -> Vec<u64> {
@@ -94,7 +95,8 @@ async fn recovers(s3: &S3Client, history: &History) {
     }
 }
 
-/// Checks every invariant. The clients must have finished, and all nodes must be running.
+/// Checks every invariant. Ids such as D1 are explained in `docs/architecture.md`. The clients must have finished, and
+/// all nodes must be running.
 pub(crate) async fn check(cluster: &SimCluster, s3: &S3Client, bodies: &Bodies, history: &History) {
     let mut ends = Vec::new();
     for gateway in 0..s3.gateways() {

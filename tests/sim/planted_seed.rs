@@ -22,9 +22,9 @@ fn failure(bug: Bug, run: Run, seed: u64) -> Option<(String, Vec<String>)> {
     Some((panic_message, watch.errors()))
 }
 
-/// Checks that one of the first seeds detects the bug. To prove that the run failed because of this bug, one of the
-/// `symptoms` must appear in the panic message or in a logged error. Logged errors count because the catalog itself may
-/// notice inconsistent rows and stop before any check runs.
+/// Checks that one of the first seeds detects the bug. One of the `symptoms` must appear in the panic message or in a
+/// logged error. That shows that this bug caused the failure. Logged errors count too, because a metadata node might
+/// notice the inconsistent rows itself, and stop before any check runs.
 fn is_found(bug: Bug, run: Run, symptoms: &[&str]) {
     for seed in 1..=SEEDS_MAX {
         let Some((panic_message, errors)) = failure(bug, run, seed) else {

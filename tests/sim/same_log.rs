@@ -1,4 +1,4 @@
-//! Compares the logs of two runs of one seed, which must be equal byte by byte.
+//! Compares the logs of two simulations with the same seed. The logs must be equal byte by byte.
 
 use cairn_runtime::sim::{Event, Outcome};
 

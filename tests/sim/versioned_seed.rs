@@ -1,5 +1,6 @@
-//! Runs a whole cluster from one seed, with versioning: clients write, delete, lock and rename versions while nodes
-//! crash, links fail, clocks differ and versioning is switched. Then every invariant about versions is checked.
+//! Simulates a whole cluster, with all random choices taken from one seed. Clients write, delete, lock and rename
+//! versions. Meanwhile nodes crash, network links fail, clocks differ, and versioning is enabled and suspended. Then
+//! every invariant about versions is checked.
 
 use cairn_runtime::sim::{Outcome, Random, SimWorld, log};
 use cairn_types::ShardId;
@@ -25,14 +26,14 @@ const OPERATIONS: usize = 40;
 /// Number of times that versioning is enabled or suspended in the bucket `SWITCHED` during a run.
 const SWITCHES: usize = 5;
 
-/// The client id recorded in the history for the final reads that the checks make.
+/// The checks read every version at the end. The history records these reads under this client id.
 const READER: usize = CLIENTS;
 
-/// Maximum clock skew of a metadata node. It exceeds the duration of an election, so a new leader's clock can show a
-/// time before the old leader's last write.
+/// Maximum error of a metadata node's clock. An election takes less time than this. So a new leader's clock can still
+/// be behind the timestamp of the old leader's last write.
 const SKEW_MAX_MS: u64 = 30_000;
 
-/// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names a single one.
+/// The default seeds. Set `CAIRN_SIM_SEED` to run a single seed instead.
 const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
 
 fn seeds() -> Vec<u64> {
@@ -84,7 +85,7 @@ async fn scenario(world: &SimWorld) {
 }
 
 /// Creates the buckets. The bucket with object lock gets an object before versioning is enabled, so that it contains a
-/// null version.
+/// version with the id `null`.
 async fn make_buckets(s3: &S3Client, shared: &Shared, random: &mut Random) {
     for bucket in BUCKETS {
         let created = s3.create_bucket(0, bucket).await.expect("healthy clusters answer");

@@ -1,4 +1,4 @@
-//! The processors that Cairn is built for, under the names that each tool has for them.
+//! The processor architectures that Cairn is built for. Debian, Rust and GCC each have their own names for them.
 
 use anyhow::{Context, Result};
 

@@ -1,5 +1,6 @@
-//! Runs the client suites: pytest in a virtual environment in the user's cache. `tests/clients/install.py` installs the
-//! clients that are not Python packages.
+//! Runs the client suites: the tests in `tests/clients`, which use real S3 clients. They run under pytest, in a Python
+//! virtual environment in the user's cache directory. `tests/clients/install.py` installs the clients that are not
+//! Python packages.
 
 use std::ffi::OsString;
 use std::fs;
@@ -23,7 +24,7 @@ pub(crate) fn ensure(places: &Places) -> Result<()> {
     run(python(places).arg("install.py"))
 }
 
-/// Installs Helm and, if this machine can run pods, the programs of Kubernetes.
+/// Installs Helm and, if this machine can run pods, the Kubernetes binaries.
 pub(crate) fn ensure_kubernetes(places: &Places) -> Result<()> {
     run(python(places).args(["-m", "harness.kubernetes.tools"]))
 }
@@ -60,8 +61,8 @@ fn path_with_clients(places: &Places) -> Result<OsString> {
     std::env::join_paths(first.chain(std::env::split_paths(&path))).context("cannot join the search path")
 }
 
-/// Makes the virtual environment. A stamp file in it contains the installed requirements; if they have not changed,
-/// there is nothing to do.
+/// Makes the virtual environment. The environment keeps a copy of the `requirements.txt` that was last installed. If
+/// that copy is still current, there is nothing to do.
 fn ensure_environment(places: &Places) -> Result<()> {
     let venv = places.venv();
     let requirements = folder(places).join("requirements.txt");

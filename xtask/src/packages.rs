@@ -1,5 +1,5 @@
-//! Installs Debian packages that a build or the client suites need. If the user lacks the privileges, the error message
-//! shows the command to run.
+//! Installs the Debian packages that are needed for a build or for the tests in `tests/clients`. If the user lacks the
+//! privileges, the error message shows the command to run.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,7 +27,7 @@ pub(crate) fn ensure_build() -> Result<()> {
     install(&[
         Need {
             name: "jemalloc",
-            // Without apt-get, the build compiles jemalloc.
+            // Without apt-get we cannot install jemalloc. That is no error: the build then compiles its own.
             is_met: has_jemalloc || !is_installed("apt-get"),
             packages: &["libjemalloc-dev"],
         },

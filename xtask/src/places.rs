@@ -8,7 +8,8 @@ use anyhow::{Context, Result};
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     pub checkout: PathBuf,
-    /// Contains only files that can be recreated: builds, clients, downloads. All checkouts of a user share it.
+    /// Contains only files that can be recreated: builds, the S3 clients for tests, downloads. All checkouts of a user
+    /// share it.
     pub cache: PathBuf,
     /// cargo's target directory.
     pub target: PathBuf,
@@ -21,8 +22,8 @@ impl Places {
         let home = PathBuf::from(env::var_os("HOME").context("HOME is not set")?);
         let cache = absolute("XDG_CACHE_HOME").unwrap_or_else(|| home.join(".cache")).join("cairn");
         let target = absolute("CARGO_TARGET_DIR").unwrap_or_else(|| cache.join("target"));
-        // Read the variable at run time, not at compile time: the binary may come from another checkout that shares the
-        // target directory.
+        // Read the variable at run time, not with `env!`. Checkouts share the target directory, so this `xtask` binary
+        // might have been compiled in another checkout.
         let manifest = env::var_os("CARGO_MANIFEST_DIR").context("xtask was not started by cargo")?;
         let manifest = Path::new(&manifest);
         let checkout = manifest.parent().context("the folder of xtask has no parent")?.to_path_buf();

@@ -1,10 +1,10 @@
-//! Compiles RocksDB once per machine instead of once per profile and checkout, because it takes as long to compile as
-//! all of our own code.
+//! Compiles RocksDB once per machine instead of once per profile and checkout. RocksDB takes as long to compile as all
+//! of our own code.
 //!
-//! The sources come from the `librocksdb-sys` version in our lock file. Its 342 files include mostly the same headers,
-//! so we combine them into ten compilation units (a unity build), which cuts the build time to a quarter. The archive
-//! goes to the user's cache, and every build links it through `ROCKSDB_LIB_DIR`. A stamp file next to the archive
-//! records the crate version and the `RECIPE` number.
+//! The sources come from the `librocksdb-sys` version in our lock file. Its 342 files mostly use the same headers, so
+//! we combine the files into ten compilation units (a unity build). This cuts the build time to a quarter. The result
+//! is a static library, called the archive here. It goes to the user's cache, and every build links it through
+//! `ROCKSDB_LIB_DIR`. A stamp file next to the archive records the crate version and the `RECIPE` number.
 //!
 //! # Crash
 //! The archive is renamed into place before the stamp is written, so a stamp never belongs to an incomplete archive.
@@ -60,14 +60,15 @@ fn processor_flag(architecture: Architecture) -> &'static str {
     }
 }
 
-/// Returns the folder of the archive. Each `RECIPE` number has its own folder, because cargo notices a new path and
-/// links again, but does not notice a changed file at the same path.
+/// Returns the folder of the archive. Each `RECIPE` number has its own folder, so that cargo links the binary again.
+/// cargo notices a new path, but not a changed file at the same path.
 fn folder(places: &Places, architecture: Architecture) -> PathBuf {
     places.cache.join("rocksdb").join(format!("{}-recipe-{RECIPE}", architecture.name()))
 }
 
-/// Returns the folder that the user has set in `ROCKSDB_LIB_DIR`. Returns `None` when compiling for another
-/// architecture, because we assume that the user's library was built for this machine.
+/// Returns the folder that the user has set in `ROCKSDB_LIB_DIR`. Returns `None` if the variable is unset. Also returns
+/// `None` when compiling for another architecture, because we assume that the user's library was built for this
+/// machine.
 fn own_library(architecture: Architecture) -> Option<PathBuf> {
     std::env::var_os(OWN_LIBRARY).filter(|_| architecture == Architecture::HOST).map(PathBuf::from)
 }
@@ -89,7 +90,7 @@ pub(crate) fn ensure_for(places: &Places, architecture: Architecture) -> Result<
     missing_archive(places, architecture)?.map_or(Ok(()), |missing| missing.build(places))
 }
 
-/// Runs a build command of cargo, and builds the archive at the same time if it is missing.
+/// Runs a build command of cargo. If the archive is missing, builds it at the same time.
 pub(crate) fn ensure_during(places: &Places, cargo: &mut Command) -> Result<()> {
     let Some(missing) = missing_archive(places, Architecture::HOST)? else { return command::run(cargo) };
     // The script `wait-for-rocksdb` wraps rustc, and makes cargo wait when it needs the archive. The script needs
@@ -121,6 +122,8 @@ impl MissingArchive {
     }
 }
 
+/// Returns the archive that this process must build. Returns `None` if the cached archive is up to date, or if the user
+/// has named another library. First waits for any other process that is building the archive.
 fn missing_archive(places: &Places, architecture: Architecture) -> Result<Option<MissingArchive>> {
     let directory = folder(places, architecture);
     if let Some(own) = own_library(architecture).filter(|own| *own != directory) {
@@ -221,7 +224,8 @@ impl Sources {
         };
         compiler.args(["-std=c++20", "-O2", "-fPIC", "-ffunction-sections", "-fdata-sections", "-w"]);
         compiler.arg(processor_flag(architecture));
-        // RocksDB logs the names of its source files. An image must not depend on where cargo keeps them.
+        // RocksDB's log messages contain the paths of its source files. Use a fixed prefix, so that the binary is the
+        // same wherever cargo keeps the sources.
         compiler.arg(format!("-ffile-prefix-map={}=/librocksdb-sys", self.rocksdb.display()));
         compiler.args(["-include", "cstdint"]).args(DEFINITIONS.map(|definition| format!("-D{definition}")));
         let folders = [self.rocksdb.join("rocksdb/include"), self.rocksdb.join("rocksdb"), self.rocksdb.clone()];

@@ -20,9 +20,9 @@ impl Tally {
     /// Stands for a failure outside any test, such as a build error.
     pub(crate) const ONE_FAILURE: Self = Self { passed: 0, failed: 1 };
 
-    /// Runs a test runner and shows its output. Parses the summary lines with the function `read`, and adds them up. If
-    /// the runner fails although every test passed or none ran (a build error, for example), that counts as one
-    /// failure.
+    /// Runs the command `runner`, such as `cargo test`, and shows its output. Parses the summary lines with the
+    /// function `read`, and adds them up. A runner can fail without any failed test, for example on a build error.
+    /// That counts as one failure.
     pub(crate) fn of(runner: &mut Command, read: fn(&str) -> Option<Self>) -> Result<Self> {
         let shown = shown(runner);
         let mut child = runner.stdout(Stdio::piped()).spawn().with_context(|| format!("cannot start {shown}"))?;

@@ -1,7 +1,8 @@
 //! `make test`: runs every test, and prints one last line with the total.
 //!
-//! The profile `dev` builds everything: unit tests, the simulator and the binary for the client suites. A second
-//! profile would double the time of a first run. The last line is printed even if a stage before the tests fails.
+//! Everything is built with cargo's profile `dev`: the unit tests, the simulator, and the binary for the client suites
+//! (the tests in `tests/clients`). A second profile would double the time of the first build. The last line is printed
+//! even if a stage before the tests fails.
 
 use std::path::{Path, PathBuf};
 
@@ -18,7 +19,8 @@ use crate::tally::Tally;
 /// The pytest mark of tests that kill processes and delete directories.
 const FAULTS: &str = "faults";
 
-/// The pytest mark of the Helm chart's tests. They run alone, because a Kubernetes under load keeps two cores busy.
+/// The pytest mark of the Helm chart's tests. They run alone, because their local Kubernetes cluster keeps two cores
+/// busy.
 const KUBERNETES: &str = "kubernetes";
 
 /// Installs missing tools, builds, and runs every test.
@@ -34,19 +36,19 @@ pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()>
 }
 
 /// Runs the fault tests only. `--scenario X` selects tests by name, `--seed N` sets the seed of random choices,
-/// and `--form full` runs the long form of the tests under load.
+/// and `--form full` selects the long form of the load tests.
 pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
     let mut options = pytest_options(arguments)?;
     options.extend(["-m".to_owned(), FAULTS.to_owned()]);
     print_total(client_suites(places, options))
 }
 
-/// Runs the tests of the chart only, including the slow ones that `make test` skips.
+/// Runs only the tests of the Helm chart, including the slow ones that `make test` skips.
 pub(crate) fn kubernetes_alone(places: &Places) -> Result<()> {
     print_total(prepare(places).and_then(|binary| kubernetes_suites(places, &binary, &["--full-form"])))
 }
 
-/// Starts the Kubernetes of the tests, and opens a shell in it.
+/// Starts a local Kubernetes cluster like the one that the tests use, and opens a shell for working with it.
 pub(crate) fn kubernetes_shell(places: &Places, arguments: &[String]) -> Result<()> {
     let binary = prepare(places)?;
     stage("kubernetes tools", || clients::ensure_kubernetes(places))?;
@@ -82,7 +84,7 @@ fn pytest_options(arguments: &[String]) -> Result<Vec<String>> {
         match (flag.as_str(), value.as_str()) {
             ("--scenario", names) => options.extend(["-k", names].map(str::to_owned)),
             ("--seed", seed) => options.extend(["--seed", seed].map(str::to_owned)),
-            // One test at a time, so that each load keeps its rate.
+            // Run one test at a time. These tests send requests at a fixed rate, and need the CPU to hold that rate.
             ("--form", "full") => options.extend(["--full-form", "--numprocesses", "0"].map(str::to_owned)),
             _ => bail!("unknown option {flag} {value}"),
         }
@@ -90,7 +92,7 @@ fn pytest_options(arguments: &[String]) -> Result<Vec<String>> {
     Ok(options)
 }
 
-/// Does everything that must happen before the first test. Returns the binary under test.
+/// Does everything that must happen before the first test. Returns the path of the tested binary.
 fn prepare(places: &Places) -> Result<PathBuf> {
     stage("system packages", packages::ensure_build)?;
     stage("clients", || clients::ensure(places))?;

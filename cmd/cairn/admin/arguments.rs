@@ -12,8 +12,8 @@ use crate::config;
 use crate::output::OutputFormat;
 
 pub(super) fn endpoint_argument() -> Arg {
-    let help =
-        "URL of the admin listener of a gateway or `cairn server`. With --certificates, any process shows the status";
+    let help = "URL of the admin listener of a gateway or `cairn server`. With --certificates, `status` \
+        works with any process";
     Arg::new("endpoint")
         .long("endpoint")
         .alias("admin-endpoint")
@@ -40,7 +40,7 @@ pub(super) fn api_command(name: &'static str, about: &'static str) -> Command {
         certificates_argument().required(false),
         metadata_argument()
             .required(false)
-            .help("with --certificates: metadata nodes that tell whether the endpoint is revoked"),
+            .help("with --certificates: metadata nodes to ask for the revoked certificates"),
         json_argument(),
     ])
 }
@@ -92,8 +92,8 @@ pub(super) fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
     Ok(data)
 }
 
-/// Fails if this command runs as the Unix user root and a directory belongs to another user. The server runs as that
-/// user, and could not open files that root has created.
+/// Fails if this command runs as the Unix user root and a directory belongs to another user. The server runs as the
+/// owner of the directory, and could not open files that root has created.
 fn refuse_root(data: &[PathBuf]) -> Result<()> {
     for directory in data {
         let uid = directory.metadata().map_or(0, |metadata| metadata.uid());

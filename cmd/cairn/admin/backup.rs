@@ -1,5 +1,5 @@
-//! The commands of `cairn admin metadata` that take a backup, and that check and finish a restore. They call the jobs
-//! in `roles/backup_jobs.rs`.
+//! The commands of `cairn admin metadata` that take a backup, and that check and finish a restore. The server's side of
+//! these commands is in `roles/backup_jobs.rs`.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
@@ -52,7 +52,7 @@ fn save(client: &SignedClient, path: &Path) -> Result<usize> {
     let path = std::path::absolute(path)?;
     ensure!(
         path.symlink_metadata().ok().is_none_or(|old| old.is_file()),
-        "the name is taken by a link, folder or device"
+        "the path exists, and is a link, folder or device: choose another file name"
     );
     let mut partial = path.clone().into_os_string();
     partial.push(format!(".{:x}.partial", crate::roles::entropy().u64()));
@@ -78,11 +78,11 @@ fn download(client: &SignedClient, to: &mut impl Write) -> Result<usize> {
     Ok(length)
 }
 
-/// Compares all metadata with the disks, prints the report and returns it.
+/// Compares the restored metadata with the fragments on the disks, prints the report and returns it.
 pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<RestoreReport> {
     let (mut next, mut report) = (Some(CheckRestore::default()), RestoreReport::default());
     while let Some(request) = next {
-        let step = client.call(&request).context("the check is unfinished: run it again")?;
+        let step = client.call(&request).context("the check did not finish: run this command again")?;
         report.blobs += step.blobs;
         report.moved_fragments += step.moved_fragments;
         report.reencoded_blobs += step.reencoded_blobs;
@@ -96,6 +96,8 @@ pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<Resto
     Ok(report)
 }
 
+/// Checks the restore again, then lets garbage collection resume. Fails if that would destroy the last copy of an
+/// object, or if more objects are lost than `--lose` accepts.
 pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
     let report = check(client, output)?;
     ensure!(
@@ -143,7 +145,7 @@ fn text(report: &RestoreReport) -> String {
         sections.push(list(&report.lost));
     }
     if let Some(reason) = &report.store_failure {
-        sections.push(format!("found, but not stored again: {reason}\n{}", list(&report.not_stored)));
+        sections.push(format!("objects found, but not stored again: {reason}\n{}", list(&report.not_stored)));
     }
     sections.join("\n")
 }

@@ -1,4 +1,4 @@
-//! `cairn admin collect`
+//! `cairn admin collect`: runs the garbage collector now, to free the space of deleted objects.
 
 use anyhow::Result;
 use cairn_gateway::admin::AdminOperation;

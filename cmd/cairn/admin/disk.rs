@@ -19,12 +19,12 @@ pub(super) fn command() -> Command {
     let of_disk = |name, about| api_command(name, about).arg(disk());
     let remove = "Gives up a disk that is missing, or was drained. Its directory can then be used for a new disk";
     let node = Arg::new("node").value_name("NODE").required(true).value_parser(value_parser!(u64));
-    let add = api_command("add", "Makes an empty directory a new disk, without a restart")
+    let add = api_command("add", "Adds an empty directory as a new disk, without a restart")
         .arg(node.help("number of the node in `cairn admin disk list`"))
         .arg(Arg::new("directory").value_name("DIR").required(true).help("full path on that node"));
     let unmounted = Arg::new("unmounted").long("unmounted").action(ArgAction::SetTrue);
     let unmounted = unmounted.help("use the directory although no device is mounted on it");
-    let replace = of_disk("replace", "Gives up a disk, and makes the empty directory where it was a new disk")
+    let replace = of_disk("replace", "Gives up a disk, and uses the empty directory at its path as a new disk")
         .arg(unmounted.clone())
         .arg(lose_argument());
     let drain = of_disk("drain", "Moves the data of a disk to other disks, so that it can be removed");
@@ -56,7 +56,9 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
     })
 }
 
+/// Returns the text for the column STATE. A `fenced` disk has failed a write or a sync, and now only serves reads.
 fn state(disk: &DiskSummary) -> String {
+    // A disk is empty when no placement group uses it, and no other disk is still taking over its data.
     let is_empty = disk.places == 0 && disk.successors == 0;
     match (disk.missing_minutes, disk.state.as_str()) {
         (Some(minutes), _) => format!("missing for {minutes} min"),

@@ -1,5 +1,6 @@
-//! The commands of `cairn admin region` that make an account exist in two linked regions ("carry" it), and that move
-//! accounts and buckets from one region to the other.
+//! The failover commands of `cairn admin region`. To *carry* an account is to make it exist in two linked regions.
+//! Accounts and buckets can move from one region to the other in two ways. A *handover* is a planned move, and loses
+//! nothing. A *takeover* is the move after a region is lost.
 
 use anyhow::Result;
 use cairn_gateway::admin::{
@@ -37,7 +38,7 @@ pub(super) fn commands() -> [Command; 5] {
         command("homes", "Shows the home region of each carried account, and the writing region of each bucket"),
         command("handover", "Moves writes and carried accounts to a linked region, without a loss")
             .args([wait, cancel]),
-        command("takeover", "Takes the writes and carried accounts of a region that is lost"),
+        command("takeover", "Takes over the writes and the carried accounts of a lost region"),
         command("stranded", "Lists the versions that a lost region delivered after the takeover"),
     ]
 }
@@ -52,7 +53,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         }
         "homes" => output.print(&client.call(&ShowHomes { region })?, homes),
         "handover" if matches.get_flag("cancel") => {
-            let note = format!("No handover is open now. To reverse a completed one, run `handover` in {region}.\n");
+            let note = format!("No handover is open. To reverse a completed handover, run `handover` in {region}.\n");
             output.print(&client.call(&CancelHandover { region })?, |list| homes(list) + &note)
         }
         "handover" => {
@@ -65,6 +66,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     }
 }
 
+/// Fetches all stranded versions, page by page. These are versions that the lost region accepted, but delivered only
+/// after this region had taken over.
 fn all_stranded(client: &SignedClient, region: &str) -> Result<StrandedList> {
     let mut list =
         StrandedList { versions: Vec::new(), next: Some(String::new()), takeover: None, region_is_away: false };
@@ -91,10 +94,11 @@ fn homes(list: &HomeList) -> String {
         + if list.handing_over { frozen } else { "" }
 }
 
+/// Describes the other region's last report. The report counts the versions that were still waiting to be sent here.
 fn announcement(last: &Undelivered) -> String {
     let Undelivered { versions, bytes, seconds, announced_seconds_ago } = last;
     let report = match versions {
-        0 => "had nothing waiting at its last report".to_owned(),
+        0 => "last announced no undelivered versions".to_owned(),
         _ => format!("last announced {versions} undelivered versions with {bytes} bytes, up to {seconds} s old"),
     };
     format!(
@@ -107,8 +111,7 @@ fn staying(stays: &[String]) -> String {
     stays.iter().map(|data| format!("Not replicated, stays in this region: {data}\n")).collect()
 }
 
-/// Returns a warning for each of these buckets: it accepts writes in the region `place`, but has no rule there that
-/// replicates them.
+/// Returns one warning for each bucket: it accepts writes in the region `place`, but no rule replicates them.
 fn unreplicated(buckets: &[String], place: &str) -> String {
     let warn = |bucket| {
         format!(
@@ -155,7 +158,7 @@ fn took_over(done: &TookOver) -> String {
     };
     text += &unreplicated(&done.without_rule, "this region");
     text += &match &done.undelivered {
-        Some(last) => announcement(last) + "Writes that it accepted after its last report may be missing here too.\n",
+        Some(last) => announcement(last) + "Writes accepted there after that report may be missing here too.\n",
         None => format!("{region} has never announced its backlog, so it is unknown what is missing here.\n"),
     };
     text + &match done.region_knows {
@@ -183,5 +186,5 @@ fn stranded(list: &StrandedList, region: &str) -> String {
         [line.bucket.clone(), key, line.version_id.clone(), line.written.clone(), size, latest]
     };
     table(["BUCKET", "KEY", "VERSION", "WRITTEN", "SIZE", "LATEST"], &list.versions.iter().map(row).collect::<Vec<_>>())
-        + &format!("These arrived after {takeover}. Save the list: the next takeover replaces it.\n{caveat}")
+        + &format!("These versions arrived after {takeover}. Save the list: the next takeover replaces it.\n{caveat}")
 }

@@ -15,14 +15,14 @@ use crate::admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine};
 use crate::output::OutputFormat;
 
 pub(super) fn command() -> Command {
-    let about = "Shows how many objects are in danger, and how far rebuilding is";
+    let about = "Shows how much data is at risk, and the progress of rebuilding it";
     Command::new("heal")
         .about("Shows the rebuilding of lost data")
         .subcommand_required(true)
         .subcommand(api_command("status", about))
         .subcommand(api_command(
             "verify",
-            "Compares all objects with the disks. The numbers must agree with the status",
+            "Checks which fragments the disks really hold. It should print the same counts as `heal status`",
         ))
 }
 
@@ -107,6 +107,7 @@ fn text(page: &HealPage) -> String {
     text
 }
 
+/// Describes how many blobs are below full redundancy, or why that number is unknown.
 fn blobs(page: &HealPage) -> String {
     let (Some(unreadable), Some(can_lose)) = (page.unreadable, &page.can_lose) else {
         let silent: Vec<String> = page.silent_shards.iter().map(ToString::to_string).collect();
@@ -114,8 +115,8 @@ fn blobs(page: &HealPage) -> String {
     };
     let all = unreadable + can_lose.values().sum::<u64>();
     if all == 0 {
-        // Print 0 only if no shard is waiting for a new voter. An operator who reads 0 assumes that it is safe to take
-        // out the next disk.
+        // Print 0 only if no metadata shard is waiting for a new voting member. When operators see 0, they assume that
+        // it is safe to take out the next disk.
         let voters = match page.fewest_voters {
             _ if page.awaits_voter => return "not healed yet: a shard of the metadata lacks a voter\n".to_owned(),
             None => return "not known to be healed: the voters of a shard are not counted yet\n".to_owned(),
@@ -134,7 +135,8 @@ fn blobs(page: &HealPage) -> String {
     numbers(unreadable, can_lose)
 }
 
-/// Formats the numbers of blobs below full redundancy.
+/// Formats the numbers of blobs below full redundancy. An entry `1 => 500` in `can_lose` means that 500 blobs can each
+/// lose one more fragment and stay readable.
 fn numbers(unreadable: u64, can_lose: &BTreeMap<u8, u64>) -> String {
     let all = unreadable + can_lose.values().sum::<u64>();
     let mut text = format!("blobs below full redundancy: {all}\n");
@@ -207,7 +209,7 @@ mod tests {
         stuck.label.key = ObjectKey::parse("cat.jpg").unwrap();
         let health = Health { notices: vec![Notice::DomainNeeded(needed)], stuck: vec![stuck], ..Health::default() };
         let shown = text(&HealPage::from(&health));
-        assert!(shown.contains("4+2 needs 6 nodes, and 5 can take data: add a disk in another node"), "{shown}");
+        assert!(shown.contains("4+2 needs 6 nodes, but only 5 can take data: add a disk in another node"), "{shown}");
         assert!(shown.contains("cannot be rebuilt: bucket photos, key \"cat.jpg\", version null"), "{shown}");
     }
 

@@ -42,11 +42,11 @@ pub(super) fn command() -> Command {
         .subcommand(about("rotate", "Gives a key new material for new objects. Older objects stay readable"))
         .subcommand(about(
             "disable",
-            "Stops a key: its objects cannot be read or written until the key is enabled again",
+            "Disables a key. Until it is enabled again, objects cannot be read or written with it",
         ))
         .subcommand(about("enable", "Lets a disabled key work again"))
         .subcommand(
-            about("delete", "Stops a key now and deletes it later. After that its objects can never be read again")
+            about("delete", "Disables a key now and deletes it later. Objects encrypted with it are then lost")
                 .arg(days)
                 .arg(now),
         )

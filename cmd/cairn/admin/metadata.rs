@@ -43,7 +43,7 @@ impl AdminOperation for RemoveMetadataNode {
     type Answer = Nothing;
 }
 
-/// A metadata node, and how many shards it serves.
+/// One line in the output of `cairn admin metadata list`.
 #[derive(Serialize)]
 struct MetadataNodeLine {
     node: u64,
@@ -87,7 +87,7 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
 pub(super) fn add(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
     let address = required(matches, "address").to_owned();
     output.print(&client.call(&AddMetadataNode { address })?, |added| {
-        format!("metadata node {} is added. It gets members of shards within a minute\n", added.node)
+        format!("metadata node {} is added. Within a minute it becomes a member of some shards\n", added.node)
     })
 }
 

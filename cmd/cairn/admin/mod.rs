@@ -1,4 +1,5 @@
-//! `cairn admin`: the commands of administrators. Most of them talk to the admin listener of a running process.
+//! `cairn admin`: the commands of administrators. Most of them send HTTP requests to the admin port (the "admin
+//! listener") of a running process.
 
 mod account;
 mod arguments;
@@ -91,8 +92,9 @@ pub(crate) fn command() -> Command {
                 .subcommand(
                     api_command("remove", "Takes a metadata node out of all shards, after others have taken its place")
                         .arg(member.help("number of the node in `cairn admin metadata list`"))
-                        // Ignore `CAIRN_DATA` here. `--data` makes the command work on the files of a stopped server,
-                        // and the variable is often set where a server is running.
+                        // Ignore `CAIRN_DATA` here. With `--data`, the command edits the files of a stopped server
+                        // instead of calling a running one. The variable is often set in the environment of a running
+                        // server, and would select the file mode by accident.
                         .arg(data().env(None).long_help(
                             "data directories of a stopped `cairn server`, whose member is given up for good. The next \
                              start replaces it",

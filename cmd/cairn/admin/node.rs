@@ -20,8 +20,8 @@ pub(super) fn command() -> Command {
     };
     let of_node = |name, about| api_command(name, about).arg(node());
     let time = Arg::new("for").long("for").value_name("TIME").required(true);
-    let time = time.help("length of the work, such as 2h. 0s means that it is done");
-    let hold = "Announces planned work: until its end, disks of the node are not rebuilt elsewhere";
+    let time = time.help("duration of the work, such as 2h; 0s ends the hold now");
+    let hold = "Announces planned work: meanwhile, the node's disks are not rebuilt elsewhere";
     Command::new("node")
         .about("Manages the nodes of the cluster")
         .subcommand_required(true)
@@ -31,7 +31,7 @@ pub(super) fn command() -> Command {
             of_node("drain", "Moves the data of all disks of a node elsewhere, so that it can be removed")
                 .arg(narrower_argument()),
         )
-        .subcommand(of_node("admit", "Uses a node again that was being drained"))
+        .subcommand(of_node("admit", "Stops draining a node, and uses the node again"))
         .subcommand(of_node("remove", "Gives up a node that is down, or was drained").arg(lose_argument()))
 }
 

@@ -1,10 +1,11 @@
-//! `cairn admin metadata recover` lets the last metadata member continue alone. `cairn admin metadata remove` gives up
-//! (permanently excludes) a single member.
+//! Repairs the metadata of stopped processes after members were lost. Here a *member* is the metadata in one data
+//! directory. A member holds copies of several shards. `cairn admin metadata recover` lets the last member continue
+//! alone. `cairn admin metadata remove --data` gives up (permanently excludes) a single member.
 //!
 //! These steps are never automatic. Recovery loses any change that was stored only on the missing members, and only a
 //! person can know that those members will not return. At the next start the remaining member leads all shards, and new
-//! members are added. If several members remain, each shard that has lost its majority continues on the survivor with
-//! the newest log of that shard.
+//! members are added. If several members remain, a shard that has lost its majority continues on one of them: the
+//! member that has the newest log of that shard.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -27,11 +28,11 @@ struct Member {
     data_directory: PathBuf,
     cluster: ClusterId,
     node: NodeId,
-    /// Shards that the member has finished copying.
+    /// Shards of which the member has a complete copy. A new member lacks the shards that it is still copying.
     shards: Vec<ShardId>,
     /// The other members that this member has marked as given up.
     given_up: Vec<NodeId>,
-    /// After a restore from a backup: all members with lower ids are given up too.
+    /// All members with an id below this one are given up too. A restore from a backup sets this id.
     given_up_below: NodeId,
     /// Why the member is quarantined, for example because its log is damaged. `None` if it is undamaged.
     quarantine: Option<String>,
@@ -40,6 +41,7 @@ struct Member {
 impl Member {
     /// Returns whether the member has all data shards and the root shard.
     fn has_all_shards(&self) -> bool {
+        // `>`, because `DATA_SHARDS` does not count the root shard.
         self.shards.len() > DATA_SHARDS as usize
     }
 }
@@ -94,8 +96,8 @@ pub(crate) fn recover(data: &[PathBuf], output: OutputFormat) -> Result<()> {
 /// Recovers from several members. Each shard that has no majority among `survivors` continues on a single one of them.
 async fn recover_each_shard(context: &Context, survivors: &[&Member], output: OutputFormat) -> Result<()> {
     let files = survivors.iter().map(|member| open_files(&member.data_directory)).collect::<Result<_>>()?;
-    let recovered = recover_shards(context, files).await.context("the recovery is unfinished: run it again")?;
-    ensure!(!recovered.alone.is_empty(), "a majority of each shard is here: just start");
+    let recovered = recover_shards(context, files).await.context("recovery is unfinished: repeat the command")?;
+    ensure!(!recovered.alone.is_empty(), "a majority of each shard is here: just start the nodes, without recovery");
     let (mut lines, mut text) = (Vec::new(), String::new());
     for (node, shards) in &recovered.alone {
         lines.extend(shards.iter().map(|shard| ShardLine::new(*node, shard)));
@@ -117,7 +119,7 @@ pub(super) fn open_files(data_directory: &Path) -> Result<MemberFiles> {
 fn describe_shard(shard: &RecoveredShard) -> String {
     let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
     format!(
-        "  shard {}: changes up to log entry {} are kept; later ones that only member {} had stored are lost\n",
+        "  shard {}: changes up to log entry {} are kept; later changes are lost if only member {} had them\n",
         shard.shard,
         shard.last,
         lost.join(" and ")
@@ -192,8 +194,8 @@ fn not_given_up(members: &[Member]) -> Vec<&Member> {
     members.iter().filter(|member| member.node >= first && !given_up.contains(&member.node)).collect()
 }
 
-/// Decides whether the recovery must combine the shards of several members. If so, returns the undamaged members, or
-/// fails if some shard is on none of them. Returns `None` if [`survivor`] is to choose a single member instead.
+/// Decides whether the recovery must combine the shards of several members. If so, returns the undamaged members, and
+/// fails if some shard is on none of them. Otherwise returns `None`, and [`survivor`] then chooses a single member.
 fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
     let mut present = not_given_up(members);
     if present.is_empty() || (present.iter().any(|member| member.has_all_shards()) && !should_combine(&present)) {
@@ -216,8 +218,9 @@ fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
     Ok(Some(present))
 }
 
-/// Returns whether several undamaged members together have all shards, while at most one of them has all shards by
-/// itself. Even a member that has all shards must not continue alone, because the others may have newer changes.
+/// Returns whether to combine the shards of the undamaged members. That is useful even if one member has all shards,
+/// because the others might have newer changes. All three conditions must hold: At least two undamaged members have
+/// shards. Together they have all shards. At most one of them has all shards by itself.
 fn should_combine(present: &[&Member]) -> bool {
     let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
     let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();
@@ -234,7 +237,7 @@ fn survivor(members: &[Member]) -> Result<&Member> {
     let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
     match (usable.as_slice(), candidates.as_slice()) {
         ([one], _) if one.shards.iter().all(|shard| copies(shard) >= 2) => {
-            bail!("two members of each shard are here, a majority: just start")
+            bail!("two members of each shard are here, a majority: just start, no recovery is needed")
         }
         ([one], _) | ([], [one]) => Ok(*one),
         ([], []) => {
@@ -251,8 +254,8 @@ fn survivor(members: &[Member]) -> Result<&Member> {
                  --data:{list}"
             )
         }
-        ([_, _], _) => bail!("two of three members are here, a majority: just start"),
-        (_, _) => bail!("all members are here: just start"),
+        ([_, _], _) => bail!("two of three members are here, a majority: just start, no recovery is needed"),
+        (_, _) => bail!("all members are here: just start, no recovery is needed"),
     }
 }
 

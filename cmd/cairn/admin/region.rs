@@ -75,8 +75,8 @@ pub(super) fn command() -> Command {
         .subcommands(super::failover::commands())
 }
 
-/// Returns a command in which `--endpoint` is a URL at which one region reaches the other. In other commands that flag
-/// names the admin listener, so here the admin listener's flag is renamed to `--admin-endpoint`.
+/// Returns a command with a special `--endpoint`: the URL at which one region reaches the other. In other commands,
+/// `--endpoint` is the URL of the admin listener. Here, that URL is given with `--admin-endpoint`.
 fn with_endpoints(name: &'static str, about: &'static str, help: &'static str) -> Command {
     let urls = Arg::new("link-endpoint").long("endpoint").value_name("URL").action(ArgAction::Append).help(help);
     let ca = Arg::new("ca")

@@ -1,4 +1,5 @@
-//! The commands of `cairn admin replication`.
+//! The commands of `cairn admin replication`. A *route* is the replication from one source bucket to one destination
+//! bucket.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -52,7 +53,7 @@ pub(super) fn command() -> Command {
         bucket_argument().required(true),
         Arg::new("region").long("from").value_name("REGION").required(true).help("the linked region"),
         other().help("name of the bucket in that region [default: the same name]"),
-        flag("revoke", "take the consent back, and end the failover. Rules stay, unless the region created the bucket"),
+        flag("revoke", "undo `accept`, and end the failover. Rules stay, unless that region created the bucket"),
     ]);
     let verify = of_routes("verify", "Compares a bucket with its replicas, and exits with status 1 if they differ")
         .args([
@@ -69,7 +70,10 @@ pub(super) fn command() -> Command {
         .subcommand(of_routes("failures", "Lists the versions that were set aside, with the reason"))
         .subcommand(of_routes("pause", "Stops sending. Changes are still recorded, and are sent after `resume`"))
         .subcommand(of_routes("resume", "Sends again after `pause`"))
-        .subcommand(of_routes("resync", "Compares and mends the destination in the background"))
+        .subcommand(of_routes(
+            "resync",
+            "Compares the bucket with its destination, and repairs the destination, in the background",
+        ))
         .subcommand(of_routes("disable", "Removes the rules of this bucket. The destination keeps its replicas"))
 }
 
@@ -99,7 +103,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             let options = ComparisonOptions { deep: matches.get_flag("deep"), repair: matches.get_flag("repair") };
             let verified = verify(client, routes, options)?;
             output.print(&verified, verified_text)?;
-            return if verified.equal { Ok(()) } else { bail!("the two sides are not equal") };
+            return if verified.equal { Ok(()) } else { bail!("the bucket and its replicas differ") };
         }
         "failures" => return output.print(&all_failures(client, &routes)?, failures_text),
         "pause" => RouteAction::Pause,
@@ -252,8 +256,9 @@ fn verify(client: &SignedClient, routes: RouteChoice, options: ComparisonOptions
     Ok(Verified { equal, directions, identities })
 }
 
-/// Compares the source and the destination of one direction of replication, with one request for each step. Returns
-/// `None` if no rule replicates in this direction.
+/// Compares the source and the destination of one direction of replication. Each request compares a portion of the
+/// versions, and returns the progress from which the next request continues. Returns `None` if no rule replicates in
+/// this direction.
 fn compare(client: &SignedClient, direction: &Direction, options: ComparisonOptions) -> Result<Option<Tally>> {
     let (mut progress, mut differences) = (Progress::default(), Vec::new());
     while !progress.is_done {
@@ -300,6 +305,7 @@ fn direction_text(VerifiedDirection { direction, tally, left_out }: &VerifiedDir
     if !tally.differences.is_empty() {
         text += &table(["KEY", "VERSION", "FINDING", ""], &tally.differences.iter().map(row).collect::<Vec<_>>());
     }
+    // The server lists only the first differences, but counts all. Say how many are missing from the table.
     match unequal.saturating_add(tally.noted).saturating_sub(tally.differences.len() as u64) {
         0 => text,
         unnamed => format!("{text}and {unnamed} more\n"),

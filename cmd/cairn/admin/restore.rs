@@ -2,8 +2,9 @@
 //!
 //! # Crash
 //! The member is built in the folder `restoring`, and is moved into place only after the whole backup has been read
-//! without errors. After a crash, run the command again. Until then, a process refuses to start an empty member in that
-//! directory. If the member from before the restore starts there again, it deletes `restoring`.
+//! without errors. After a crash, run the command again. While `restoring` exists, Cairn refuses to create a new, empty
+//! member in that data directory. If the directory still holds the old member, that member can still start. It deletes
+//! `restoring` when it starts.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -55,7 +56,7 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         let (target, member) = choose_target(&context, &header, data, matches.get_one("name")).await?;
         std::fs::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
         let folder = File::open(&target)?;
-        folder.try_lock().with_context(|| format!("is another restore working in {}?", target.display()))?;
+        folder.try_lock().with_context(|| format!("cannot lock {}: is another restore running?", target.display()))?;
         if let Some(old) = old_members(&header, data).await?.first().filter(|_| !matches.get_flag("replace")) {
             bail!(
                 "{} still has metadata. `cairn admin metadata recover` can continue from it, and loses less. To use \
@@ -68,8 +69,9 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         for old in old_members(&header, data).await?.iter().chain([&target]) {
             directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
         }
-        // The stored list of removed nodes belongs to the old metadata, and may contain the restored node's own name.
-        // The node would pass that list on at its start, and all other processes would then refuse the node.
+        // Delete the directory's list of removed nodes. The list belongs to the old metadata, and might contain the
+        // restored node's own name. When the node starts, it would send that list to the other processes, and they
+        // would then refuse the node.
         directories::forget_removed(&target)?;
         // Move `METADATA` last. It holds the member's identity file, and the member counts as present as soon as that
         // file is there.
@@ -163,8 +165,9 @@ async fn build(
         Ok(restore.finish(context, member).await?)
     }
     .await;
-    // Clean up after a failure, unless an earlier restore was interrupted. That restore may have moved only half of its
-    // files, so the folder must stay: it keeps a process from starting with an empty member.
+    // After a failure, delete the folder `restoring`, unless it comes from an earlier, interrupted restore. That
+    // restore might have moved only half of its files into place. The folder must then stay, because it prevents Cairn
+    // from creating an empty member here.
     if built.is_err() && !was_interrupted {
         let _ = std::fs::remove_dir_all(&staging);
     }

@@ -1,7 +1,7 @@
 //! `cairn admin root-key`: gives the root account a new key pair when the old one is lost.
 //!
-//! The command requires only the cluster key, not an access key. That is safe: anyone with the cluster key and access
-//! to the metadata could decrypt every secret anyway.
+//! The command requires only the cluster key, not an access key. That is safe: anyone who has the cluster key and can
+//! read the metadata could decrypt every secret anyway.
 
 use std::time::Duration;
 
@@ -77,6 +77,8 @@ fn is_offline(matches: &ArgMatches) -> Result<bool> {
     }
 }
 
+/// Checks the cluster key, and adds `pair` to the root account. Returns the ids of the old access keys that had to be
+/// retired to make room.
 async fn give(
     context: &Context,
     client: &MetadataClient,

@@ -76,6 +76,7 @@ impl SignedClient {
         let request = UnsignedRequest { method, path, query: None };
         let payload = PayloadMode::Signed(Sha256::digest(body).into());
         signer.sign_headers(request, &mut headers, payload, self.clock.wall()).context("cannot sign the request")?;
+        // The signature covers `host`, but `exchange` sends that header itself.
         headers.remove("host");
         let text = |value: &HeaderValue| {
             value.to_str().map(str::to_owned).context("a header contains characters that are not text")

@@ -1,4 +1,4 @@
-//! Turns the status page into the metrics of the whole cluster.
+//! Turns the status page (the data behind `cairn admin status`) into Prometheus metrics for the whole cluster.
 //!
 //! The samples are made from scratch each time, so that a removed node or disk leaves no metrics behind. If a value is
 //! unknown, its sample is omitted; `cairn_problems{kind="unknown"}` signals that data is missing.
@@ -79,8 +79,8 @@ fn add_disk(disk: &DiskLine, out: &mut Samples) {
 }
 
 fn add_shard(shard: &ShardLine, out: &mut Samples) {
-    // `shard.leader` alone is not enough. A shard that has lost its majority holds no election, so its remaining
-    // members still report the last leader.
+    // `shard.leader` alone is not enough. When a shard has lost its majority, its remaining members still report the
+    // last leader, because no election takes place.
     let working = || shard.members.iter().filter(|member| member.failure.is_none());
     let has_majority = 2 * working().count() > shard.members.len();
     let has_leader = has_majority && working().any(|member| Some(member.node) == shard.leader);

@@ -1,4 +1,5 @@
-//! The page that shows how much data is at risk, and the progress of rebuilding it.
+//! The JSON document behind `cairn admin heal status`. It shows how much data is at risk, and the progress of
+//! rebuilding it.
 
 use std::collections::BTreeMap;
 
@@ -20,11 +21,13 @@ pub(crate) struct HealPage {
     pub(crate) can_lose: Option<BTreeMap<u8, u64>>,
     /// Shards that did not answer.
     pub(crate) silent_shards: Vec<u32>,
+    /// Number of all shards.
     pub(crate) shards: u64,
-    /// The lowest number of live voters in any shard. `None` if unknown.
+    /// The lowest number of live voting members in any shard. `None` if unknown.
     pub(crate) fewest_voters: Option<u64>,
     /// Whether a shard has too few voters and is waiting for a free metadata node to become its new voter.
     pub(crate) awaits_voter: bool,
+    /// Number of places (positions in placement groups) whose data still has to be copied or rebuilt.
     pub(crate) places_not_whole: u64,
     pub(crate) rebuilt_bytes: u64,
     pub(crate) left_bytes: u64,
@@ -43,9 +46,9 @@ pub(crate) struct DiskSummary {
     pub(crate) node: u64,
     pub(crate) node_name: String,
     pub(crate) directory: String,
-    /// `active`, `draining`, `fenced` or `removed`.
+    /// `active`, `draining` (being emptied), `fenced` (only serves reads, after a failed write) or `removed`.
     pub(crate) state: String,
-    /// Minutes since the disk went missing. `None` if the disk is not missing.
+    /// How many minutes the disk has been missing. `None` if the disk is not missing.
     pub(crate) missing_minutes: Option<u64>,
     pub(crate) takes_writes: bool,
     pub(crate) capacity_bytes: u64,
@@ -71,10 +74,11 @@ pub(crate) struct NodeSummary {
     pub(crate) held_minutes: Option<u64>,
 }
 
+/// A blob that cannot be rebuilt.
 #[derive(Serialize, Deserialize, Debug)]
 pub(crate) struct StuckLine {
-    /// The bucket of the object that the blob belongs to. This server always sets `bucket` and `key`. It need not hide
-    /// them, because only administrators and operators may read this page.
+    /// The bucket of the object that the blob belongs to. This server always sets `bucket` and `key`. They need not be
+    /// hidden, because nobody except administrators and operators can read this page.
     pub(crate) bucket: Option<String>,
     pub(crate) key: Option<String>,
     /// The object's version id. `None` for a part of an open upload, and for an object that was renamed.
@@ -169,7 +173,8 @@ fn minutes(since: UnixMillis, now: UnixMillis) -> u64 {
 fn notice(notice: &Notice) -> String {
     match notice {
         Notice::TooManyMissing(missing) => format!(
-            "{} of {} disks are missing: nothing is rebuilt until some are back. Look for a failed switch or power line",
+            "{} of {} disks are missing: nothing is rebuilt until some are back. Look for a failed switch or \
+             power line",
             missing.missing, missing.disks
         ),
         Notice::DomainNeeded(needed) => {
@@ -179,22 +184,23 @@ fn notice(notice: &Notice) -> String {
                 FailureDomain::Zone => ("zones", "a disk in another zone"),
             };
             format!(
-                "{} needs {} {domains}, and {} can take data: add {addition}, or bring the missing disks back",
+                "geometry {} needs {} {domains}, but only {} can take data: add {addition}, or bring the missing \
+                 disks back",
                 needed.geometry,
                 needed.geometry.fragments(),
                 needed.usable
             )
         }
         Notice::RoomNeeded(needed) => format!(
-            "{} must move, and the disks that may take it have room for {}: add a disk, or delete objects",
+            "{} of data must move, but the eligible disks have room for only {}: add a disk, or delete objects",
             size_text(needed.needed_bytes),
             size_text(needed.free_bytes)
         ),
         Notice::VoterNeeded(needed) => {
             let advice = if needed.is_coming {
-                "another metadata node takes over if the missing one stays away"
+                "another metadata node takes over if the missing member does not return"
             } else {
-                "bring the missing one back, or add a metadata node"
+                "bring the missing member back, or add a metadata node"
             };
             format!("shard {} has only {} live metadata members: {advice}", needed.shard, needed.voters)
         }

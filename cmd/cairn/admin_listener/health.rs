@@ -1,7 +1,7 @@
 //! Answers the health checks of load balancers, Kubernetes and scripts. If a check fails, the body gives the reason.
 //!
-//! Anybody may send these checks, so they must be cheap. Checks of this process are answered from memory. A check of
-//! the cluster needs a survey, which asks every node for its state. All callers share the result of one survey.
+//! These checks need no authentication, so they must be cheap. Checks of this process are answered from memory. A check
+//! of the cluster needs a survey, which asks every node for its state. All callers share the result of one survey.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::status::{ClusterVerdict, StatusSource, SurveyCache};
 
-/// Time for which the result of a survey is used.
+/// How long the result of a survey is cached.
 const VERDICT_AGE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,15 +30,15 @@ pub(crate) enum HealthCheck {
     Ready,
     /// The cluster accepts writes.
     Cluster,
-    /// This node may stop now.
+    /// Like `Cluster`, and it is also safe to stop this node now.
     Maintenance,
 }
 
 impl HealthCheck {
-    /// Returns the check that a request to the admin port asks for.
+    /// Returns the check that `uri` names, if any.
     pub(super) fn of(uri: &Uri) -> Option<Self> {
-        // Anything but `maintenance=false` selects `Maintenance`. Otherwise a typing error would select the weaker
-        // check `Cluster`, which may pass although the node must not stop.
+        // Any parameter that starts with `maintenance` selects `Maintenance`, except `maintenance=false`. Otherwise a
+        // typing error would select the weaker check `Cluster`, which can pass even when it is unsafe to stop the node.
         let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
         match uri.path().strip_prefix("/health/")? {
             "live" => Some(Self::Live),
@@ -86,7 +86,7 @@ impl Readiness {
         self.0.metadata.get_or_init(|| client);
     }
 
-    /// Sets the node for which [`HealthCheck::Maintenance`] checks whether it may stop.
+    /// Sets this process's node id. [`HealthCheck::Maintenance`] checks whether it is safe to stop that node.
     pub(crate) fn set_node(&self, node: NodeId) {
         *self.0.node.lock() = Some(node);
     }
@@ -104,7 +104,7 @@ impl Readiness {
             HealthCheck::Ready => unavailable(self.why_not_ready()),
             HealthCheck::Cluster => self.survey(&self.0.writes, None).await,
             HealthCheck::Maintenance if node.is_none() => {
-                unavailable(Some("the node has yet to join a cluster".to_owned()))
+                unavailable(Some("the node has not joined a cluster yet".to_owned()))
             }
             HealthCheck::Maintenance => self.survey(&self.0.maintenance, node).await,
         };
@@ -119,16 +119,18 @@ impl Readiness {
         if self.0.metadata.get().is_some_and(MetadataClient::is_root_leaderless) {
             return Some("the metadata does not answer: more than half of its members must run".to_owned());
         }
-        (!self.0.started.load(Ordering::SeqCst)).then(|| "the process starts or stops".to_owned())
+        (!self.0.started.load(Ordering::SeqCst)).then(|| "the process is starting or stopping".to_owned())
     }
 
     fn why_not_ready(&self) -> Option<String> {
-        // Read `started` first and the obstacle second, because roles set them in the opposite order. Otherwise this
-        // call could see `started`, miss the obstacle, and wrongly report the process as ready.
+        // A starting process sets its obstacle first, and `started` second. Read them in the opposite order. Otherwise
+        // this call could find no obstacle yet, then find `started` set, and wrongly report the process as ready.
         let not_serving = self.why_not_serving();
         self.0.obstacle.lock().as_ref().and_then(|obstacle| obstacle()).or(not_serving)
     }
 
+    /// Checks whether the cluster accepts writes, using a recent result from `cache` if there is one. If `leaving` is
+    /// set, also checks whether it is safe to stop that node.
     async fn survey(&self, cache: &SurveyCache<ClusterVerdict>, leaving: Option<NodeId>) -> ClusterVerdict {
         if let Some(reason) = self.why_not_serving() {
             return ClusterVerdict::Unavailable(reason);
@@ -136,7 +138,7 @@ impl Readiness {
         let (context, source) = self.0.cluster.get().expect("a started process has an admin listener");
         let source = Arc::clone(source);
         let verdict = cache.get(context, VERDICT_AGE_MAX, async move { source.verdict(leaving).await }).await;
-        verdict.unwrap_or_else(|| ClusterVerdict::Unavailable("the process stops".to_owned()))
+        verdict.unwrap_or_else(|| ClusterVerdict::Unavailable("the process is stopping".to_owned()))
     }
 }
 

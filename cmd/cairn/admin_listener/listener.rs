@@ -1,8 +1,8 @@
-//! The admin listener: health checks, metrics, status and the admin API.
+//! The HTTP server on the admin port of every process. It serves health checks, metrics, status and the admin API.
 //!
-//! Only the health checks and the metrics need no authentication. All other requests need an administrator's signature
-//! or an operator's certificate. This is so even on 127.0.0.1, because web pages in an operator's browser can send
-//! requests to this port too.
+//! The health checks and the metrics are open to everybody. All other requests need an administrator's signature or an
+//! operator's certificate. This is so even on 127.0.0.1, because web pages in an operator's browser can send requests
+//! to this port too.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -25,7 +25,8 @@ use super::status::{StatusPage, StatusSource};
 use crate::config::Common;
 use crate::telemetry;
 
-/// An admin operation that involves more than the catalog, such as garbage collection. Takes and returns JSON.
+/// An admin operation that does more than read or change the metadata, such as garbage collection. Takes and returns
+/// JSON.
 pub(crate) type Job = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<serde_json::Value>> + Send + Sync>;
 
 pub(crate) struct AdminListener {
@@ -38,7 +39,8 @@ pub(crate) struct AdminListener {
 }
 
 impl AdminListener {
-    /// Reads the port's certificates and binds its address. Roles do this before they change anything on disk.
+    /// Reads the port's certificates and binds its address. A starting process does this before it changes anything on
+    /// disk, so that a wrong setting leaves no trace.
     pub(crate) async fn bind(
         context: &Context,
         common: &Common,
@@ -168,8 +170,8 @@ struct StatusPages {
 }
 
 impl StatusPages {
-    /// Answers with a page whose scan began after this call did. So all requests that arrive during one scan wait for
-    /// the next scan, and share its page.
+    /// Answers with a fresh page: its scan starts later than this call. So if several requests arrive during one scan,
+    /// they all wait for the next scan and share its page.
     async fn answer(&self) -> Response<Bytes> {
         let asked = self.clock.now();
         let mut last = self.last.lock().await;

@@ -1,4 +1,5 @@
-//! The admin listener that every process has, and the pages that it serves. The commands in `admin` read these pages.
+//! The HTTP server on the admin port of every process, and the pages (JSON documents and metrics) that it serves. The
+//! commands in `admin` read these pages.
 
 mod exposition;
 mod heal_page;

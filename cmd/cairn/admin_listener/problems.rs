@@ -1,7 +1,7 @@
 //! Lists everything on the status page that an operator must act on.
 //!
-//! `cairn admin status` prints this list, `--check` fails if the list is not empty, and `/metrics` counts its entries.
-//! So an alert never fires for something that the command does not show.
+//! `cairn admin status` prints this list, `cairn admin status --check` fails if the list is not empty, and the metric
+//! `cairn_problems` counts its entries. So when that metric triggers an alert, the command shows the cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +22,7 @@ pub(crate) enum ProblemKind {
     DiskDown,
     /// The disk is not there, or it cannot be read.
     DiskMissing,
+    /// The disk has failed a write or a sync, and now only serves reads.
     DiskFenced,
     DiskFull,
     ShardWithoutLeader,

@@ -1,4 +1,4 @@
-//! The status page of a cluster.
+//! The status page of a cluster: the JSON document that `cairn admin status` fetches and prints.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,8 @@ pub(crate) trait StatusSource: Send + Sync + 'static {
     /// Returns the healer's summary.
     async fn heal(&self) -> Result<HealPage, MetadataError>;
 
-    /// Surveys all nodes to find out whether the cluster accepts writes. If `leaving` is set, also checks whether that
-    /// node may stop now.
+    /// Surveys all nodes to find out whether the cluster accepts writes. If `leaving` is set, also checks whether it is
+    /// safe to stop that node now.
     async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict;
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct StatusPage {
     pub(crate) nodes: Vec<NodeLine>,
     pub(crate) disks: Vec<DiskLine>,
     pub(crate) shards: Vec<ShardLine>,
-    /// The numbers of placement groups. `None` while the cluster map cannot be read.
+    /// How many placement groups exist, and how many are impaired. `None` while the cluster map cannot be read.
     pub(crate) groups: Option<GroupCounts>,
     /// The exact number of versions and parts whose rows list a fragment as missing.
     pub(crate) degraded_versions: Option<u64>,
@@ -79,7 +79,7 @@ pub(crate) struct DiskLine {
     /// `active`, `fenced` (only serves reads) or `draining`; `failed` if the disk cannot be read; `missing` if its node
     /// has started without it; `down` if its node does not answer.
     pub(crate) state: String,
-    /// The directory where the disk was mounted last.
+    /// The directory where the disk was most recently mounted.
     pub(crate) directory: String,
     /// Size of the device.
     pub(crate) capacity_bytes: u64,
@@ -99,7 +99,7 @@ pub(crate) struct DiskLine {
 #[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]
 pub(crate) struct GroupCounts {
     pub(crate) all: u64,
-    /// Groups with a disk that is down or gone. Their objects stay readable, with less redundancy.
+    /// Number of groups with a disk that is down or gone. Their objects have less redundancy.
     pub(crate) impaired: u64,
 }
 
@@ -116,8 +116,8 @@ pub(crate) struct MemberLine {
     pub(crate) node: u64,
     /// Number of log entries by which the member lags behind the leader. `None` if the shard has no leader.
     pub(crate) lag_entries: Option<u64>,
-    /// Why the member has failed; `None` if it is healthy. A failed member still counts when the size of a majority is
-    /// calculated.
+    /// Why the member has failed; `None` if it is healthy. A failed member still counts as a member. So if one of three
+    /// members has failed, the other two are both needed for a majority.
     #[serde(default)]
     pub(crate) failure: Option<String>,
     /// Whether the member is still starting, or lags many log entries behind its leader. If so, its node fails the
@@ -135,7 +135,7 @@ pub(crate) struct UpgradeLine {
 }
 
 /// Lets callers share the result of one survey, which asks every node for its state. A survey is expensive, and anybody
-/// may request the health checks and metrics that need one.
+/// can trigger one by requesting a health check or the metrics.
 ///
 /// Holds the last result and its time. The lock is held during a survey, so concurrent callers share that survey.
 pub(super) struct SurveyCache<T>(Arc<Mutex<Option<(Instant, T)>>>);

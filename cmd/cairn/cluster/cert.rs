@@ -176,9 +176,10 @@ fn revoke(matches: &ArgMatches) -> Result<()> {
     };
     let mut chosen = directory.as_ref().map(CertificateDirectory::issued).transpose()?.unwrap_or_default();
     chosen.retain(|facts| serial == Some(&facts.serial) || names.iter().any(|name| name == facts.identity.name()));
-    // The directory may belong to another authority that has issued the same names. Revoking its certificates would
-    // leave the cluster's own ones valid. The check is skipped for a `--serial` that the directory does not list,
-    // because nothing is then taken from the directory.
+    // Make sure that `--dir` belongs to this cluster. Another cluster's directory might have certificates with the same
+    // names. The command would revoke those and report success, while this cluster's certificates stay valid. The check
+    // is skipped if `--serial` names a certificate that is not in the directory, because the command then ignores the
+    // directory.
     if let Some(directory) = directory.as_ref().filter(|_| serial.is_none() || !chosen.is_empty()) {
         ensure!(
             directory.is_trusted_by(operator_folder(matches))?,
@@ -212,11 +213,12 @@ fn revoke(matches: &ArgMatches) -> Result<()> {
 /// has stored the revocation anyway.
 fn note_for_operator(matches: &ArgMatches, serial: &Serial) {
     if let Err(error) = directories::keep_revocations(operator_folder(matches), &[serial.clone()].into()) {
-        eprintln!("the revocation is not noted beside your certificate: {error:#}");
+        eprintln!("the revocation works, but cannot be recorded in the operator's folder: {error:#}");
     }
 }
 
-/// Sends every revocation in the operator's file `revoked` to the cluster again. A recovery may have lost some of them.
+/// Sends every revocation in the operator's file `revoked` to the cluster again. `cairn admin metadata recover` might
+/// have lost some of them.
 fn revoke_again(matches: &ArgMatches) -> Result<()> {
     let folder = operator_folder(matches);
     let noted = directories::known_refusals(folder)?.revoked;
@@ -258,7 +260,8 @@ async fn submit_revocation(
 fn refused(matches: &ArgMatches) -> Result<()> {
     let peers = with_cluster(matches, async |client, deadline| {
         let mut refusals = known_peers(&register::roster(client, deadline).await?).refusals;
-        // Also ask each metadata node. After a recovery, a node may know of revocations that the root shard has lost.
+        // Also ask each metadata node. After `cairn admin metadata recover`, a node might know of revocations that the
+        // root shard has lost.
         for (_, status) in client.status(cairn_runtime::Context::current().clock.now() + STATUS_WAIT_MAX).await {
             refusals.revoked.extend(status.unwrap_or_default().refusals().revoked);
         }
@@ -269,8 +272,8 @@ fn refused(matches: &ArgMatches) -> Result<()> {
     Ok(())
 }
 
-/// Allows the name of a removed node to be used again. To do so, registers a placeholder node with this name and no
-/// address. The next empty node that starts with this name takes over the placeholder.
+/// Allows the name of a removed node to be used again. For this, the function registers a placeholder node with this
+/// name and no address. The next empty node that starts with this name takes over the placeholder.
 fn readmit(matches: &ArgMatches) -> Result<()> {
     with_cluster(matches, async |client, deadline| {
         let removed = known_peers(&register::roster(client, deadline).await?).refusals.removed;

@@ -1,7 +1,7 @@
 //! The directory in which `cairn cluster cert` keeps a certificate authority and its certificates.
 //!
 //! ```text
-//! ca/current.pem          key and certificate of the authority that issues
+//! ca/current.pem          key and certificate of the authority that signs new certificates
 //! ca/next.pem             during a rotation: the new authority, trusted but still unused
 //! ca/previous.pem         during a rotation: the old authority, still trusted
 //! ca/issued/SERIAL.crt    every certificate ever issued; renamed to SERIAL.revoked when revoked
@@ -32,8 +32,8 @@ const ISSUED: &str = "ca/issued";
 /// Name of the first operator's certificate.
 pub(super) const OPERATOR: &str = "operator";
 
-/// Default lifetime of a certificate: five years. It is long because certificates that were made together expire
-/// together, and their expiry would stop the whole cluster.
+/// Default lifetime of a certificate: five years. It is long because the certificates of a cluster usually all expire
+/// on the same day, and the whole cluster then stops.
 pub(crate) const LIFETIME_DEFAULT: Duration = Duration::from_secs(5 * 365 * 86_400);
 
 pub(super) struct CertificateDirectory {
@@ -66,12 +66,12 @@ impl CertificateDirectory {
         Ok(Self { path: path.to_owned(), _lock: lock.with_context(|| format!("cannot lock {}", path.display()))? })
     }
 
-    /// Returns the folder with the three files of a process or an operator.
+    /// Returns the folder with `tls.crt`, `tls.key` and `ca.crt` of a process or an operator.
     pub(super) fn folder_of(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// Returns the certificate in the folder of this name, if there is one.
+    /// Returns the certificate in the folder `name`, if there is one.
     pub(super) fn current(&self, name: &str) -> Result<Option<CertificateFacts>> {
         let path = self.folder_of(name).join(CERTIFICATE_FILE);
         path.try_exists()?.then(|| read_facts(&path)).transpose()
@@ -138,7 +138,7 @@ impl CertificateDirectory {
         Ok(())
     }
 
-    /// Makes a new private key and certificate, and writes them to the folder of the name in `order`.
+    /// Makes a new private key and certificate, and writes them to the folder that is named after `order.identity`.
     pub(super) fn issue(&self, order: &CertificateOrder) -> Result<CertificateFacts> {
         ensure!(order.identity.name() != "ca", "the name ca is reserved for the folder of the authority");
         let issued = self.authority(CURRENT)?.issue(order).context("cannot issue the certificate")?;
@@ -158,7 +158,8 @@ impl CertificateDirectory {
         self.issue(&CertificateOrder { identity: old.identity, hosts: old.hosts, lifetime })
     }
 
-    /// First step of a rotation: makes a new authority, and adds it to every `ca.crt`.
+    /// Begins a rotation, which replaces the authority in three steps. This step makes a new authority, and adds it to
+    /// every `ca.crt`.
     pub(super) fn begin_rotation(&self) -> Result<()> {
         ensure!(!self.has(PREVIOUS), "a rotation is under way: go on with `rotate reissue` or `rotate finish`");
         if !self.has(NEXT) {
@@ -192,6 +193,7 @@ impl CertificateDirectory {
         self.delete(PREVIOUS)
     }
 
+    /// Writes `authorities` to the `ca.crt` in the folder of each certificate that is in use.
     fn distribute(&self, authorities: &str) -> Result<()> {
         let path = |facts: &CertificateFacts| self.folder_of(facts.identity.name()).join(AUTHORITIES_FILE);
         self.in_use()?.iter().try_for_each(|facts| write_private(&path(facts), authorities))

@@ -62,8 +62,8 @@ impl Contacts {
         Trust::open(context, &self.certificates, Role::Operator)
     }
 
-    /// Returns a client of the metadata nodes. Fails at once if every reachable node refuses our certificate, or has a
-    /// certificate that we refuse.
+    /// Returns a client of the metadata nodes. Fails at once if the connections to all reachable nodes fail because of
+    /// a certificate, whether ours or the node's.
     pub(crate) async fn client(&self, context: &Context) -> Result<MetadataClient> {
         let trust = self.trust(context)?;
         self.check_certificates(context, &trust).await?;
@@ -72,8 +72,9 @@ impl Contacts {
         Ok(MetadataClient::new(context.clone(), directory))
     }
 
-    /// Like `trust`, but first asks the metadata nodes for the revoked certificates and removed nodes, so that the
-    /// result refuses them too. Works without a leader. Asks nobody if no metadata addresses were given.
+    /// Like `trust`, but first asks the metadata nodes which certificates are revoked and which nodes are removed. The
+    /// returned `Trust` refuses such peers. Works even if the root shard has no leader. Without metadata addresses, it
+    /// behaves exactly like `trust`.
     pub(crate) async fn informed_trust(&self, context: &Context) -> Result<Trust> {
         let trust = self.trust(context)?;
         if !self.metadata.is_empty() && !Survey::new(context, trust.clone()).learn_refusals(&self.addresses()?).await {
@@ -86,8 +87,8 @@ impl Contacts {
         Ok(trust)
     }
 
-    /// Fails if no metadata node answers normally and at least one call is refused, usually because of a certificate.
-    /// Nodes that cannot be reached are ignored.
+    /// Calls the metadata nodes. Fails if the calls to all reachable nodes are refused, which usually means a problem
+    /// with a certificate. Succeeds if no node can be reached at all.
     async fn check_certificates(&self, context: &Context, trust: &Trust) -> Result<()> {
         let (transport, mut refusals) = (trust.metadata_transport(), Vec::new());
         for address in self.addresses()? {

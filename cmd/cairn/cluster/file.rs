@@ -1,5 +1,6 @@
 //! The file `cluster.json`, which lists the processes of a cluster on this machine.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -26,8 +27,8 @@ pub(crate) struct ProcessEntry {
     /// Role and number, such as `storage-1`.
     pub(crate) name: String,
     pub(crate) role: String,
-    /// The S3 address of a gateway. The admin address of a replicator. For other roles, the address for requests from
-    /// other nodes.
+    /// The main address of the process. For a gateway, this is its S3 address, and for a replicator its admin address.
+    /// For other roles, it is the address for requests from other nodes.
     pub(crate) address: String,
     pub(crate) admin_address: String,
     pub(crate) pid: Option<u32>,
@@ -48,7 +49,7 @@ pub(crate) struct ProcessId {
 }
 
 impl ProcessEntry {
-    /// Returns the process that was started last for this entry. It may have ended.
+    /// Returns the most recent process of this entry. The process might have ended.
     pub(crate) fn process(&self) -> Option<ProcessId> {
         Some(ProcessId { pid: self.pid?, started: self.started? })
     }
@@ -86,6 +87,12 @@ impl ClusterFile {
 
     pub(crate) fn contacts(&self) -> Contacts {
         Contacts { metadata: self.addresses("metadata"), certificates: self.operator_certificates.clone() }
+    }
+
+    /// Returns the port that was chosen first when the cluster was made.
+    pub(crate) fn first_port(&self) -> Option<u16> {
+        let address: SocketAddr = self.processes.first()?.admin_address.parse().ok()?;
+        Some(address.port())
     }
 
     pub(crate) fn addresses(&self, role: &str) -> Vec<String> {

@@ -31,7 +31,8 @@ use crate::{register, root_key};
 /// until the cluster is complete.
 const UNFINISHED_FOLDER: &str = ".cairn-init";
 
-/// Longest wait for metadata nodes that are not up yet. Storage nodes and gateways wait as long for their cluster.
+/// Longest wait for metadata nodes that are not up yet. Storage nodes and gateways have the same limit when they wait
+/// for their cluster.
 const NODES_WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// Time limit for `cluster init` after all metadata nodes have answered, and for `cluster grow`.
@@ -114,7 +115,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
 }
 
 /// Returns the root key pair that an earlier attempt left in `folder`, or generates one. A new pair is written to
-/// `folder` before the cluster gets it, so that a crash cannot lose it.
+/// `folder` first, and given to the cluster later. So a crash cannot lose the pair.
 fn find_or_generate_pair(folder: &Path) -> Result<RootPair> {
     if let Some(pair) = credentials::read(folder)? {
         return Ok(pair);
@@ -150,9 +151,9 @@ pub(crate) enum Initialised {
 
 /// Creates a cluster from waiting metadata nodes, or completes an interrupted setup.
 ///
-/// First waits until every node answers. If a node already has an id, an earlier attempt has begun, and its cluster id
-/// is used again. If that cluster is already complete, nothing is changed, and the result says whether it has the root
-/// key pair of `request`.
+/// First waits until every node answers. If a node already has an id, there was an earlier attempt. The cluster id of
+/// that attempt is then used again. If that cluster is already complete, nothing is changed, and the result says
+/// whether it has the root key pair of `request`.
 pub(crate) fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     let key = request.cluster_key.read(&roles::entropy())?;
     roles::run_client(async |context| {
@@ -215,8 +216,8 @@ async fn answer(
     }
 }
 
-/// Fails if the DNS name in `address` resolves to several metadata nodes. The cluster would be made with only one of
-/// them. `first` is the status of the node that has already answered at this address.
+/// Fails if the DNS name in `address` resolves to several metadata nodes. Without this check, only one of them would
+/// become part of the cluster. `first` is the status of the node that has already answered at this address.
 async fn require_single_node(
     context: &Context,
     transport: &Arc<dyn Transport>,
@@ -233,6 +234,7 @@ async fn require_single_node(
 }
 
 /// Assigns node ids to the first members of the cluster. A node that has an id from an earlier attempt keeps it.
+/// `NodeId(0)` means that a node has no id yet.
 fn founders(waiting: &[(Address, NodeStatus)]) -> Vec<FounderNode> {
     let taken: BTreeSet<NodeId> = waiting.iter().map(|(_, status)| status.node).collect();
     let mut free = (1..).map(NodeId).filter(|node| !taken.contains(node));
@@ -240,8 +242,9 @@ fn founders(waiting: &[(Address, NodeStatus)]) -> Vec<FounderNode> {
         let node = if status.node == NodeId(0) { free.next().expect("the range is endless") } else { status.node };
         let profile = register::profile(&status.name, address.to_string(), &["metadata"], "");
         let profile = NodeProfile { release: status.release.clone(), ..profile };
-        // The claim is the bytes by which the root shard recognises a node. Other claims are random. This one is
-        // derived from the id, so that a repeated attempt registers the same node, even at another address.
+        // The root shard recognises a node by a byte string, its claim. Claims are usually random, but this one is
+        // derived from the node id. So the root shard recognises the node when `init` is repeated, even if the node's
+        // address has changed.
         let claim = Bytes::from(format!("founder {}", node.0));
         FounderNode { node, profile, claim }
     };

@@ -1,4 +1,5 @@
-//! How a cluster on this machine is laid out: names, addresses, directories, configurations.
+//! Chooses the names, addresses and directories for the processes of `cairn cluster up`, and writes their
+//! configurations.
 
 use std::net::TcpListener;
 use std::ops::Range;
@@ -15,13 +16,15 @@ use crate::cluster_key::ensure_cluster_key;
 use crate::config::Role;
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 
-/// The number of processes of each role, and the name of the region.
+/// The number of processes of each role, the name of the region, and the ports.
 pub(crate) struct Shape {
     metadata: u16,
     storage: u16,
     gateways: u16,
     replicators: u16,
     region: String,
+    /// `None` chooses the ports at random.
+    first_port: Option<u16>,
     /// Names of the arguments that the operator set explicitly. The other arguments have their default values.
     given: Vec<&'static str>,
 }
@@ -32,18 +35,21 @@ impl Shape {
         let count = |name: &str| *matches.get_one::<u16>(name).expect("counts have defaults");
         let is_given =
             |name: &&str| matches.value_source(name).is_some_and(|source| source != ValueSource::DefaultValue);
+        let names = ["metadata", "storage", "gateways", "replicators", "region", "first-port"];
         Self {
-            given: ["metadata", "storage", "gateways", "replicators", "region"].into_iter().filter(is_given).collect(),
+            given: names.into_iter().filter(is_given).collect(),
             metadata: count("metadata"),
             storage: count("storage"),
             gateways: count("gateways"),
             replicators: count("replicators"),
             region: matches.get_one::<String>("region").expect("region has a default").clone(),
+            first_port: matches.get_one::<u16>("first-port").copied(),
         }
     }
 
-    /// Returns the explicit arguments that are ignored because the existing cluster was created with different values.
-    /// Each entry is the argument's name and the cluster's actual value.
+    /// Returns the operator's arguments that disagree with the existing cluster, such as `--storage 8` for a cluster
+    /// with six storage nodes. These arguments have no effect. Each entry is the argument's name and the cluster's
+    /// actual value.
     pub(crate) fn ignored_by(&self, file: &ClusterFile) -> Vec<(&'static str, String)> {
         let count = |role| file.addresses(role).len();
         let differs = |name: &&str| match *name {
@@ -51,10 +57,12 @@ impl Shape {
             "storage" => count("storage") != usize::from(self.storage),
             "gateways" => count("gateway") != usize::from(self.gateways),
             "replicators" => count("replicator") != usize::from(self.replicators),
+            "first-port" => file.first_port() != self.first_port,
             _ => file.region != self.region,
         };
         let present = |name| match name {
             "region" => file.region.clone(),
+            "first-port" => file.first_port().unwrap_or_default().to_string(),
             name => count(name.trim_end_matches('s')).to_string(),
         };
         self.given.iter().copied().filter(differs).map(|name| (name, present(name))).collect()
@@ -67,8 +75,8 @@ const CLUSTER_KEY_FILE: &str = "cluster-key";
 /// Name of the folder with the certificate authority and all certificates.
 const CERTIFICATES: &str = "certificates";
 
-/// Lays out a new cluster in `directory`: keys, certificates, configurations, empty data directories. If an earlier
-/// attempt was interrupted, its keys are kept.
+/// Lays out a new cluster in `directory`: keys, certificates, configurations, empty data directories. `given` is the
+/// root key pair that the operator has configured, if any. If an earlier attempt was interrupted, its keys are kept.
 pub(crate) fn lay_out(
     directory: &Path,
     shape: &Shape,
@@ -86,7 +94,7 @@ pub(crate) fn lay_out(
     };
     ensure_cluster_key(&cluster_key_file(directory), entropy)?;
     let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;
-    let mut ports = Ports { entropy, held: Vec::new() };
+    let mut ports = Ports { entropy, first: shape.first_port, held: Vec::new() };
     let mut processes = Vec::new();
     for (role, count) in [
         (Role::Metadata, shape.metadata),
@@ -96,8 +104,10 @@ pub(crate) fn lay_out(
     ] {
         for number in 1..=count {
             let process = entry(directory, role.name(), number, &mut ports)?;
-            certificates
-                .issue_if_missing(role.in_certificate().expect("only a server has no certificate"), &process.name)?;
+            certificates.issue_if_missing(
+                role.in_certificate().expect("every role except `server` has a certificate"),
+                &process.name,
+            )?;
             processes.push(process);
         }
     }
@@ -158,33 +168,49 @@ fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) ->
         text += &format!("node-listen = {:?}\ndata = {:?}\n", process.address, process.data);
     }
     if process.role == "storage" {
-        // Use small segments, so that a trial cluster can run on a small device. A storage node reserves free space for
-        // two segments.
+        // Use small segments (the files that hold fragments), so that a trial cluster can run on a small device. A
+        // storage node reserves free space for two segments.
         text += "segment-size = \"64MiB\"\n";
     }
     std::fs::write(&process.config, text).with_context(|| format!("cannot write {}", process.config.display()))
 }
 
-/// Ports that processes listen on. They are below 32,768, because Linux uses the higher ones for outgoing connections.
-/// Such a connection could otherwise take a process's port while the process is stopped.
+/// The range of the random ports. They are below 32,768, because Linux uses higher ports for outgoing
+/// connections. If a process listened on a higher port, a connection could take that port while the process is down.
 const LISTENING_PORTS: Range<u16> = 15_000..32_000;
 
 /// How many random ports to try before giving up. The range contains 17,000 ports.
 const PORT_ATTEMPTS_MAX: usize = 1_000;
 
-/// Picks free ports at random. Each port stays bound until this value is dropped, so no port is handed out twice.
+/// Picks free ports. Each port stays bound until this value is dropped, so no port is handed out twice.
 struct Ports<'a> {
     entropy: &'a Entropy,
+    /// The value of `--first-port`.
+    first: Option<u16>,
     held: Vec<TcpListener>,
 }
 
 impl Ports<'_> {
     fn take(&mut self) -> Result<String> {
-        let listener = (0..PORT_ATTEMPTS_MAX).find_map(|_| TcpListener::bind(("127.0.0.1", self.draw())).ok());
-        let listener = listener.context("no port between 15000 and 32000 is free on 127.0.0.1")?;
+        let listener = match self.first {
+            Some(first) => self.bind_next(first)?,
+            None => self.bind_random()?,
+        };
         let address = listener.local_addr().context("cannot read the address of a listener")?.to_string();
         self.held.push(listener);
         Ok(address)
+    }
+
+    fn bind_next(&self, first: u16) -> Result<TcpListener> {
+        let port = u16::try_from(usize::from(first) + self.held.len())
+            .context("the cluster would need ports above 65535: choose a lower --first-port")?;
+        TcpListener::bind(("127.0.0.1", port))
+            .with_context(|| format!("cannot listen on 127.0.0.1:{port}: choose another --first-port"))
+    }
+
+    fn bind_random(&self) -> Result<TcpListener> {
+        let listener = (0..PORT_ATTEMPTS_MAX).find_map(|_| TcpListener::bind(("127.0.0.1", self.draw())).ok());
+        listener.context("no port between 15000 and 32000 is free on 127.0.0.1")
     }
 
     fn draw(&self) -> u16 {

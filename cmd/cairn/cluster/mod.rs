@@ -59,6 +59,14 @@ pub(crate) fn command() -> Command {
                         .env("CAIRN_REGION")
                         .default_value("us-east-1")
                         .help("name of the region"),
+                )
+                .arg(
+                    Arg::new("first-port")
+                        .long("first-port")
+                        .env("CAIRN_FIRST_PORT")
+                        .value_name("PORT")
+                        .value_parser(value_parser!(u16).range(1..))
+                        .help("give a new cluster consecutive ports from this one on, instead of random free ports"),
                 ),
         )
         .subcommand(

@@ -38,9 +38,10 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with("CAIRN_")))
         .envs((lifetime == Lifetime::Supervised).then_some((SUPERVISED, "1")))
-        // Nothing is ever written to the pipe. It breaks when the parent, which holds the other end, has ended.
+        // A supervised child watches its standard input, a pipe to which the parent never writes. The pipe closes when
+        // the parent ends, and the child then stops.
         .stdin(if lifetime == Lifetime::Supervised { Stdio::piped() } else { Stdio::null() })
-        .stdout(log.try_clone().context("cannot share the log")?)
+        .stdout(log.try_clone().context("cannot redirect the output to the log file")?)
         .stderr(log)
         // Use a separate process group, so that Ctrl-C reaches only the supervisor. The supervisor then stops its
         // children in order.
@@ -49,16 +50,23 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .with_context(|| format!("cannot start {}", entry.name))
 }
 
-/// Waits until the process answers `path` on its admin port with 200. Fails if the process ends, or at `until`.
+/// Waits until the process answers `path` on its admin port with 200. Fails if the process ends or the time `until` is
+/// reached.
 pub(crate) fn wait_for(entry: &ProcessEntry, path: &str, until: Instant) -> Result<()> {
     while !answers(&entry.admin_address, path) {
-        if entry.process().is_some_and(|process| !is_alive(process)) {
-            bail!("{} has ended: its log {} says why", entry.name, entry.log.display());
-        }
+        refuse_ended(entry)?;
         if Instant::now() >= until {
             bail!("{} does not answer {path} in time: see its log {}", entry.name, entry.log.display());
         }
         std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
+/// Fails if the entry's process was started and has ended.
+pub(crate) fn refuse_ended(entry: &ProcessEntry) -> Result<()> {
+    if entry.process().is_some_and(|process| !is_alive(process)) {
+        bail!("{} has ended: its log {} says why", entry.name, entry.log.display());
     }
     Ok(())
 }

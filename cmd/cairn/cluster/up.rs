@@ -16,7 +16,7 @@ use anyhow::{Context, Result, bail};
 use super::file::{ClusterFile, ProcessEntry, ProcessId};
 use super::init::{self, InitRequest, Initialised, initialise, root_pair_source};
 use super::layout::{Shape, cluster_key_file, lay_out};
-use super::process::{Lifetime, READY_WAIT_MAX, is_alive, kill, process_id, spawn, terminate, wait_for};
+use super::process::{Lifetime, READY_WAIT_MAX, is_alive, kill, process_id, refuse_ended, spawn, terminate, wait_for};
 use crate::cluster_key::ClusterKeySource;
 use crate::credentials::{self, RootPair};
 use crate::roles;
@@ -105,11 +105,14 @@ impl Supervisor<'_> {
             self.make_cluster()?;
         }
         self.start_role("storage", "/health/serving")?;
-        // Run this step on every start, in case an earlier start was interrupted before reaching it. The step is
-        // idempotent.
-        init::grow(&self.file.contacts(), self.file.addresses("storage").len())?;
+        // Put the disks into service. Do so on every start, because the first start might have been interrupted before
+        // this step. Repeating the step does no harm.
+        let (contacts, disks) = (self.file.contacts(), self.file.addresses("storage").len());
+        self.run_unless_a_process_ends(move || init::grow(&contacts, disks))?;
         self.start_role("gateway", "/health/ready")?;
         self.start_role("replicator", "/health/ready")?;
+        // A process that could not get its port has ended, although the port's owner may have answered in its place.
+        self.refuse_ended_children()?;
         self.announce();
         signals.wait(1);
         Ok(())
@@ -118,15 +121,33 @@ impl Supervisor<'_> {
     fn make_cluster(&mut self) -> Result<()> {
         let pair = credentials::read(self.directory)?
             .context("the file root-credentials is missing: empty the directory to make a new cluster")?;
-        // Either result is fine: an earlier attempt may already have created the cluster.
-        let _made: Initialised = initialise(&InitRequest {
-            contacts: self.file.contacts(),
-            region: self.file.region.clone(),
-            pair: &pair,
-            cluster_key: &ClusterKeySource::File(cluster_key_file(self.directory)),
+        let (contacts, region) = (self.file.contacts(), self.file.region.clone());
+        let cluster_key = ClusterKeySource::File(cluster_key_file(self.directory));
+        self.run_unless_a_process_ends(move || {
+            // Either result is fine: an earlier attempt may already have created the cluster.
+            let _made: Initialised =
+                initialise(&InitRequest { contacts, region, pair: &pair, cluster_key: &cluster_key })?;
+            Ok(())
         })?;
         self.file.is_unfinished = false;
         self.file.write(self.directory)
+    }
+
+    /// Runs a step that waits for the started processes. Fails at once if one of them ends, because the step itself
+    /// would wait for that process for minutes.
+    fn run_unless_a_process_ends(&self, step: impl FnOnce() -> Result<()> + Send + 'static) -> Result<()> {
+        let thread = std::thread::Builder::new().name("start".into()).spawn(step).context("cannot start a thread")?;
+        while !thread.is_finished() {
+            self.refuse_ended_children()?;
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    /// Fails if a process has ended that this supervisor started. Other entries hold process ids of an earlier run.
+    fn refuse_ended_children(&self) -> Result<()> {
+        let is_child = |entry: &&ProcessEntry| self.children.iter().any(|child| entry.pid == Some(child.id()));
+        self.file.processes.iter().filter(is_child).try_for_each(refuse_ended)
     }
 
     /// Starts all processes of a role, and waits until each answers `path` with 200.
@@ -150,8 +171,8 @@ impl Supervisor<'_> {
         println!("press Ctrl-C to stop the cluster");
     }
 
-    /// Stops all processes, the metadata last. Reads `cluster.json` again, because `cairn cluster start` may have
-    /// written new process ids.
+    /// Stops all processes. The metadata nodes stop last. Reads `cluster.json` again, because `cairn cluster start` may
+    /// have written new process ids.
     fn stop(&mut self, signals: &Signals) {
         if let Ok(Some(file)) = ClusterFile::read(self.directory) {
             self.file = file;

@@ -1,8 +1,9 @@
 //! `cairn cluster upgrade`: shows which releases run in a cluster, and finishes an upgrade.
 //!
 //! # Invariants
-//! The format number of a shard is raised only after every metadata node has marked its directory with the new format.
-//! An old binary refuses a directory with this mark, so it never opens a log or rows that it cannot read.
+//! The format number of a shard is raised only after every metadata node has marked its directory. To *mark* its
+//! directory, the node writes the new number into the directory's file `format`. An old binary refuses a marked
+//! directory, so it never opens a log or rows that it cannot read.
 //!
 //! # Crash
 //! If `finish` is interrupted, the cluster keeps working. Running the command again completes it.
@@ -81,8 +82,8 @@ async fn finish(context: &Context, client: &MetadataClient, status: &Status) -> 
     Ok(())
 }
 
-/// Returns whether a data shard has a format number below `format`. This can happen after a recovery, if the surviving
-/// member had not yet applied the upgrade.
+/// Returns whether a data shard has a format number below `format`. This can happen after `cairn admin metadata
+/// recover`, if the surviving member had not yet applied the upgrade.
 async fn has_shard_below(context: &Context, client: &MetadataClient, format: FormatNumber) -> Result<bool> {
     let deadline = context.clock.now() + STEP_WAIT_MAX;
     let map = client.shard_map(deadline).await?;
@@ -95,9 +96,9 @@ async fn has_shard_below(context: &Context, client: &MetadataClient, format: For
 }
 
 struct Status {
-    /// The format row of the root shard.
+    /// The root shard's row with its format number and the release that the cluster requires.
     root: FormatRow,
-    /// All metadata nodes and storage nodes, and the gateways that run.
+    /// All metadata nodes, all storage nodes, and the running gateways.
     processes: Vec<Process>,
 }
 
@@ -154,13 +155,14 @@ impl Status {
         self.metadata_nodes().all(|process| process.answer.is_some())
     }
 
-    /// Returns a metadata node that has not confirmed that its directory is marked with the format of `target`. An
-    /// older release might still open that directory.
+    /// Returns a metadata node that has not reported its directory as marked with the format of `target`. An older
+    /// release might still open that directory.
     fn unmarked(&self, target: &ReleaseInfo) -> Option<&Process> {
         self.metadata_nodes()
             .find(|one| one.answer.as_ref().is_none_or(|answer| answer.directory_format < target.format))
     }
 
+    /// Returns the release that the cluster is being upgraded to.
     fn target(&self) -> ReleaseInfo {
         release::upgrade_target(&self.root, self.processes.iter().map(|process| &process.release))
     }
@@ -192,7 +194,9 @@ impl Status {
         } else if !self.can_roll_back() {
             println!("`cairn cluster upgrade finish` has begun and is not complete: run it again");
         } else if obstacles.is_empty() {
-            println!("the old release can still come back. To end the way back, run `cairn cluster upgrade finish`");
+            println!(
+                "the old release can still come back. To make the upgrade final, run `cairn cluster upgrade finish`"
+            );
         } else {
             println!("the upgrade cannot be finished yet. The old release can still come back");
         }

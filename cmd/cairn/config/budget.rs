@@ -1,7 +1,7 @@
 //! Divides the memory budget (the configuration key `memory`) among the caches and buffers of a process.
 //!
-//! A quarter of the budget is not handed out: it is for the program itself, for rebuilding and for the allocator. In a
-//! process that serves S3, up to another quarter is for connections. The rest is divided among the caches and buffers
+//! A quarter of the budget is set aside for the program itself, for rebuilding lost fragments and for the allocator. In
+//! a process that serves S3, up to another quarter is for connections. The rest is divided among the caches and buffers
 //! in [`Part`]. The operator can also set the size of each part with its own key, such as `upload-memory`.
 
 use std::fs::read_to_string;
@@ -52,10 +52,12 @@ pub(crate) enum Part {
 pub(super) struct Rule {
     /// The configuration key with which the operator can set the size.
     pub(super) key: &'static str,
+    /// The smallest allowed size, in bytes.
     pub(super) least: u64,
     /// The largest default size, in bytes. More memory than this rarely helps.
     enough: u64,
-    /// The part's share of the budget, in units of 1/64, for each role in the order of `Role::ALL`.
+    /// The part's share of the budget for each role, in units of 1/64. The order is that of `Role::ALL`: server,
+    /// metadata, storage, gateway, replicator. A share of 0 means that the role has no such part.
     shares: [u64; 5],
 }
 
@@ -91,7 +93,8 @@ impl Part {
         Rule { key, least, enough, shares }
     }
 
-    /// Returns how many instances of this part a process has. For example, each disk has its own `Disk` part.
+    /// Returns how many instances of this part a process has. Each disk has its own `Disk` part. `cairn server` keeps a
+    /// metadata member on each of up to `VOTERS_MAX` disks, and each member has its own log and queue.
     fn copies(self, disks: usize) -> u64 {
         match self {
             Self::Disk => disks.max(1) as u64,
@@ -145,7 +148,8 @@ impl MemoryBudget {
         (self.total / 4 / self.connection_bytes()).min(CONNECTIONS_DEFAULT as u64)
     }
 
-    /// Returns the size of a connection's read buffer. The size grows with the budget, up to a budget of 4 GiB.
+    /// Returns the size of a connection's read buffer. The size grows with the budget, and reaches its maximum when the
+    /// budget is 4 GiB.
     pub(super) fn connection_buffer_bytes(&self) -> usize {
         ((self.total / 16_384) as usize).clamp(READ_BUFFER_BYTES_MIN, READ_BUFFER_BYTES_MAX)
     }
@@ -166,11 +170,11 @@ impl MemoryBudget {
     }
 }
 
-/// Memory that is assumed on a system without `/proc`.
+/// The assumed size of the memory if the system has no `/proc`.
 const ASSUMED_BYTES: u64 = 512 * MIB;
 
-/// Returns the default of `memory`: the machine's memory, or the lowest limit among the control groups of this
-/// process. `root` is the directory that contains `proc` and `sys`.
+/// Returns the default of `memory`: the machine's memory, or less if a control group of this process sets a lower
+/// limit. `root` is the directory that contains `proc` and `sys`.
 pub(super) fn available_bytes(root: &Path) -> u64 {
     let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let limits = groups.lines().filter_map(|line| group_limit(root, line));
@@ -183,8 +187,8 @@ fn machine_bytes(root: &Path) -> Option<u64> {
     Some(total.split_whitespace().next()?.parse::<u64>().ok()? * KIB)
 }
 
-/// Returns the lowest limit of a control group and its parents. `line` is `0::/a/b` in version 2 of control groups, and
-/// `4:memory:/a/b` in version 1.
+/// Returns the lowest memory limit of a control group (cgroup) and its parents. `line` comes from `/proc/self/cgroup`,
+/// and looks like `0::/a/b` in version 2 of control groups, and `4:memory:/a/b` in version 1.
 fn group_limit(root: &Path, line: &str) -> Option<u64> {
     let (controller, group) = line.split_once(':')?.1.split_once(":/")?;
     let file = match controller {

@@ -1,4 +1,4 @@
-//! The section of `docs/config.md` about limits that cannot be configured. The numbers come from the crates'
+//! Generates the section of `docs/config.md` about limits that cannot be configured. The numbers come from the crates'
 //! `limits.rs`.
 
 use std::fmt::Display;

@@ -1,6 +1,6 @@
 //! One key of the configuration, and the roles that use it.
 
-/// A role of the binary.
+/// The kinds of process. The `cairn` binary can run as any of them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Role {
     /// All roles in one process.

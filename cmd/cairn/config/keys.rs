@@ -14,6 +14,8 @@ const MEMBERS: &[Role] = &[Role::Server, Role::Metadata];
 const DISKS: &[Role] = &[Role::Server, Role::Storage];
 const STORES: &[Role] = &[Role::Server, Role::Metadata, Role::Storage];
 
+/// Returns a key that takes a single value. The parameter `value` describes the valid values. For a key that takes a
+/// list, use the function `many`.
 const fn one(name: &'static str, roles: &'static [Role], value: &'static str, purpose: &'static str) -> Key {
     Key { name, roles, count: Count::One, default: None, value, purpose, secret: false }
 }

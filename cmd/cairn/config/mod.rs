@@ -1,5 +1,5 @@
-//! The configuration of the roles: `keys` lists every key, `resolve` finds its value, `typed` checks and parses the
-//! values.
+//! The configuration of each role (kind of process, such as gateway or storage). The module `keys` lists all keys, the
+//! module `resolve` finds their values, and the module `typed` checks and parses these values.
 //!
 //! A flag wins over the environment, the environment over the file, and the file over the default. All errors are
 //! reported at once.

@@ -169,6 +169,8 @@ fn parse_file(role: Role, text: &str, faults: &mut Faults) -> BTreeMap<&'static 
     values
 }
 
+/// Returns the error message for a key that `role` does not have. If possible, the message names a role that has the
+/// key, or suggests a similar key.
 fn unknown(role: Role, name: &str) -> String {
     let elsewhere = Role::ALL.into_iter().find(|role| keys_of(*role).any(|key| key.name == name));
     if let Some(elsewhere) = elsewhere {

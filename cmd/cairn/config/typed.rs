@@ -1,4 +1,4 @@
-//! Checks the values of a role and parses them into types.
+//! Checks the configuration strings of a role (a kind of process, such as gateway), and parses them into types.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -59,7 +59,7 @@ pub(crate) struct S3Settings {
     pub(crate) connections_max: usize,
     /// Time for which connections are still accepted after the signal to stop.
     pub(crate) stop_delay: Duration,
-    /// Buckets to create at the start. Set only when this program is started as `minio server`.
+    /// Buckets to create at the start. `None` unless this program is started as `minio server`, to replace MinIO.
     pub(crate) default_buckets: Option<DefaultBuckets>,
 }
 
@@ -102,7 +102,8 @@ pub(crate) struct MemberSettings {
     pub(crate) memory: MemoryBudget,
     /// Time after which a missing member is replaced.
     pub(crate) replace_after: Duration,
-    /// Space for the feeds of one member, in bytes. `None` means a tenth of the member's disk.
+    /// Disk space on one member for the feeds (the lists of changes that wait for replication), in bytes. `None` means
+    /// a tenth of the member's disk.
     pub(crate) feed_space: Option<u64>,
 }
 
@@ -116,7 +117,7 @@ pub(crate) struct DiskLimits {
 }
 
 impl DiskLimits {
-    /// Returns the bytes that each disk may keep in idle buffers: a third of `disk-memory`.
+    /// Returns the size limit for the idle buffers of each disk: a third of `disk-memory`.
     pub(crate) fn pool_bytes(&self) -> usize {
         self.memory.bytes(Part::Disk) as usize / 3
     }
@@ -135,6 +136,7 @@ pub(crate) struct ServerConfig {
     pub(crate) s3: S3Settings,
     pub(crate) data: Vec<PathBuf>,
     pub(crate) region: String,
+    /// Whether the operator has set `region`. If false, `region` has its default value.
     pub(crate) region_is_given: bool,
     pub(crate) finish_upgrade_after: Duration,
     pub(crate) create_cluster: bool,
@@ -229,7 +231,7 @@ pub(super) fn memory_budget(role: Role, resolved: &Resolved) -> MemoryBudget {
 }
 
 /// Parses the values of one role, and collects the errors. A method that meets an invalid value adds an error to
-/// `faults` instead of failing, so that `finish` can report all errors at once.
+/// `faults` and returns `None`. Parsing goes on, so that `finish` can report all errors at once.
 struct Reader<'a> {
     resolved: &'a Resolved,
     faults: Faults,
@@ -425,9 +427,11 @@ impl<'a> Reader<'a> {
     }
 
     fn disk_calls_max(&mut self) -> Option<usize> {
-        // A value above the length of a disk's queue is useless: the extra calls would only wait in the storage node.
+        // More calls than a disk's queue can hold are useless: the extra calls would only wait in the storage node.
         self.required("disk-calls-max", |text| match value::number(text, 1)? {
-            calls if calls > DISK_QUEUE_MAX as u64 => Err(format!("{text} is too large: the most is {DISK_QUEUE_MAX}")),
+            calls if calls > DISK_QUEUE_MAX as u64 => {
+                Err(format!("{text} is too large: the limit is {DISK_QUEUE_MAX}"))
+            }
             calls => Ok(calls as usize),
         })
     }
@@ -438,7 +442,7 @@ impl<'a> Reader<'a> {
         Some(CollectorSettings { fragments_per_second, ..CollectorSettings::default() })
     }
 
-    /// Pairs the files of the keys `PREFIX-certificate` and `PREFIX-key`.
+    /// Pairs each file in the setting `PREFIX-certificate` with the file at the same position in `PREFIX-key`.
     fn certificate_files(&mut self, prefix: &str) -> Vec<CertificateFiles> {
         let chains = self.resolved.list(&format!("{prefix}-certificate"));
         let keys = self.resolved.list(&format!("{prefix}-key"));
@@ -479,7 +483,7 @@ impl<'a> Reader<'a> {
     /// Returns the configuration, or all errors that were found.
     fn finish<T>(self, config: Option<T>) -> Result<T, Faults> {
         self.faults.check()?;
-        Ok(config.expect("a value is missing only where a fault was added"))
+        Ok(config.expect("every missing value has added an error to `faults`"))
     }
 }
 

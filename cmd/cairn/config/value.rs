@@ -53,12 +53,12 @@ pub(crate) fn duration(text: &str, least: Duration) -> Result<Duration, String> 
         units.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit))).ok_or_else(wrong)?;
     let number: u64 = number.trim().parse().map_err(|_| wrong())?;
     let duration = Duration::from_millis(number.checked_mul(unit).ok_or_else(wrong)?);
-    if duration < least { Err(format!("{text} is too short: the least is {least:?}")) } else { Ok(duration) }
+    if duration < least { Err(format!("{text} is too short: the minimum is {least:?}")) } else { Ok(duration) }
 }
 
 pub(crate) fn number(text: &str, least: u64) -> Result<u64, String> {
     let number: u64 = text.parse().map_err(|_| format!("{text:?} is not a whole number"))?;
-    if number < least { Err(format!("{text} is too small: the least is {least}")) } else { Ok(number) }
+    if number < least { Err(format!("{text} is too small: the minimum is {least}")) } else { Ok(number) }
 }
 
 pub(crate) fn ratio(text: &str) -> Result<f64, String> {

@@ -1,4 +1,4 @@
-//! Finds mistakes in the environment of a process that are worth a warning, but do not stop the start.
+//! Finds minor mistakes in a process's environment. They cause a warning, but the process still starts.
 
 use std::path::Path;
 
@@ -10,9 +10,9 @@ use super::key::{Key, Role};
 use super::keys::keys_of;
 use super::resolve::distance;
 
-/// A variable counts as a misspelt key if at most this many letters are wrong. The limit is low because many valid
-/// `CAIRN_*` variables are not keys: Kubernetes sets `CAIRN_METADATA_PORT`, and `cairn admin` reads
-/// `CAIRN_ADMIN_SECRET_KEY`.
+/// An environment variable counts as a misspelt configuration key if it differs from the key's variable by at most this
+/// many letters. The limit is low because many valid `CAIRN_*` variables are not keys: Kubernetes sets
+/// `CAIRN_METADATA_PORT`, and `cairn admin` reads `CAIRN_ADMIN_SECRET_KEY`.
 const WRONG_LETTERS_MAX: usize = 2;
 
 const PREFIX: &str = "CAIRN_";

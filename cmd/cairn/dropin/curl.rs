@@ -1,4 +1,5 @@
-//! A small replacement for `curl`. It has the options that health checks use, and scripts that wait for a server.
+//! A small replacement for `curl`, for Cairn's MinIO-compatible container image. This `curl` has only the options that
+//! are common in health checks and in scripts that wait for a server.
 
 use std::ffi::OsString;
 use std::fs::File;

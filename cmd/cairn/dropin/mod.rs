@@ -1,5 +1,6 @@
-//! The commands `minio`, `mc` and `curl`, for compose files and scripts written for MinIO (decision 1020). In the image
-//! that replaces MinIO's, these commands and the entry point are all links to the `cairn` binary.
+//! The commands `minio`, `mc` and `curl`, for compose files and scripts written for MinIO
+//! (`docs/decisions/1020-minio-commands.md`). One of Cairn's container images replaces the image of MinIO. In that
+//! image, these commands and the entry point are all links to the `cairn` binary.
 
 mod curl;
 mod mc;
@@ -37,8 +38,9 @@ pub(crate) fn run() -> Option<ExitCode> {
     }
 }
 
-/// Returns the program that a container's arguments are meant for: one image replaces both `minio/minio` and
-/// `minio/mc`. Returns `None` if the first argument is itself a program, such as `sh`.
+/// Guesses whether a container's arguments are meant for `minio` or for `mc`. This is needed because one Cairn image
+/// replaces both of MinIO's images, `minio/minio` and `minio/mc`. Returns `None` if the first argument is itself a
+/// program, such as `sh`.
 fn implied_program(arguments: &[OsString]) -> Option<&'static str> {
     let words = || arguments.iter().filter_map(|argument| argument.to_str());
     let owner = |word: &str| match word {

@@ -50,13 +50,14 @@ impl Api {
             ("authorization".to_owned(), format!("Bearer {}", account_file("token")?)),
             ("content-type".to_owned(), "application/json".to_owned()),
         ];
-        // The outer errors give advice about the flags of `cairn admin`, which would mislead here.
+        // Keep only the root cause of an error. `exchange` adds advice about the flags of `cairn admin`, which would
+        // mislead here.
         exchange(&self.endpoint, &Request { method, path: &format!("/api/v1/{path}"), headers, body })
             .map_err(|error| anyhow!("cannot reach Kubernetes at {}: {}", self.endpoint.url, error.root_cause()))
     }
 }
 
-/// Returns the collection of a resource, such as `secrets`, in the namespace of this pod.
+/// Returns the API path of a resource in the namespace of this pod, such as `namespaces/default/secrets`.
 pub(super) fn in_own_namespace(resource: &str) -> Result<String> {
     Ok(format!("namespaces/{}/{resource}", account_file("namespace")?))
 }

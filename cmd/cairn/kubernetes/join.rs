@@ -1,7 +1,8 @@
 //! `cairn kubernetes join`: adds new metadata pods to the cluster, so that an operator only has to raise `replicas`.
 //!
 //! Storage nodes and gateways register themselves. A metadata node has no right to do so: an operator must add it. This
-//! command adds only empty nodes, and skips the names of removed nodes. So it never undoes an operator's removal.
+//! command adds only empty nodes (those without a node id), and skips the names of removed nodes. So it never undoes an
+//! operator's removal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,7 +68,7 @@ struct Joiner {
     port: u16,
     /// Addresses of the nodes whose addition has failed. Such a node may have an id already.
     unfinished: BTreeMap<String, Retry>,
-    /// The unused nodes that have already been reported in the log.
+    /// The unused nodes that were already reported to the operator. An unused node has an id, but no shards.
     reported: BTreeSet<NodeId>,
 }
 
@@ -89,11 +90,11 @@ impl Joiner {
     }
 
     /// Asks the pods for their status in the order of their numbers, and adds the empty ones. Stops at the first pod
-    /// that neither answers nor is in the roster.
+    /// that neither answers nor appears in the roster (the root shard's list of nodes).
     async fn search(&mut self) -> Result<()> {
         let clock = self.context.clock.clone();
-        // This fails until the cluster is completely created, because the shard map comes last. That is intended: until
-        // then, the empty nodes are reserved for `cairn kubernetes setup`.
+        // This call fails until `cairn kubernetes setup` has created the cluster, because `setup` writes the shard map
+        // as its last step. That is intended: until then, `setup` needs the empty nodes as the cluster's first members.
         let map = self.client.refresh_shard_map(clock.now() + SEARCH_INTERVAL).await?;
         for number in 0..=u16::MAX {
             let name = format!("{}-{number}", self.set);
@@ -101,8 +102,8 @@ impl Joiner {
             let node = RemoteMetadata::new(Arc::clone(&self.transport), Peer::contact(address.parse()?));
             let status = node.probe(clock.now() + SEARCH_INTERVAL).await.ok();
             if status.as_ref().is_some_and(|status| register::keeps_metadata(&map, status.node)) {
-                // The node is added by now, perhaps by an operator. Cancel the retry: if the node is removed before the
-                // retry is due, the retry would add it again.
+                // The node has been added in the meantime, perhaps by an operator. Cancel the retry. Otherwise, if an
+                // operator removed the node before the retry is due, the retry would add it again.
                 self.unfinished.remove(&address);
             }
             if self.unfinished.get(&address).is_some_and(|retry| clock.now() < retry.at) {
@@ -119,14 +120,14 @@ impl Joiner {
                 }
                 continue;
             }
-            // Read the roster after the probe. A node empties itself as soon as it is removed, so with an older roster,
-            // a node that was just removed would be added again.
+            // Read the roster after the probe. A node empties itself as soon as it is removed. An older roster might
+            // not show the removal yet, so the empty node would be added again.
             let roster = self.trust.read_roster(&self.client, clock.now() + SEARCH_INTERVAL).await?;
             match (status, newest_state(&roster.nodes, &name)) {
                 (None, None) => break,
                 (Some(_), state) if state != Some(NodeState::Removed) => {
                     let Some(added) = self.add(address).await else { continue };
-                    // Do not remove the pod's old ids: their volume may merely be unmounted. An operator decides.
+                    // Leave the pod's old node ids to an operator: the old volume might only be unmounted.
                     for NodeId(old) in other_ids(&roster.nodes, &name, added) {
                         println!(
                             "{name} was node {old} before. Unless its old volume will return, run \

@@ -1,4 +1,4 @@
-//! `cairn kubernetes`: the steps that the chart in `deploy/helm/cairn` runs in its pods. They are commands of this
+//! `cairn kubernetes`: the steps that the Helm chart in `deploy/helm/cairn` runs in its pods. They are commands of this
 //! binary because the image has no shell.
 
 mod api;

@@ -1,7 +1,7 @@
 //! `cairn kubernetes prepare`: gives a new pod its certificate and its zone.
 //!
-//! It runs as an init container. No other container of the pod mounts the certificate authority's key or an API token.
-//! The command writes its results to a directory in memory, which the pod's main container reads.
+//! It runs as an init container. No other container of the pod mounts the certificate authority's key or a token for
+//! the Kubernetes API. The command writes its results to a directory in memory, which the pod's main container reads.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use super::{directory_option, option, read, value};
 use crate::cluster::LIFETIME_DEFAULT;
 use crate::credentials::write_private;
 
-/// Name of the secret's entry that holds the key and the certificate of the issuing authority.
+/// Name of the entry in the Kubernetes secret that holds the issuing authority's key and certificate.
 pub(super) const ISSUER_FILE: &str = "authority.pem";
 
 /// The configuration file that holds the zone.
@@ -36,7 +36,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     let (secret, directory) = (value::<PathBuf>(matches, "authority"), value::<PathBuf>(matches, "dir"));
     if let Some(label) = matches.get_one::<String>("zone-label") {
         let name = value::<String>(matches, "machine");
-        let machine = Api::of_this_pod()?.get("nodes", name)?.with_context(|| format!("{name} is no machine"))?;
+        let machine = Api::of_this_pod()?.get("nodes", name)?.with_context(|| format!("no Kubernetes node {name}"))?;
         let zone = machine["metadata"]["labels"][label].as_str().unwrap_or_default();
         let mut settings = String::new();
         if zone.is_empty() {

@@ -1,11 +1,11 @@
-//! `cairn kubernetes setup`: makes the secrets and the cluster of an installation, once.
+//! `cairn kubernetes setup`: creates the Kubernetes secrets and the Cairn cluster of an installation, once.
 //!
 //! The last step creates the config map `NAME-setup-done`. After that, the command only checks that the secrets exist.
 //! So the command never replaces a lost secret with a new one, or lost metadata with an empty cluster.
 //!
 //! # Crash
-//! Each step can be repeated. Secrets are only created, never changed. The cluster is always made with the secrets as
-//! Kubernetes has stored them, so a second attempt uses the same values as the first.
+//! Each step can be repeated. Secrets are only created, never changed. The command reads the secrets back from
+//! Kubernetes before it makes the cluster. So a second attempt uses the same values as the first.
 
 use std::path::PathBuf;
 
@@ -97,7 +97,8 @@ impl Setup<'_> {
     }
 
     /// Returns the Kubernetes secret for `purpose`, which is "authority", "cluster-key" or "root". During the first
-    /// setup, a missing secret is made from `new_entries`, unless the operator has named an existing one.
+    /// setup, a missing secret is made from `new_entries`, unless the operator has given the name of a secret on the
+    /// command line.
     fn secret(&self, purpose: &str, new_entries: &Value) -> Result<Value> {
         let secrets = in_own_namespace("secrets")?;
         if let Some(name) = self.matches.get_one::<String>(purpose) {

@@ -1,4 +1,4 @@
-//! The admin jobs behind `cairn admin metadata backup`, `check-restore` and `finish-restore`.
+//! The server's side of `cairn admin metadata backup`, `check-restore` and `finish-restore`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,8 +27,8 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
 /// answer.
 const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
 
-/// Maximum number of attempts to store a blob that `check-restore` has encoded again. One slow disk makes an attempt
-/// fail, because all fragments must be stored.
+/// Maximum number of attempts to store a blob that `check-restore` has encoded again. An attempt succeeds only if all
+/// fragments are stored, so it can fail because of one slow disk.
 const STORE_ATTEMPTS_MAX: u32 = 5;
 const STORE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -37,9 +37,10 @@ const STORE_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct ReadBackup {
     /// The id of the backup; `None` begins a new one.
     pub(crate) backup: Option<String>,
-    /// The number of the piece to read from each shard, counted from 0. A shard is copied in pieces of about 1 MiB.
+    /// The index of the piece to read from each shard, starting at 0. A shard is copied in pieces of about 1 MiB.
     pub(crate) piece: u64,
-    /// The shards that are not fully copied yet, as pairs of a shard id and the id of the node that it is read from.
+    /// The shards that are not fully copied yet, as pairs: the id of the shard, and the id of the node that provides
+    /// the copy.
     pub(crate) sources: Vec<(u32, u64)>,
 }
 
@@ -55,7 +56,7 @@ pub(crate) struct BackupBytes {
 #[derive(Serialize, Deserialize, Default)]
 pub(crate) struct CheckRestore {
     pub(crate) shards_done: usize,
-    /// The position after which the check continues in the first unfinished shard, in base64.
+    /// A position in the first unfinished shard, in base64. The check continues after this position.
     pub(crate) after: String,
 }
 
@@ -73,6 +74,7 @@ pub(crate) struct RestoreReport {
     pub(crate) next: Option<CheckRestore>,
 }
 
+/// An object in the lists of a `RestoreReport`.
 #[derive(Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LostLine {
     pub(crate) namespace: String,
@@ -80,8 +82,9 @@ pub(crate) struct LostLine {
     pub(crate) key: String,
     pub(crate) version: Option<String>,
     pub(crate) upload: Option<String>,
-    /// Set only for a renamed object whose present key is unknown. Without this field, two such objects with the same
-    /// earlier key would have equal lines, and `--lose` would count them as one object.
+    /// The id of the object's run (its list of blobs). It is set only for a renamed object whose current key is
+    /// unknown. `key` is then its earlier key. Without this field, two such objects could have equal entries, and
+    /// `finish-restore --lose` would count them as one object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<String>,
 }
@@ -139,8 +142,9 @@ impl BackupJobs {
         (O::PATH, job)
     }
 
-    /// Begins a backup, or returns the next piece of each unfinished shard. The shards are read in turn because a node
-    /// drops its snapshot of a shard if nobody reads from it for some time.
+    /// Begins a backup, or returns the next piece of each unfinished shard. Each call reads from all these shards,
+    /// instead of finishing one shard first. The reason is that a node drops its snapshot of a shard if nobody reads
+    /// from it for some time.
     async fn read_backup(self: Arc<Self>, request: ReadBackup) -> Result<BackupBytes> {
         let Some(backup) = &request.backup else { return self.begin_backup().await };
         let id = backup.parse().context("the id of the backup is not valid")?;
@@ -148,7 +152,7 @@ impl BackupJobs {
         for (shard, node) in request.sources {
             let source = BackupSource { shard: ShardId(shard), node: NodeId(node) };
             let piece = self.client.backup_piece(id, source, request.piece, self.clock.now() + ANSWER_WAIT_MAX).await;
-            let piece = piece.with_context(|| format!("node {node} stopped copying shard {shard}: begin again"))?;
+            let piece = piece.with_context(|| format!("node {node} stopped copying shard {shard}: back up again"))?;
             bytes.extend(self.encoder.piece(&piece));
             sources.extend((!piece.is_last).then_some((shard, node)));
         }

@@ -2,7 +2,7 @@
 //! waits for full redundancy before it stops the next node.
 //!
 //! A check is expensive, because it asks every shard. So the checks end a minute after the node has caught up. They
-//! begin again if the node may have missed writes: for example, when its disks have changed, or when the node was
+//! begin again if the node might have missed writes: for example, when its disks have changed, or when the node was
 //! paused or cut off from the network.
 
 use std::collections::BTreeSet;
@@ -24,8 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest time for a check. It is long enough for a shard to elect a new leader.
 const CHECK_MAX: Duration = Duration::from_secs(10);
 
-/// Time for which the checks go on after the node has caught up. Gateways may still write without the node, for example
-/// while a DNS cache keeps its old address for 30 s.
+/// Time for which the checks go on after the node has caught up. Gateways might still fail to reach the node for a
+/// while, and the node then misses more fragments. For example, a DNS cache can keep the node's old address for 30 s.
 const SETTLING_TIME: Duration = Duration::from_secs(60);
 
 pub(super) struct CatchUp {
@@ -37,15 +37,16 @@ pub(super) struct CatchUp {
 /// The result of a check.
 enum Progress {
     CaughtUp,
-    /// Fragments are missing, but the node cannot rebuild any more of them for now. It counts as ready, and goes on
-    /// checking: when other disks return, it may be able to rebuild more.
+    /// Fragments are missing, but the node cannot rebuild them for now. The node counts as ready, and goes on checking:
+    /// when other disks return, it might be able to rebuild them.
     Exhausted,
+    /// Fragments are missing. The string is the explanation for the operator.
     Behind(String),
     /// A shard did not answer.
     Unknown(String),
 }
 
-/// The results of the checks since the last moment at which the node may have missed writes.
+/// The results of the recent checks. They are reset whenever the node might have missed writes.
 #[derive(Default)]
 struct Checks {
     first_caught_up: Option<Instant>,
@@ -62,6 +63,7 @@ impl Checks {
                 None
             }
             Progress::Exhausted => None,
+            // Once the node has caught up, a silent shard alone does not change its readiness.
             Progress::Unknown(_) if self.first_caught_up.is_some() => return,
             Progress::Behind(reason) | Progress::Unknown(reason) => Some(reason),
         };
@@ -93,6 +95,8 @@ impl CatchUp {
                 self.readiness.wait_for(move || reason.clone());
             }
             clock.sleep(CHECK_INTERVAL).await;
+            // Begin the checks again if this node cannot reach the root shard, or if this round took very long, for
+            // example because the process was paused. In both cases, writes might have gone on without this node.
             if client.is_root_leaderless() || clock.now() >= began + SILENCE_MAX {
                 checks = Checks::default();
             }
@@ -129,7 +133,7 @@ impl CatchUp {
 }
 
 #[cfg(test)]
-#[allow(clippy::disallowed_methods, reason = "any moment will do: nothing here waits")]
+#[allow(clippy::disallowed_methods, reason = "the test only needs some `Instant`, and never waits")]
 mod tests {
     use super::{Checks, Instant, Progress, SETTLING_TIME};
 

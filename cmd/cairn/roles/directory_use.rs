@@ -1,11 +1,11 @@
 //! Decides which data directories a process may use.
 //!
-//! An empty directory may be a new disk, or the mount point of a disk that is not mounted. In the second case, writing
-//! to the directory would hide the mistake and fill the wrong device.
+//! An empty directory could be a new disk, or the mount point of a disk that is not mounted. In the second case,
+//! writing to the directory would hide the mistake and fill the wrong device.
 //!
 //! # Invariants
-//! Only an operator's command removes a disk. An empty directory stays unused if it could be the mount point of one of
-//! this process's missing disks. A disk that has held data never starts empty under the same id.
+//! Only an operator's command removes a disk. If one of this process's disks is missing, an empty directory that could
+//! be its mount point stays unused. If a disk has held data, its id is never given to an empty directory.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -27,11 +27,12 @@ pub(crate) struct ExaminedDirectory {
     pub(crate) claim: Option<Bytes>,
     pub(crate) content: Content,
     pub(crate) origin: Origin,
-    /// The random bytes by which the cluster recognises the node that used the directory last.
+    /// The random bytes by which the cluster recognises the node that most recently used the directory.
     pub(crate) node_claim: Option<Bytes>,
     /// The directories that `cairn admin disk add` has added to that node.
     pub(crate) added_directories: Vec<PathBuf>,
-    /// The metadata members that a recovery has given up. This process must not call them.
+    /// The metadata members that `cairn admin metadata recover` has given up (excluded for good). This process must not
+    /// call them.
     pub(crate) given_up: BTreeSet<NodeId>,
     /// After a restore: all metadata members with ids below this one are given up too.
     pub(crate) given_up_below: NodeId,
@@ -57,12 +58,12 @@ pub(crate) enum Content {
     Unreadable(String),
 }
 
-/// What a process may do with a data directory.
+/// The ways in which a process may use a data directory.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum DirectoryUse {
     /// The directory is a known disk, or becomes a new one.
     Usable,
-    /// The directory is empty, and may be the mount point of the given missing disk.
+    /// The directory is empty, and might be the mount point of the given missing disk.
     WaitsFor(DiskId),
     /// The directory is empty, and nothing is mounted on it. It was the mount point of the given disk, which an
     /// operator has removed. A new device must be mounted before the directory is used.
@@ -108,10 +109,11 @@ impl ExaminedDirectory {
 
     /// Returns the cluster's record of the disk in this directory.
     ///
-    /// A directory without an identity file is looked up by its claim, because a crash during a disk's first start can
-    /// leave the disk registered but without that file. But a disk in `in_use` belongs to a placement group, so its
-    /// first start was complete: it must have lost the file along with its data. Then the result is `None`, so the
-    /// directory counts as empty, and the disk counts as missing.
+    /// A directory without an identity file is looked up by its `claim`. The disk with this claim is returned in two
+    /// cases. First, the disk was removed. Second, the disk is not in `in_use` (the disks of the placement groups),
+    /// which means that the process crashed before it wrote the identity file. In all other cases, the disk has lost
+    /// its identity file along with its data. The result is then `None`, so the directory counts as empty, and the disk
+    /// counts as missing.
     fn registered<'a>(&self, disks: &'a [MemberDisk], in_use: &BTreeSet<DiskId>) -> Option<&'a MemberDisk> {
         match &self.content {
             Content::Disk(identity) => disks.iter().find(|disk| disk.disk == identity.disk),
@@ -130,15 +132,16 @@ pub(crate) fn absolute(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).display().to_string()
 }
 
-/// Returns the claim (the identifying random bytes) of the node that these directories belong to. A disk may have been
-/// moved here from another node, so the claim that most directories hold wins.
+/// Returns the claim (the identifying random bytes) of the node that owns these directories. The directories can hold
+/// different claims, because a disk might have been moved here from another node. The most frequent claim is then
+/// returned.
 pub(crate) fn node_claim(examined: &[ExaminedDirectory]) -> Option<Bytes> {
     let claims = || examined.iter().filter_map(|one| one.node_claim.as_ref());
     claims().max_by_key(|claim| (claims().filter(|other| other == claim).count(), *claim)).cloned()
 }
 
-/// Returns the node that this process was before its restart. Finds it by the claim in its directories or, if all of
-/// them are empty, by name, address and roles.
+/// Returns the node under which this process was registered before its restart. The node is found by `claim`. If all
+/// directories are empty, there is no claim, and the node is found by name, address and roles.
 pub(crate) fn known_node<'a>(
     members: &'a Members,
     claim: Option<&Bytes>,
@@ -178,9 +181,9 @@ pub(crate) fn directory_uses(
         let mut own = disks.iter().filter(|disk| Some(disk.row.node) == node && disk.row.state != DiskState::Removed);
         own.any(|disk| disk.row.directory == *path)
     };
-    // After a restore, the cluster has forgotten the disks that this process got since the backup. Such a disk is
-    // recognised because its node claim equals the node claim in a configured directory. The process then uses the disk
-    // again.
+    // After a restore, the cluster has forgotten the disks that were added to this process after the backup. Such a
+    // disk has the same `node_claim` as one of the configured directories, which shows that it belongs to this process.
+    // So the process uses the disk again.
     let is_forgotten = |one: &ExaminedDirectory| {
         let is_own =
             examined.iter().any(|other| other.origin == Origin::Configured && other.node_claim == one.node_claim);
@@ -217,7 +220,8 @@ pub(crate) fn report(directory: &Path, directory_use: &DirectoryUse) {
              good, mount an empty disk in its place and run `cairn admin disk replace {disk}`"
         ),
         DirectoryUse::NeedsMount(DiskId(disk)) => tracing::warn!(
-            "nothing is mounted on {directory}, where the removed disk {disk} was: mount a new disk, and it is used"
+            "nothing is mounted on {directory}, where the removed disk {disk} was: mount a new disk there, and \
+             Cairn will use it"
         ),
         DirectoryUse::Removed(DiskId(disk)) => tracing::warn!(
             "{directory} is not used: it contains disk {disk}, which was removed by command. To use the disk again, \

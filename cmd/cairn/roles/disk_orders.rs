@@ -1,5 +1,5 @@
-//! Sends an administrator's orders about a data directory (check it, add it, admit or close its disk) to the process
-//! that owns the directory, and performs them there.
+//! Sends an administrator's order to the process that owns a data directory, and performs the order there. An order can
+//! check the directory, add it, put its disk back into service, or close its disk.
 //!
 //! The gateway runs the `cairn admin disk` commands, and changes the disks' rows in the root shard. But only a storage
 //! node can see whether a directory is empty, or open a disk. Each order is safe to repeat.
@@ -32,14 +32,16 @@ use crate::directories;
 pub(super) const SERVICE_NAME: &str = "disks";
 const METHOD: &str = "disks/order";
 
-/// Longest wait for the end of an order. The order goes on afterwards: a large disk may take minutes to open.
+/// Longest wait for the end of an order. After this time the caller gets an error, but the order goes on: a large disk
+/// may take minutes to open.
 const ORDER_WAIT_MAX: Duration = Duration::from_secs(45);
 
-/// Longest wait for the storage node's answer. It is longer than [`ORDER_WAIT_MAX`], so that the node's own timeout
-/// message still arrives.
+/// Longest wait for the storage node's answer. It is longer than [`ORDER_WAIT_MAX`], so that the node's own error about
+/// the timeout still arrives.
 const CALL_WAIT_MAX: Duration = Duration::from_secs(55);
 
-/// Longest wait for another disk to store the name of an added directory. That disk may hang.
+/// Longest wait for one disk to store the path of a newly added directory. The limit is needed because a disk might
+/// hang.
 const REMEMBER_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Sends a gateway's orders to the process that owns the directory.
@@ -48,7 +50,7 @@ pub(super) struct OrderSender {
     pub(super) security: Security,
     pub(super) client: MetadataClient,
     pub(super) status: Arc<ClusterStatus>,
-    /// The disks of `cairn server`.
+    /// The disks of this process. Set only in `cairn server`.
     pub(super) local: Option<Arc<LocalDisks>>,
 }
 
@@ -103,7 +105,7 @@ pub(super) struct OrderHandler(pub(super) Arc<LocalDisks>);
 impl Handler for OrderHandler {
     async fn handle(&self, _: &Caller, method: &str, message: Message, _: Instant) -> Result<Message, Failure> {
         let order = serde_json::from_slice(&message.head).ok().filter(|_| method == "order");
-        let order = order.ok_or_else(|| Failure::plain(ErrorKind::Invalid, "the node does not know this order"))?;
+        let order = order.ok_or_else(|| Failure::plain(ErrorKind::Invalid, "the node does not know this command"))?;
         match perform_in_task(&self.0, order).await {
             Ok(disk) => Ok(Message::of(serde_json::json!(disk.map(|disk| disk.0)).to_string().into())),
             Err(error) => Err(Failure::plain(ErrorKind::Conflict, format!("{error:#}"))),
@@ -123,7 +125,7 @@ async fn perform_in_task(disks: &Arc<LocalDisks>, order: DiskOrder) -> Result<Op
 async fn perform(disks: Arc<LocalDisks>, order: DiskOrder) -> Result<Option<DiskId>> {
     let directory = find_directory(&disks, &order)?;
     let lock = disks.options.context.clock.within(ORDER_WAIT_MAX, directory.open.lock()).await;
-    let mut open = lock.context("the directory is busy")?;
+    let mut open = lock.context("the directory is busy: try again")?;
     disks.examine_again(&directory, &mut open).await;
     let mut locked = LockedDirectory { disks: &disks, directory: &directory, open: &mut open };
     match order.action {
@@ -137,7 +139,7 @@ async fn perform(disks: Arc<LocalDisks>, order: DiskOrder) -> Result<Option<Disk
     Ok(open.as_ref().map(|disk| disk.id))
 }
 
-/// Returns the directory that an order is about. A path that is new to this process must be absolute, and must lie
+/// Returns the directory to which an order applies. A path that is new to this process must be absolute, and must lie
 /// outside the data directories.
 fn find_directory(disks: &Arc<LocalDisks>, order: &DiskOrder) -> Result<Arc<DataDirectory>> {
     let (known, path) = (disks.directories(), Path::new(&order.directory));
@@ -212,8 +214,8 @@ impl LockedDirectory<'_> {
 
     async fn check_no_files(&self) -> Result<()> {
         let path = self.directory.path.display();
-        // Accept the files that an interrupted order has left. They are recognised by the file `claim`, which an order
-        // writes first.
+        // Accept the files that remain from an interrupted `Add` order. Such a directory has the file `claim` (the
+        // random bytes that identify it), because the order writes that file first.
         let has_claim = self.directory.examined.lock().claim.is_some();
         if has_claim && matches!(self.disks.use_of(self.directory).await?, DirectoryUse::Usable | DirectoryUse::Unused)
         {
@@ -262,9 +264,9 @@ impl LockedDirectory<'_> {
         .await
     }
 
-    /// Calls `write` for each other open disk, with that disk's directory and the list of added directories. Fails
-    /// unless `write` succeeds in at least one configured directory. Does nothing if this directory is a configured
-    /// one.
+    /// Calls `write` for all other open disks, with the disk's directory and the list of added directories. Fails
+    /// unless `write` succeeds in at least one configured directory, because the next start reads the list from the
+    /// configured directories. Does nothing if `self.directory` is itself configured.
     async fn on_other_disks(&self, write: fn(&Path, &[PathBuf]) -> Result<()>) -> Result<()> {
         if self.directory.examined.lock().origin == Origin::Configured {
             return Ok(());

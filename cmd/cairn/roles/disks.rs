@@ -27,7 +27,7 @@ pub(crate) struct MountOptions {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
     pub(crate) node_claim: Bytes,
-    /// The text of the cluster key file. Set only if each disk is to keep a copy of that file.
+    /// The text of the cluster key file. If it is set, each disk keeps a copy of that file.
     pub(crate) cluster_key: Option<String>,
     pub(crate) segment_bytes: u64,
     pub(crate) limits: DiskLimits,
@@ -39,9 +39,9 @@ pub(super) struct PreparedDirectory {
     fragments: Arc<dyn Disk>,
 }
 
-/// Locks a directory, and writes the files that the next start needs: the claims of the directory and of the node, the
-/// list of added directories, and the cluster key if disks keep it. Every disk gets these files, because all other
-/// disks may be replaced before that start.
+/// Locks a directory, and writes the files that the next start needs: the claims (random bytes that identify the
+/// directory and the node), the list of added directories, and the cluster key (if `options` has one). Every disk gets
+/// these files, because it might be the only disk that is left at the next start.
 pub(super) async fn prepare_directory(
     options: &MountOptions,
     examined: &ExaminedDirectory,
@@ -51,7 +51,7 @@ pub(super) async fn prepare_directory(
     let (cluster_key, expected) = (options.cluster_key.clone(), examined.claim.clone());
     let pool_bytes = options.limits.pool_bytes();
     let prepare = move |directory: &Path| {
-        ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "it was unmounted meanwhile");
+        ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "the disk was unmounted");
         make_space(directory);
         std::fs::create_dir_all(directory).context("cannot create the directory")?;
         let claim = directories::claim(directory, &entropy)?;
@@ -78,13 +78,13 @@ pub(super) async fn open_disk(
     let MountOptions { cluster, node, segment_bytes, .. } = *options;
     let PreparedDirectory { claim, fragments } = prepared;
     let known = DiskIdentity::read(fragments.as_ref()).await?;
-    ensure!(known.as_ref().map(|known| known.cluster) == examined.cluster(), "its content has changed meanwhile");
+    ensure!(known.as_ref().map(|known| known.cluster) == examined.cluster(), "the directory changed while opening");
     let new = register::NewDisk {
         cluster,
         claim,
         known: known.as_ref().map_or_else(DiskId::default, |known| known.disk),
         node,
-        capacity: fragments.space().await.context("cannot read the space of the device")?.total_bytes,
+        capacity: fragments.space().await.context("cannot read the size of the device")?.total_bytes,
         device: fragments.device(),
         directory: examined.path(),
         is_mount_point: examined.is_mount_point,
@@ -105,6 +105,7 @@ pub(super) async fn open_disk(
     Ok(MountedDisk { id, store: Arc::new(store), directory: fragments })
 }
 
+/// Opens the fragment store of a disk. A damaged index is deleted, and is then rebuilt from the segments.
 async fn open_store(
     options: &MountOptions,
     directory: &Path,
@@ -120,7 +121,7 @@ async fn open_store(
         }
         opened => opened,
     };
-    let (store, recovered) = opened.context("cannot open the fragments")?;
+    let (store, recovered) = opened.context("cannot open the fragment store of the disk")?;
     if !recovered.damage.is_empty() {
         tracing::error!(disk = %id, damage = ?recovered.damage, "some data of the disk is damaged");
     }
@@ -137,6 +138,8 @@ async fn open_store(
     Ok(store)
 }
 
+/// Opens the index, and then the fragment store. The inner result holds the store's own error, so that the caller can
+/// recognise a damaged index.
 async fn open_with_index(
     options: &MountOptions,
     index: &Path,

@@ -5,9 +5,10 @@
 //! three members, each on a directory of its own.
 //!
 //! # Crash
-//! If the first start crashes, the next one finishes it: no directory becomes a disk before the cluster is complete.
-//! Later starts wait for a majority of the metadata members. Missing disks and members are used again when they return.
-//! Lost members are replaced in the background, while the server already answers S3 requests.
+//! If the server crashes during its first start, the next start finishes the work. This is possible because disks are
+//! created only after the cluster is complete. As long as no directory holds a disk, every start counts as the first
+//! one. Later starts wait for a majority of the metadata members. Missing disks and members are used again when they
+//! return. Lost members are replaced in the background, while the server already answers S3 requests.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -46,7 +47,7 @@ const START_WAIT_MAX: Duration = Duration::from_secs(15);
 /// Starts all components. If the directories are empty, creates the cluster first.
 pub(crate) async fn start_server(process: Process, config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
-    // All checks that can refuse the start come before the first write to a directory.
+    // Check the ports and the directories before anything is written to a directory.
     let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
     let mut data = examine(&config.data).await?;
     let is_first = is_first_start(&data)?;
@@ -225,7 +226,7 @@ fn readable(data: &[ExaminedDirectory]) -> Vec<PathBuf> {
     readable.map(|one| one.directory.clone()).collect()
 }
 
-/// Returns where the key of an existing cluster is: at the configured place, or in one of the directories.
+/// Finds the cluster key of an existing cluster: at the configured place, or in one of the directories.
 fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Result<ClusterKeySource> {
     match config.s3.data_path.cluster_key_source()? {
         Some(source) => Ok(source),
@@ -238,8 +239,8 @@ fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Resu
     }
 }
 
-/// Returns the text of the cluster key file, of which each disk keeps a copy. Returns `None` if the operator has
-/// configured a place for the key.
+/// Returns the text of the cluster key file, so that each disk can keep a copy. Returns `None` if the operator has set
+/// `cluster-key` or `cluster-key-file`: the key is then not copied to the disks.
 fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Option<String>> {
     let (ClusterKeySource::File(file), None) = (source, config.s3.data_path.cluster_key_source()?) else {
         return Ok(None);
@@ -247,10 +248,10 @@ fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Optio
     std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
 }
 
-/// Checks whether the root secrets of an existing cluster are too weak for the addresses that the server listens on.
-/// The stored secrets are checked again at each start, because the addresses may have changed. With `minio server`, a
-/// configured key pair that has changed replaces the stored pairs, and the start fails if the configured pair was
-/// disabled.
+/// Checks the secret keys of the root account of an existing cluster. Whether a weak secret is accepted depends on the
+/// addresses that the server listens on. These might have changed, so the check runs at each start. When Cairn runs as
+/// `minio server`, a newly configured key pair (`given`) also replaces the stored pairs. In that mode, the function
+/// fails if `given` is a stored pair that was disabled.
 async fn settle_root_pairs(
     context: &Context,
     client: &MetadataClient,
@@ -262,7 +263,8 @@ async fn settle_root_pairs(
     let stored = root_key::stored_pairs(client, key, &cluster.root_account, deadline(context)).await?;
     let has_other_weak_pair = stored.active.iter().any(|other| Some(other) != given && other.weakness().is_some());
     match (config.root_pair_use, given) {
-        // The message does not name the access key, which may equal the secret. No secret may reach a log (X5).
+        // The message does not name the access key, which might equal the secret. Secrets must never be logged
+        // (invariant X5 in `docs/architecture.md`).
         (RootPairUse::EveryStart, Some(pair)) if stored.disabled.contains(pair) => bail!(
             "the configured root key pair was disabled, and a start never enables it again. Set MINIO_ROOT_USER and \
              MINIO_ROOT_PASSWORD to an active key pair of the root account, or choose a new password"

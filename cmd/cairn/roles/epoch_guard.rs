@@ -1,4 +1,5 @@
-//! Keeps other storage nodes from raising the epoch of a placement group beyond the cluster map.
+//! When a placement group changes, another storage node may tell this node's disks the group's new epoch (version
+//! number). This module refuses such a call if the epoch is higher than the one in the cluster map.
 //!
 //! A disk refuses writes with an epoch below the highest one that it has seen, and it never forgets that epoch. Without
 //! this check, a thief with the certificate of a storage node could send one huge epoch, and so stop all writes for
@@ -20,7 +21,7 @@ use parking_lot::Mutex;
 pub(super) struct EpochGuard {
     storage: Arc<StorageHandler>,
     client: MetadataClient,
-    /// The map that was read last. Epochs only grow, so an old map never allows too much.
+    /// The most recently read map. Epochs never decrease, so an outdated map cannot allow an epoch that is too high.
     map: Mutex<Option<ClusterMap>>,
 }
 

@@ -22,12 +22,12 @@ use super::directory_use::{Content, ExaminedDirectory, Origin, absolute};
 use crate::directories::{self, HoldsMinioData};
 use crate::release::{self, WrongRelease};
 
-/// Limits the wait for slow directories. Once enough directories have answered, the time that they took is multiplied
-/// by this factor, and the start waits that long for the others. Without this wait, every start would go on without
-/// some healthy disks, and the first objects would lack fragments.
+/// Determines how long the process waits for slow directories. For example, if enough directories have answered after
+/// 150 ms, the process waits 5 × 150 ms for the others. Without this wait, healthy disks that are slightly slower would
+/// be left out at the start, and the first objects would lack fragments.
 const STRAGGLER_WAIT_FACTOR: u32 = 5;
 
-/// Lower and upper bound of the wait for slow directories. The wait begins again each time that a directory answers.
+/// Lower and upper bound of the wait for slow directories. The wait restarts whenever a directory answers.
 const STRAGGLER_WAIT_MIN: Duration = Duration::from_millis(500);
 const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -35,14 +35,15 @@ const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
 /// in a tenth of this time.
 const NEW_DISK_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// Directories that a thread is reading. They are skipped, so that a hanging directory blocks only one thread.
+/// Directories that some thread is reading right now. Other examinations skip them, so that a hanging directory blocks
+/// at most one thread.
 static BEING_READ: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Examines the configured directories, and those that `cairn admin disk add` has added. Fails if another process uses
-/// a configured directory, or if their disks belong to different clusters.
+/// a configured directory, or if the configured directories hold disks of different clusters.
 pub(crate) async fn examine(configured: &[PathBuf]) -> Result<Vec<ExaminedDirectory>> {
-    // Wait without a time limit until one disk is found. Until then this may be the first start, which needs the
-    // answers of all directories.
+    // Wait without a time limit until one disk is found. As long as no disk is found, this might be the first start. A
+    // first start needs an answer from every directory.
     let has_disk = |found: &[Option<Result<ExaminedDirectory>>]| {
         found.iter().flatten().flatten().any(|one| one.cluster().is_some())
     };
@@ -67,8 +68,8 @@ pub(crate) async fn examine(configured: &[PathBuf]) -> Result<Vec<ExaminedDirect
     Ok(examined)
 }
 
-/// Calls [`make_space`] for all disks, before the first one is opened. Disks on one device share a ballast file, so a
-/// disk may need the space of a ballast that lies in another disk's directory.
+/// Calls [`make_space`] for all disks, before the first one is opened. Disks on one device share a ballast file, which
+/// reserves space. So to open one disk, the ballast in another disk's directory might have to be deleted.
 pub(super) async fn make_space_on_all(examined: &[ExaminedDirectory]) {
     let free = |path: &Path| {
         make_space(path);
@@ -80,6 +81,7 @@ pub(super) async fn make_space_on_all(examined: &[ExaminedDirectory]) {
 }
 
 /// Examines one directory. Fails only if a process has the directory open, or if MinIO or a later release has used it.
+/// Any other error gives `Content::Unreadable`.
 pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     let being_read = || BEING_READ.lock().expect("no thread panics while it holds the lock");
     if !being_read().insert(directory.to_owned()) {
@@ -153,7 +155,7 @@ fn identity(directory: &Path) -> Result<Option<DiskIdentity>> {
     Ok(tokio::runtime::Handle::current().block_on(DiskIdentity::read(disk.as_ref()))?)
 }
 
-/// Returns the cluster of all disks; `None` if there is no disk.
+/// Returns the cluster that all disks belong to, or `None` if there is no disk. Fails if the clusters differ.
 fn common_cluster(examined: &[ExaminedDirectory]) -> Result<Option<ClusterId>> {
     let mut disks = examined.iter().filter_map(|one| Some((one.cluster()?, one.directory.display())));
     let Some((cluster, first)) = disks.next() else { return Ok(None) };
@@ -174,8 +176,9 @@ pub(super) async fn in_directory<T: Send + 'static>(
     tokio::task::spawn_blocking(move || work(&directory)).await?
 }
 
-/// Runs all futures at once, and returns their results in order. Once the caller's condition accepts the results so
-/// far, the other futures get a little more time. Those that take longer are dropped, and their result is `None`.
+/// Runs all futures at once, and returns their results in order. Once `are_enough` returns true for the results
+/// collected so far, the other futures get a little more time. Those that take longer are dropped, and their result is
+/// `None`.
 pub(super) async fn join_until<F: Future>(
     futures: impl IntoIterator<Item = F>,
     are_enough: impl Fn(&[Option<F::Output>]) -> bool,

@@ -1,13 +1,14 @@
 //! Finds the metadata nodes, and follows them when their addresses change.
 //!
-//! The configuration names only the addresses to try first (the "first contacts"). A contact that answers names the
-//! other metadata nodes, through which this process reaches the root shard. The root shard has the address that each
-//! node registered at its last start. The registered address is preferred, because a contact may be one DNS name for
-//! several nodes. But a node that has just moved has not registered its new address yet. So if a node is silent at its
-//! registered address, this process uses any address at which the node answers.
+//! The configuration names only the addresses to try first (the "first contacts"). The answer of a contact lists the
+//! other metadata nodes. Through them, this process reaches the root shard. Each node registers its address in the root
+//! shard at every start. The registered address is preferred, because a contact may be one DNS name for several nodes.
+//! But a node that has just moved has not registered its new address yet. So if a node is silent at its registered
+//! address, this process uses any address at which the node answers.
 //!
-//! The answers also name the members that a recovery gave up. This process never sends its requests to those members,
-//! because two of them could elect a leader of their own, with outdated metadata.
+//! The answers also name the nodes that were given up: `cairn admin metadata recover` or `restore` has excluded them
+//! for good. This process never sends its requests to those nodes, because two of them could elect a leader of their
+//! own, with outdated metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -27,12 +28,13 @@ use super::survey::{ANSWER_WAIT_MAX, Survey, refusals_of};
 use super::trust::Trust;
 use crate::register;
 
-/// Pauses before the nodes are asked again. This pause applies while the root shard does not answer, and the next
-/// constant applies after it has answered.
+/// Pause before the nodes are asked again while the root shard does not answer.
 const SEARCH_PAUSE: Duration = Duration::from_millis(200);
+/// Pause before the nodes are asked again when the root shard has answered.
 const FOUND_PAUSE: Duration = Duration::from_secs(3);
 
-/// Starts a task that keeps `directory` filled with the metadata nodes. `own` is the node of this process, if any.
+/// Starts a task that keeps `directory`, the table of the metadata nodes' addresses, up to date. `own` is the metadata
+/// node that runs in this process, if any.
 pub(crate) fn find(
     context: &Context,
     trust: Trust,
@@ -112,10 +114,11 @@ impl Finder {
 
     /// Applies the revoked certificates and removed names that the metadata nodes report.
     ///
-    /// While the root shard is silent, the report of one node is enough. Otherwise the root shard's roster is the main
-    /// source, and this function adds only the revocations that a majority of the answering nodes report. These
-    /// revocations are needed because the roster may have lost them in a recovery. A majority is required because an
-    /// attacker with a stolen certificate could have given a false list to a single node.
+    /// While the root shard is silent, the report of one node is enough. Otherwise the roster (the root shard's list of
+    /// nodes and revoked certificates) is the main source. This function then adds a revocation only if a majority of
+    /// the answering nodes reports it. That is needed because `cairn admin metadata recover` can drop revocations from
+    /// the roster. A majority is required because an attacker with a stolen certificate could have given a false list
+    /// to a single node.
     fn apply_refusals(&self, answers: &BTreeMap<Address, NodeStatus>, is_root_silent: bool) {
         let lists: BTreeMap<_, _> = answers.values().map(|status| (&status.name, refusals_of(status))).collect();
         if lists.is_empty() {
@@ -133,7 +136,8 @@ impl Finder {
         self.trust.credentials.set_reported_revocations(revoked);
     }
 
-    /// Returns the credible answers of this cluster's nodes, and forgets the nodes that were given up.
+    /// Asks all known addresses for their status. Returns the credible answers (see `survey.rs`) from this cluster.
+    /// Forgets the nodes that were given up.
     async fn ask_all(&self, mut known: BTreeSet<Address>) -> BTreeMap<Address, NodeStatus> {
         let cluster = match self.own.as_ref().map(MetadataNode::identity) {
             Some(Some(own)) => Some(own.cluster),
@@ -167,7 +171,7 @@ impl Finder {
         working.map(|(address, status)| (address, status.node)).collect()
     }
 
-    /// Tells the node of this process which members were given up.
+    /// Tells the metadata node in this process, if there is one, which members were given up.
     async fn store_given_up(&self) {
         let Some(own) = &self.own else { return };
         let given_up = self.given_up.lock().listed.clone();
@@ -176,8 +180,8 @@ impl Finder {
         }
     }
 
-    /// Uses the registered address of each node, unless the node answered only elsewhere. Forgets removed nodes.
-    /// Returns the registered addresses.
+    /// Uses the registered address of each node. The exception is a node that is silent there, but has answered at
+    /// another address. Forgets removed nodes. Returns the registered addresses.
     fn follow(&self, registered: &Members, answered: &BTreeMap<Address, NodeId>) -> BTreeSet<Address> {
         let directory = self.client.directory();
         let mut addresses = BTreeSet::new();
@@ -207,11 +211,12 @@ impl Finder {
     }
 }
 
-/// Adds the nodes that the answers name as given up to `given_up`, and returns the newly added ones. Drops the answers
-/// of given-up nodes. The answer of a quarantined node is kept, because such a node no longer takes part in any shard.
+/// Each answer lists nodes that were given up. Adds these nodes to `given_up`, and returns the newly added ones. Drops
+/// the answers of given-up nodes. The answer of a quarantined node is kept, because such a node no longer takes part in
+/// any shard.
 ///
-/// `known` lists the nodes that this process has been calling. A restore gives up all ids below a bound without naming
-/// them, so the nodes in `known` are compared with that bound.
+/// `known` lists the nodes that this process has been calling. A restore gives up all ids below a bound, without
+/// listing them. So the nodes in `known` are compared with that bound.
 fn drop_given_up(
     answers: &mut BTreeMap<Address, NodeStatus>,
     known: Vec<NodeId>,

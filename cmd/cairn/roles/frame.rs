@@ -1,10 +1,11 @@
-//! Runs a role as a process: starts logs and metrics, starts the role, waits for a signal, and stops the role.
+//! Runs a role (such as gateway or storage node) as a process: starts logs and metrics, starts the role, waits for a
+//! signal, and stops the role.
 
 use std::future::Future;
 use std::io::ErrorKind;
 use std::os::fd::AsFd;
 use std::path::Path;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -34,7 +35,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Reads the certificate of this process. Each role of a cluster does this first.
+    /// Reads the certificate of this process. Every role except `cairn server` does this first.
     pub(super) fn open_trust(&mut self, certificates: &Path, role: Role) -> Result<Trust> {
         Ok(self.trust.insert(Trust::open(&self.context, certificates, role)?).clone())
     }
@@ -100,7 +101,9 @@ async fn run_until_stopped(
     let systemd = Systemd::from_environment().context("cannot use NOTIFY_SOCKET")?;
     let process =
         Process { context: context.clone(), readiness: readiness.clone(), metadata: metadata.clone(), trust: None };
-    let stop = match select(told_to_stop(), start(process)).await {
+    // Use one listener during and after the start. A signal that arrives between two listeners would be lost.
+    let mut told = pin!(told_to_stop());
+    let stop = match select(told.as_mut(), start(process)).await {
         Either::Left(told) => {
             metadata.stop().await;
             tracing::info!("stopped while starting");
@@ -115,7 +118,7 @@ async fn run_until_stopped(
     readiness.set(true);
     systemd.started(&context, &readiness);
     tracing::info!("started");
-    told_to_stop().await?;
+    told.await?;
     tracing::info!("stopping");
     readiness.set(false);
     systemd.stopping();
@@ -160,7 +163,8 @@ async fn supervisor_ended() {
 /// The default of `fs.nr_open`, which is Linux's upper limit on file descriptors per process.
 const DESCRIPTORS_MAX: u64 = 1 << 20;
 
-/// Raises the limit of open files as far as the system allows. Each connection takes one descriptor, each segment two.
+/// Raises the limit of open files as far as the system allows. A connection needs one file descriptor, and a segment
+/// needs two.
 fn raise_descriptor_limit() {
     let hard = getrlimit(Resource::Nofile).maximum;
     let set = |limit| setrlimit(Resource::Nofile, Rlimit { current: limit, maximum: limit });

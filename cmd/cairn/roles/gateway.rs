@@ -54,7 +54,7 @@ pub(super) struct Joining<'a> {
     /// The address that `cairn admin status` shows for this process.
     pub(super) address: SocketAddr,
     pub(super) admin: &'a Arc<AdminPort>,
-    /// The answer of the admin port while the process waits for the metadata.
+    /// The text with which the admin port answers requests while the process waits for the metadata.
     pub(super) reason: &'static str,
 }
 
@@ -93,8 +93,8 @@ impl Joining<'_> {
 }
 
 /// Returns the claim: the bytes by which the root shard recognises this gateway when it registers again. Other nodes
-/// keep random bytes on disk for this. A gateway has no disk, so it takes the claim that is registered for its name, or
-/// else a hash of its name.
+/// use random bytes that they keep on disk. A gateway has no disk, so it takes the claim that is registered for its
+/// name, or else a hash of its name.
 fn claim_of(profile: &NodeProfile, roster: &Roster) -> Bytes {
     let mut present = roster.nodes.iter().filter(|node| node.row.state != NodeState::Removed);
     match present.find(|node| identity_of(&node.row.profile) == identity_of(profile)) {

@@ -1,7 +1,9 @@
-//! Lets a storage node remember revoked certificates, and the metadata members that a recovery gave up.
+//! Lets a storage node remember two lists across restarts: the revoked certificates, and the metadata members that were
+//! given up. A member is given up when `cairn admin metadata recover` or `restore` excludes it for good.
 //!
-//! Two given-up members may return and elect a leader of their own. Their metadata lacks all writes since the recovery.
-//! A storage node that believed them could delete the fragments of these writes as orphans.
+//! Two given-up members could return and elect a leader of their own. Their metadata lacks all writes that were made
+//! after the recovery. If a storage node trusted these members, it could delete the fragments of those writes, because
+//! no row would refer to the fragments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,7 +21,8 @@ use super::examine::in_directory;
 use super::local_disks::LocalDisks;
 use crate::directories;
 
-/// Pause between two checks that the lists on each disk are up to date. This is also the longest wait for one write.
+/// Pause between two checks of the lists on each disk. An outdated list is written again. This is also the longest wait
+/// for one write.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed write, for example to a full disk.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
@@ -66,6 +69,7 @@ async fn store_always(given_up: &GivenUp, credentials: &Credentials, disks: &Loc
         for directory in disks.directories() {
             let Some(disk) = directory.open.try_lock().ok().and_then(|open| Some(open.as_ref()?.id)) else { continue };
             let (members, revoked) = (given_up.lock().clone(), credentials.refusals().revoked);
+            // The lists only grow, so their total length shows whether they have changed.
             let state = (members.below, members.listed.len() + revoked.len());
             let is_paused = retries.get(&disk).is_some_and(|at| clock.now() < *at);
             if is_paused || stored.get(&disk).copied().unwrap_or_default() == state {

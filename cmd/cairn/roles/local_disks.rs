@@ -1,14 +1,14 @@
 //! The disks of this process. They can be added and removed without a restart.
 //!
-//! Each data directory is checked every few seconds. A disk that was mounted is opened, and a disk that was unmounted
-//! is closed. `disk_orders` changes the same directories by an administrator's command.
+//! Each data directory is checked every few seconds. A newly mounted disk is opened, and an unmounted disk is closed.
+//! `disk_orders.rs` also opens and closes disks, when an administrator asks for it.
 //!
 //! # Concurrency
 //! Each directory has a task and a lock of its own, so a device that hangs does not block the others.
 //!
-//! In `cairn server`, `members.rs` watches the same directories for metadata members. It must use separate tasks, or
-//! there could be a deadlock: opening a disk waits for the root shard, and the root shard may be waiting for the member
-//! in the same directory.
+//! In `cairn server`, `members.rs` watches the same directories for metadata members. That module must use its own
+//! tasks. Otherwise there could be a deadlock: opening a disk waits for the root shard, and the root shard may be
+//! waiting for the member in the same directory.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -41,10 +41,10 @@ const OPEN_RETRY: Duration = Duration::from_secs(30);
 /// Longest wait for the root shard.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Longest time for each step of closing a disk, whose device may be dead.
+/// Longest time for each step of closing a disk. The limit is needed because the device might be dead.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Pause between two checks whether calls still use a closed disk.
+/// Interval at which `close_disk` checks whether the disk is still in use.
 const RELEASE_PAUSE: Duration = Duration::from_millis(20);
 
 /// Pause before `find_losses` compares all blobs with the disks. It gives the other disks time to start.
@@ -60,7 +60,7 @@ pub(crate) struct LocalDisks {
     pub(super) options: MountOptions,
     storage: Arc<StorageNode>,
     maintenance: Maintenance,
-    /// Signals that a disk may have lost fragments and cannot tell which ones.
+    /// Signals that a disk might have lost fragments and cannot tell which ones.
     possible_loss: Arc<Notify>,
     /// The configured and the added data directories, by absolute path.
     directories: Mutex<BTreeMap<PathBuf, Arc<DataDirectory>>>,
@@ -79,7 +79,8 @@ pub(super) struct DataDirectory {
 pub(super) struct OpenDisk {
     pub(super) id: DiskId,
     device: u64,
-    /// The disk's background tasks: compaction, scrub, and the task that manages the ballast file.
+    /// The disk's background tasks: compaction, scrub, and the task that manages the ballast (a file that reserves
+    /// space).
     background: Tasks,
 }
 
@@ -110,6 +111,7 @@ impl LocalDisks {
         // Open new disks one after the other, so that their ids follow the order of the configuration.
         let new = join_in_order(new.into_iter().map(begin), |new| has_known || half_are_done(new)).await;
         results.extend(new);
+        // Give up only if every attempt has ended and no disk is open. A slow disk might still open later.
         let has_none = results.iter().all(Option::is_some) && disks.storage.stores().is_empty();
         for error in results.into_iter().flatten().flatten().filter_map(Result::err) {
             if has_none {
@@ -176,7 +178,7 @@ impl LocalDisks {
         directory
     }
 
-    /// Returns the directories that the configuration does not name.
+    /// Returns the directories that were added with `cairn admin disk add` and are not in the configuration.
     pub(super) fn added_directories(&self) -> Vec<PathBuf> {
         let added = self.directories().into_iter().filter(|one| one.examined.lock().origin == Origin::Added);
         added.map(|one| one.path.clone()).collect()
@@ -220,7 +222,7 @@ impl LocalDisks {
     pub(super) async fn examine_again(&self, directory: &DataDirectory, open: &mut Option<OpenDisk>) {
         let ExaminedDirectory { claim, origin, .. } = directory.examined.lock().clone();
         if let Some(disk) = open {
-            // If the check fails, the disk stays open: the process may only be short of file descriptors.
+            // If the check fails, the disk stays open: the cause might just be a lack of file descriptors.
             let device = disk.device;
             let has_left = move |path: &Path| {
                 // A device that was unplugged and plugged in again has a new device number, and the files that were
@@ -277,8 +279,8 @@ impl LocalDisks {
         let examined = directory.examined.lock().clone();
         let not_used = || format!("the disk in {} is not used", directory.path.display());
         self.refuse_foreign(&examined).with_context(not_used)?;
-        // Read the list of added directories from this disk too. The disk may have been mounted late, and may be the
-        // only one that has the list.
+        // Start watching the added directories that this disk lists. The disk might have been mounted after the process
+        // started, and the other disks might lack the list.
         for path in &examined.added_directories {
             self.directory(path);
         }
@@ -308,7 +310,7 @@ impl LocalDisks {
         }
         let path = PathBuf::from(examined.path());
         match self.directories().iter().find(|other| other.path != path && other.holds(identity)) {
-            Some(other) => bail!("disk {} is in {} too: take the copy away", identity.disk.0, other.path.display()),
+            Some(other) => bail!("disk {} is in {} too: remove the copy", identity.disk.0, other.path.display()),
             None => Ok(()),
         }
     }
@@ -349,8 +351,9 @@ impl DataDirectory {
     }
 }
 
-/// Compares all blobs with the disks each time that `possible_loss` is signalled. The comparison records the lost
-/// fragments in the metadata, so that they are rebuilt.
+/// Whenever `possible_loss` is signalled, compares all blobs with the fragments on the disks. The comparison records
+/// the lost fragments in the metadata, so that they are rebuilt. It is needed when a damaged disk cannot tell which
+/// fragments it has lost.
 async fn find_losses(clock: Clock, collector: Collector, storage: Arc<StorageNode>, possible_loss: Arc<Notify>) {
     loop {
         possible_loss.notified().await;
@@ -362,6 +365,8 @@ async fn find_losses(clock: Clock, collector: Collector, storage: Arc<StorageNod
     }
 }
 
+/// Runs one comparison for `find_losses`, and then tells each damaged disk that its losses are known. Fails if the
+/// comparison must be repeated, for example because a damaged disk did not answer.
 async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: Instant) -> Result<()> {
     let damaged = storage.stores().into_iter().filter(|(_, store)| store.may_have_unknown_losses());
     // Weak references, so that a disk can be closed during the comparison.
@@ -369,11 +374,11 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     if damaged.is_empty() {
         return Ok(());
     }
-    // Skip the comparison if all damaged disks are dead: it reads the whole cluster, and would learn nothing about
-    // them.
+    // Skip the comparison if all damaged disks are dead. The comparison would read the whole cluster and learn nothing
+    // about these disks.
     let statuses = FragmentService::status(storage, deadline).await?;
     let works = |disk: DiskId| statuses.iter().any(|status| status.disk == disk && !status.has_failed());
-    ensure!(damaged.iter().any(|(disk, _)| works(*disk)), "no damaged disk answers");
+    ensure!(damaged.iter().any(|(disk, _)| works(*disk)), "none of the damaged disks answers");
     let verified = collector.verify_redundancy(deadline).await?;
     ensure!(verified.unrecorded == 0, "the metadata did not record {} lost fragments", verified.unrecorded);
     let mut silent = Vec::new();
@@ -389,8 +394,9 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     Ok(())
 }
 
-/// Logs if directories share a device. It is normal that all of them are on one device when somebody tries Cairn out.
-/// If only some share a device, a mount was probably forgotten, so that case is a warning.
+/// Logs a message if directories share a device. When people try Cairn out, all directories are often on one device, so
+/// that case is logged as information. If just some of them share a device, a mount was probably forgotten, so that
+/// case is a warning.
 fn report_shared_devices(all: &[Arc<DataDirectory>]) {
     let mut devices: Vec<u64> = all.iter().filter_map(|one| Some(one.open.try_lock().ok()?.as_ref()?.device)).collect();
     let directories = devices.len();

@@ -1,12 +1,14 @@
-//! Keeps three metadata members in `cairn server`. It adds new members on disks that have none, and removes the members
-//! that were replaced. The root shard's leader then moves the shards, as in a cluster of many processes.
+//! Keeps the right number of metadata members in `cairn server`: three members, each on its own disk. A server with
+//! fewer than three disks has one member. This module adds new members on disks without a member, and removes the
+//! members that were replaced. The root shard's leader then moves the shards, as in a cluster of many processes.
 //!
 //! # Invariants
-//! A member is given up only after it has left every shard. Until then a majority may need its vote.
+//! A member is given up (stopped and excluded for good) only after it has left every shard. Until then, a shard might
+//! need its vote for a majority.
 //!
 //! # Crash
-//! Each check decides anew from the rows of the root shard, so a crash leaves nothing to clean up. After a restart, the
-//! wait for a missing member begins again.
+//! Each check starts from the current rows of the root shard, so a crash leaves nothing to clean up. After a
+//! restart, the wait for a missing member begins again.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -31,7 +33,7 @@ use crate::register;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Condition {
     Working,
-    /// The member or its disk is missing, and may still return.
+    /// The member or its disk is missing, and might still return.
     Missing,
     /// The member has been missing for too long, or its disk is being drained. It stays until it has a replacement.
     Replaceable,
@@ -47,8 +49,9 @@ struct Changes {
 
 /// Decides the next changes for a server that should have `wanted` members.
 ///
-/// Only `Working` and `Missing` members count towards `wanted`, and new members make up the difference. For each new
-/// member that is still needed, one `Replaceable` member stays. The other `Replaceable` members leave.
+/// Only `Working` and `Missing` members count towards `wanted`, and new members make up the difference. A `Replaceable`
+/// member stays until its replacement exists. So if two new members are still needed, two `Replaceable` members stay,
+/// and any others leave.
 fn decide(conditions: &BTreeMap<NodeId, Condition>, wanted: usize) -> Changes {
     let with = |condition| conditions.iter().filter(move |(_, own)| **own == condition).map(|(node, _)| *node);
     let staying = with(Condition::Working).chain(with(Condition::Missing)).count();
@@ -137,6 +140,7 @@ impl Rounds {
             self.missing.remove(&member.node);
             return Condition::Working;
         }
+        // A missing member is not replaced while `cairn admin node hold` applies to the member or to its disk's node.
         let is_owner = |node: &&MemberNode| node.node == member.node || disk.is_some_and(|disk| disk.node == node.node);
         let is_held =
             registered.nodes.iter().filter(is_owner).any(|node| node.row.held_until > self.context.clock.wall());
@@ -175,8 +179,8 @@ impl Rounds {
     }
 }
 
-/// Returns the disk that a directory or a member is on, given its claim (the random bytes that identify it). This works
-/// for both, because a member's claim begins with the claim of its directory.
+/// Returns the disk that holds a directory or a member. `claim` is the random bytes that identify the directory or the
+/// member. Both kinds of claim work, because a member's claim begins with the claim of its directory.
 fn disk_of<'a>(claim: &Bytes, registered: &'a query::Members) -> Option<&'a DiskRow> {
     registered.disks.iter().map(|disk| &disk.row).find(|row| claim.starts_with(&row.claim))
 }

@@ -2,7 +2,8 @@
 //! is mounted, and closed when the directory goes away. `member_changes` decides which members are added and removed.
 //!
 //! # Invariants
-//! A member that was given up never runs again, even if its directory returns.
+//! A member that was given up (excluded for good, for example because it was replaced) never runs again, even if its
+//! directory returns.
 //!
 //! # Concurrency
 //! Work on a directory runs in a task, and each directory has at most one such task. So a device that hangs does not
@@ -39,11 +40,11 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// Longest wait for a new member to open and join. The member copies the rows afterwards.
 const ADD_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// Time without progress after which a starting server logs that it lacks a majority.
+/// If a starting server makes no progress for this time, it logs that it lacks a majority.
 const MAJORITY_NOTICE_AFTER: Duration = Duration::from_secs(5);
 
-/// The metadata members that run in this process; clones share them. They must be stopped before the process ends, even
-/// if its start failed: otherwise their tasks log errors when their files are closed.
+/// The metadata members that run in this process; clones share them. The members must be stopped before the process
+/// ends, even if the start of the process failed. Otherwise their tasks log errors when their files are closed.
 #[derive(Clone, Default)]
 pub(crate) struct RunningMembers(Arc<Mutex<BTreeMap<PathBuf, OpenMember>>>);
 
@@ -81,11 +82,11 @@ pub(crate) struct Members {
     given_up_below: Mutex<NodeId>,
     /// The result of the last check of each directory, by absolute path.
     found: Mutex<BTreeMap<PathBuf, Found>>,
-    /// Directories on which a task is working.
+    /// Directories that a task is using right now.
     busy: Mutex<BTreeSet<PathBuf>>,
 }
 
-/// The content of a data directory, as far as the metadata is concerned.
+/// Whether a data directory holds a metadata member, or could take one.
 enum Found {
     Member,
     /// A disk that has no member, and has enough free space for one.
@@ -120,14 +121,14 @@ impl Members {
         })
     }
 
-    /// Opens the members of an existing cluster, and waits until the root shard answers. Without a majority of the
-    /// members, the wait lasts until their directories are mounted.
+    /// Opens the members of an existing cluster, and waits until the root shard answers. There is no time limit: if
+    /// most members are missing, this waits until enough of their disks are mounted.
     pub(super) async fn open(
         opener: MemberOpener,
         data: &[ExaminedDirectory],
         running: &RunningMembers,
     ) -> Result<(Arc<Self>, ClusterRow)> {
-        let cluster = data.iter().find_map(ExaminedDirectory::cluster).context("none of the directories is a disk")?;
+        let cluster = data.iter().find_map(ExaminedDirectory::cluster).context("no directory holds a Cairn disk")?;
         let members = Self::new(opener, running, cluster);
         make_space_on_all(data).await;
         // Read the lists of given-up members before any member runs. Otherwise two given-up members could start and
@@ -154,8 +155,8 @@ impl Members {
         for path in data.iter().map(|path| PathBuf::from(absolute(path))) {
             match identity_in(&path).await? {
                 Some(identity) if identity.founders != ids => bail!(
-                    "an earlier first start did not finish, and it had other data directories: start the server with \
-                     those, or empty all directories"
+                    "an earlier first start did not finish, and used other data directories: start the server with \
+                     those directories, or empty all directories"
                 ),
                 Some(identity) => {
                     cluster = identity.cluster;
@@ -190,6 +191,7 @@ impl Members {
             }
             let troubles: String = paths.iter().filter_map(|path| self.trouble(path)).collect();
             let has_majority = self.running.all().iter().any(|one| is_working(one) && !one.status().shards.is_empty());
+            // Log the problems once, after they have stayed the same for `MAJORITY_NOTICE_AFTER`.
             if has_majority || known.as_ref() != Some(&troubles) {
                 (known, notice_at) = (Some(troubles), Some(context.clock.now() + MAJORITY_NOTICE_AFTER));
             } else if notice_at.take_if(|at| context.clock.now() >= *at).is_some() {
@@ -216,20 +218,20 @@ impl Members {
         Some(format!("{} {trouble}. ", path.display()))
     }
 
-    /// Opens the members in mounted directories, and closes members that were unmounted or given up. Slow checks finish
-    /// in the background.
+    /// Opens the members in mounted directories, and closes members that were given up or whose disk was unmounted.
+    /// Slow checks finish in the background.
     pub(super) async fn check(self: &Arc<Self>, paths: &[PathBuf]) {
         let paths: BTreeSet<PathBuf> = self.running.0.lock().keys().chain(paths).cloned().collect();
         self.found.lock().retain(|path, _| paths.contains(path));
         let begin = |path: &PathBuf| self.work_on(path, Arc::clone(self).check_one(path.clone()));
-        // Do not wait for the check of a directory that `examine` is still reading. That directory hangs, and the start
-        // has already waited for it once.
+        // Do not wait for the check of a directory that `examine` is still reading. That directory hangs, and the
+        // server has already waited for it during startup.
         let checks: Vec<_> = paths.iter().filter_map(|path| begin(path).filter(|_| !is_being_read(path))).collect();
         let _ = self.opener.context.clock.within(CHECK_INTERVAL, join_all(checks)).await;
     }
 
-    /// Runs `work` in a task, and stores the result in `found`. Returns `None` without running it if another task works
-    /// on the directory, or if the directory has failed within `RETRY_PAUSE`.
+    /// Runs `work` in a task, and stores the result in `found`. Does nothing and returns `None` if another task works
+    /// on the directory, or if the directory failed less than `RETRY_PAUSE` ago.
     fn work_on(
         self: &Arc<Self>,
         path: &Path,
@@ -274,7 +276,7 @@ impl Members {
             return in_directory(&path, without_member).await;
         }
         if self.opener.directory.get(identity.node).is_some() {
-            bail!("its member, {}, already runs in another directory: take the copy away", identity.node.0);
+            bail!("its member, {}, already runs in another directory: remove the copy", identity.node.0);
         }
         self.learn_given_up(identity);
         self.open_in(&path).await?;
@@ -316,13 +318,14 @@ impl Members {
         if let Some(id) = member.id() {
             self.opener.directory.remove(id);
         }
-        // Tell the other members at once, so that the status stops counting this member as a voter. An operator who
-        // still reads "3 voters" might remove another disk.
+        // Tell the other members at once, so that the status stops counting this member as a voter. If the status still
+        // showed "3 voters", an operator might remove another disk.
         self.running.all().iter().for_each(|other| other.health_board().forget_voters());
         member.close().await;
     }
 
-    /// Returns the directories that can take a new member, each with its claim.
+    /// Returns the directories that can take a new member, each with its claim (the random bytes that identify the
+    /// directory).
     pub(super) fn free_directories(&self) -> Vec<(PathBuf, Bytes)> {
         let busy = self.busy.lock().clone();
         let free = |(path, found): (&PathBuf, &Found)| match found {
@@ -332,7 +335,7 @@ impl Members {
         self.found.lock().iter().filter_map(free).collect()
     }
 
-    /// Adds a new member in the free directory that has this claim. A failure is logged.
+    /// Adds a new member in the free directory `path`. `claim` is the claim of that directory. A failure is logged.
     pub(super) async fn add(self: &Arc<Self>, path: &Path, claim: Bytes) {
         if let Some(task) = self.work_on(path, Arc::clone(self).add_in(path.to_owned(), claim)) {
             let _ = self.opener.context.clock.within(ADD_WAIT_MAX, task).await;

@@ -1,7 +1,7 @@
-//! The role `metadata`: holds members of shards, and serves them over gRPC.
+//! The role `metadata`: keeps copies of metadata shards, and serves them over gRPC.
 //!
-//! The node registers its address at every start. If the cluster has given the node up, the node renames the folders
-//! with its old state. It then waits to be added again, like a new node.
+//! The node registers its address at every start. If the cluster has given the node up (excluded it for good), the node
+//! renames the folders with its old state. It then waits to be added again, like a new node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,10 +32,10 @@ use crate::{directories, register, release};
 /// Pause between two checks of the node's row in the root shard, and the longest wait for one answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Longest wait for the calls of peers to end, once the node has stopped.
+/// After the node has stopped, it waits at most this long for running calls from peers.
 const CALLS_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Starts the node. It serves requests at once, because a new node joins its cluster by such a request.
+/// Starts the node. It serves requests at once, because a new node can join a cluster only by receiving a request.
 pub(crate) async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop> {
     let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Metadata)?;
@@ -125,9 +125,9 @@ impl MetadataRole {
         let tasks = Context::current().tasks;
         loop {
             let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
-            // This also drops the previous readiness check, which holds a reference to the node. With that reference,
-            // the node could not close its files.
-            self.readiness.wait_for(|| Some("the metadata node stops".to_owned()));
+            // Replacing the readiness check also drops the old check's reference to the node. The node cannot close its
+            // files while that reference exists.
+            self.readiness.wait_for(|| Some("the metadata node is stopping".to_owned()));
             let Either::Right(old) = end else {
                 served.healer.shutdown(CALLS_WAIT_MAX).await;
                 // Store the addresses of the peers now. A node that has just joined may not have stored them yet, and
@@ -151,7 +151,8 @@ impl MetadataRole {
         }
     }
 
-    /// Keeps the node's row and the file of its peers up to date. Returns the node's id once the node is given up.
+    /// Regularly updates the node's row and the file `peers`. Returns only when the node is given up, with the node's
+    /// id.
     async fn until_given_up(&self, node: &MetadataNode) -> NodeId {
         loop {
             if let Some(identity) = node.identity() {
@@ -159,15 +160,16 @@ impl MetadataRole {
                 match self.check_row(node, identity).await {
                     Ok(NodeState::Removed) => return identity.node,
                     Ok(NodeState::Active | NodeState::Draining) => {}
-                    Err(error) => tracing::debug!("cannot check the row of this node: {error:#}"),
+                    Err(error) => tracing::debug!("cannot check whether this node was removed: {error:#}"),
                 }
             }
             self.opener.context.clock.sleep_about(CHECK_INTERVAL).await;
         }
     }
 
-    /// Registers the node's address and release if they have changed, and returns the node's state. A quarantined node
-    /// counts as removed once no shard needs it.
+    /// Registers the node's address and release if they have changed, and returns the node's state. If the node is
+    /// quarantined or marked as removed, the shard map decides: the result is `Draining` while the map still names the
+    /// node, and `Removed` afterwards.
     async fn check_row(&self, node: &MetadataNode, identity: NodeIdentity) -> Result<NodeState> {
         let deadline = self.opener.context.clock.now() + CHECK_INTERVAL;
         let registered = register::members(&self.client, deadline).await?;

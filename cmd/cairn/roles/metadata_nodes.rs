@@ -35,6 +35,8 @@ struct Removal {
     node: u64,
 }
 
+/// Returns the handlers (jobs) for adding and removing a metadata node, keyed by their URL path on a gateway's admin
+/// port.
 pub(super) fn jobs_of_gateway(context: &Context, client: &MetadataClient, trust: Trust) -> BTreeMap<&'static str, Job> {
     let (add, remove) = (adding(context.clone(), client.clone(), trust), removing(context.clone(), client.clone()));
     BTreeMap::from([("metadata/add", add), ("metadata/remove", remove)])
@@ -78,7 +80,7 @@ fn removing(context: Context, client: MetadataClient) -> Job {
     })
 }
 
-/// Adds the metadata node at `address` to the cluster, and returns its id. May be repeated.
+/// Adds the metadata node at `address` to the cluster, and returns its id. It is safe to repeat the call.
 pub(crate) async fn add_metadata_node(
     context: &Context,
     client: &MetadataClient,
@@ -113,16 +115,17 @@ pub(crate) async fn add_metadata_node(
         NodeId(0) => register_new(context, client, cluster, profile, deadline).await?,
         known => known,
     };
-    // The new node may have the name of a removed node. Read the roster again, so that this process stops refusing that
-    // name.
+    // The new node may have the name of a removed node. Read the list of nodes again, so that this process stops
+    // refusing that name.
     trust.read_roster(client, deadline).await?;
     client.directory().put_remote(node, &transport, Peer::named(parsed, &status.name));
     add_member(client, node, deadline).await?;
     Ok(node)
 }
 
-/// Registers an empty node under a new id. The node never inherits the id of an earlier node at this address: that node
-/// may have voted, and this one could then vote again in the same term.
+/// Registers an empty node under a new id. The new node never inherits the id of an earlier node at this address. The
+/// earlier node might have voted in a Raft election. The new node would not remember that vote, and could vote a second
+/// time in the same term.
 async fn register_new(
     context: &Context,
     client: &MetadataClient,

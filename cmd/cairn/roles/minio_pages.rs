@@ -1,4 +1,4 @@
-//! The health checks and the cluster's status in the form that MinIO's tools read.
+//! Serves the health checks and the cluster's status on the S3 port, in the form that MinIO's tools expect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use tokio::sync::Mutex;
 use super::status::ClusterStatus;
 use crate::admin_listener::{DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
 
-/// Longest time for the queries of `mc admin info`. Counting takes one query for each bucket.
+/// Longest time for the queries of `mc admin info`. To count the objects, the command needs one query for each bucket.
 const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Maximum number of accounts or buckets that one query returns.
@@ -56,8 +56,8 @@ impl MinioPages for ProcessPages {
             MinioPage::Maintenance => HealthCheck::Maintenance,
             MinioPage::Info => return self.info_answer().await,
         };
-        // Drop the body. It gives the reason for a failed check, which names nodes and disks, and the S3 port may be
-        // public.
+        // Drop the body. After a failed check, the body names nodes and disks. This port might be public, so it should
+        // not show these names.
         self.readiness.answer(check).await.map(|_| Bytes::new())
     }
 }

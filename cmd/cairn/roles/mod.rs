@@ -1,4 +1,5 @@
-//! The roles of the binary. Each role has a `start` function that builds its components; `frame` runs and stops them.
+//! The roles. A role is a kind of process, such as gateway or storage node. Each role has a `start` function that
+//! builds its components; the module `frame` runs and stops them.
 
 pub(crate) mod backup_jobs;
 mod catch_up;

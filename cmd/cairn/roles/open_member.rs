@@ -1,5 +1,5 @@
-//! Opens and closes the metadata member in a data directory. Blocking calls run on other threads, because a dying
-//! device may block them for minutes.
+//! Opens and closes the metadata member (the copies of shards, with their Raft log) in a data directory. Blocking calls
+//! run on other threads, because such a call can take minutes on a dying device.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -21,7 +21,7 @@ use crate::{directories, release};
 /// Longest wait for a member to close. Its device may be dead.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Pause between two checks whether calls still use the engine of a stopped member.
+/// Interval at which `close` checks whether the key-value engine (RocksDB) of a stopped member is still in use.
 const RELEASE_PAUSE: Duration = Duration::from_millis(20);
 
 /// The parts that all members of a process share.
@@ -67,7 +67,8 @@ impl MemberOpener {
         }
     }
 
-    /// Opens the member in a data directory. If there is none, opens an empty node that waits to be added.
+    /// Opens the member in a data directory. If there is none, opens an empty metadata node that waits to be added to
+    /// the cluster.
     pub(super) async fn open(&self, path: &Path) -> Result<OpenMember> {
         let budget = self.budget.clone();
         let files = in_directory(path, move |path| {
@@ -77,7 +78,8 @@ impl MemberOpener {
                 "a restore into {} was interrupted: run `cairn admin metadata restore` again. If the cluster needs no \
                  restore any more, delete the folders `{}` and `{}` in that directory instead",
                 path.display(),
-                // The restore may already have moved the backup's rows into place. A new member must not start on them.
+                // The message names the folder of the rows too, because the restore might already have put the backup's
+                // rows there. A new member must not start with them.
                 directories::ROWS,
                 directories::RESTORING
             );
@@ -106,8 +108,8 @@ impl OpenMember {
         self.node.identity().map(|identity| identity.node)
     }
 
-    /// Returns whether the member's files are gone from `path`, for example because the disk was unmounted. Files that
-    /// are open may still work then, but the next start would not find them.
+    /// Returns whether the member's files are gone from `path`, for example because the disk was unmounted. In that
+    /// case, files that are already open might still work, but the next start would not find them.
     pub(super) async fn has_left(&self, path: &Path) -> Result<bool> {
         Ok(match in_directory(path, |path| Ok(folder_id(path))).await? {
             Ok(folder) => folder != self.folder,
@@ -163,7 +165,7 @@ fn delete_abandoned_restore(path: &Path) -> Result<()> {
         locked => locked?,
     }
     std::fs::remove_dir_all(&staging)?;
-    tracing::warn!("a restore into {} was interrupted: the metadata from before it is used again", path.display());
+    tracing::warn!("a restore into {} was interrupted: the previous metadata is used again", path.display());
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! Registers a process with disks as a node.
+//! Registers a storage node or a `cairn server` in the root shard.
 
 use anyhow::Result;
 use bytes::Bytes;
@@ -32,9 +32,10 @@ pub(super) async fn register_node(
     }
     let members = register::members(client, deadline).await?;
     let claim = node_claim(data);
-    // This node may have taken over the name of a removed node after the last backup. A restore then makes the cluster
-    // forget this node. The operator then runs `cairn cluster cert readmit` again, which registers the name without an
-    // address. Use that row, although its claim differs from the one on the disks.
+    // `cairn cluster cert readmit` allows the name of a removed node to be used again. It creates a row with that name
+    // and no address. Use that row if no row has this node's claim. Example: this node joined under such a name. Then
+    // the cluster was restored from an older backup, and so forgot this node's claim. Then the operator ran `readmit`
+    // again.
     let readmitted = || known_node(&members, None, &profile).filter(|node| node.row.profile.address.is_empty());
     let known = known_node(&members, claim.as_ref(), &profile).or_else(readmitted).map(|node| node.row.claim.clone());
     let has_name = |other: &NodeProfile| other.name == profile.name && other.roles == ["storage"];

@@ -1,6 +1,7 @@
 //! The role `replicator`: copies new versions to other buckets and regions. `cairn server` runs the same task.
 //!
-//! A replicator needs the keys and the data path of a gateway. So it builds a gateway, but opens no S3 port.
+//! A replicator reads and writes objects, with the same code and encryption keys as a gateway. So it builds a
+//! `Gateway`, but opens no S3 port.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Notices that a restore has made the cluster forget this process or its disks.
+//! Notices when the cluster has forgotten this process or one of its disks. That happens if the metadata is restored
+//! from a backup that is older than the registration of the process or the disk.
 //!
 //! A process keeps its node id for as long as it runs, and registers its disks only when it opens them. So a process
 //! that the cluster has forgotten exits, and registers again at its next start. All other processes keep running.
@@ -24,8 +25,8 @@ pub(super) struct Registration {
     pub(super) node: NodeId,
     pub(super) profile: NodeProfile,
     pub(super) storage: Option<Arc<StorageNode>>,
-    /// Identifies the last restore that this process knows of, by the id of the metadata node that the backup was
-    /// restored into. `None` if there was no restore.
+    /// The last restore that this process knows of. A restore is identified by the id of the metadata node that it
+    /// created. `None` if there was no restore.
     pub(super) restore: Option<NodeId>,
 }
 
@@ -37,7 +38,7 @@ impl Registration {
             while !self.is_forgotten(&client, clock.now() + CHECK_INTERVAL).await.unwrap_or(false) {
                 clock.sleep(CHECK_INTERVAL).await;
             }
-            tracing::error!("the restored metadata is older than the registration of this process: start it again");
+            tracing::error!("this process stops because the restored metadata does not know it: start it again");
             // Exiting without an orderly stop is safe, because it has the same effect as a crash.
             std::process::exit(1);
         };
@@ -46,6 +47,8 @@ impl Registration {
         });
     }
 
+    /// Returns whether a new restore has happened, and the restored metadata lacks this node or one of its disks. A
+    /// node whose row has an outdated profile, such as an old address, counts as forgotten too.
     async fn is_forgotten(&mut self, client: &MetadataClient, deadline: Instant) -> Result<bool> {
         let restore = client.cluster_row(deadline).await?.and_then(|row| row.restore).map(|restore| restore.node);
         if restore == self.restore {

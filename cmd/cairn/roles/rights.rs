@@ -1,5 +1,6 @@
-//! The table of which roles may call which methods of metadata and storage nodes (docs/security.md). A method without a
-//! row is refused. The rights for single commands and queries are in `src/metadata/service/rights.rs`.
+//! The table of which roles may call which methods of metadata and storage nodes (docs/security.md). Calls to a method
+//! that is not in the table are refused. The rights for individual commands and queries are in
+//! `src/metadata/service/rights.rs`.
 
 use cairn_rpc::{Method, MethodRight};
 use cairn_tls::Role::{self, Gateway, Metadata, Operator, Storage};

@@ -1,5 +1,5 @@
-//! Builds the components that serve S3: data path, collector, gateway and admin listener. The roles `gateway` and
-//! `server` share them.
+//! Builds the *edge*, the components that serve S3: the data path (`Objects`, which stores and reads objects), the
+//! garbage collector, the gateway and the admin listener. The roles `gateway` and `server` share them.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -34,7 +34,7 @@ use crate::backup_file::BackupEncoder;
 use crate::config::{Common, DataPathSettings, S3Settings};
 use crate::telemetry::access_log::BufferedLog;
 
-/// How long a stopping replicator may take to hand its work to the others.
+/// How long a stopping replicator may take to hand its work to the other replicators.
 const REPLICATOR_LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// How long to wait for the registration of a session.
@@ -137,79 +137,46 @@ pub(super) async fn start_edge(
     services: Arc<dyn FragmentServices>,
     listeners: Listeners,
 ) -> Result<Stop> {
-    let context = process.context.clone();
-    let owner = SessionOwner { node: edge.node, purpose: "gateway".to_owned(), release: crate::release::own() };
-    let objects =
-        open_data_path(&context, edge.client.clone(), owner, Arc::clone(&services), &edge.settings.data_path).await?;
+    let context = &process.context;
+    let objects = edge.start_data_path(context, Arc::clone(&services)).await?;
     let session = objects.session().clone();
-    objects.start_reencoding();
-    let collector = Collector::new(context.clone(), edge.client.clone(), services, edge.settings.collector);
-    let (background, own_session) = (collector.clone(), session.clone());
-    context.tasks.spawn("collector", OnExit::Report, async move { background.run(own_session).await });
+    let collector = edge.start_collector(context, services, session.clone());
+    let shared_jobs = edge.shared_jobs(context, &objects, collector);
+    let status = edge.cluster_status(process);
+    let pages = edge.minio_pages(process, &status);
+    let orders = edge.order_sender(process, &status);
 
-    let backup_jobs = BackupJobs {
-        clock: context.clock.clone(),
-        client: edge.client.clone(),
-        collector: collector.clone(),
-        objects: objects.clone(),
-        encoder: BackupEncoder::new(&edge.cluster_key, context.entropy.clone()),
-        is_server: edge.local.is_some(),
-    };
+    let settings = gateway_settings(&edge.region, &edge.settings)?
+        .with_own_addresses(own_addresses(listeners.s3.local_address()?))
+        .with_entrance(listeners.entrance)
+        .with_access_log(listeners.access_log.clone().map(|log| log as _));
     let components =
         Components { context: context.clone(), cluster: edge.cluster, objects, cluster_key: edge.cluster_key };
-    let gateway = Gateway::new(
-        components,
-        gateway_settings(&edge.region, &edge.settings)?
-            .with_own_addresses(own_addresses(listeners.s3.local_address()?))
-            .with_entrance(listeners.entrance)
-            .with_access_log(listeners.access_log.clone().map(|log| log as _)),
-    );
-    let local = edge.local.as_ref().map(|disks| (edge.node, disks.storage() as _));
-    let status = Arc::new(ClusterStatus::new(process, edge.client.clone(), local));
-    gateway.show_minio_pages(ProcessPages {
-        clock: context.clock.clone(),
-        client: edge.client.clone(),
-        readiness: process.readiness.clone(),
-        status: Arc::clone(&status).into(),
-        node: edge.node,
-        started: context.clock.now(),
-    });
-    // In a cluster of many processes, the replicator is a role of its own.
-    let stop_replicator = edge.local.is_some().then(|| start_replicator(&context, &gateway));
-    let orders = OrderSender {
-        status: Arc::clone(&status),
-        context: context.clone(),
-        security: process.security(),
-        client: edge.client.clone(),
-        local: edge.local,
-    };
-    let mut jobs = edge.jobs;
-    jobs.extend(backup_jobs.by_path());
-    jobs.insert("collect", collect(context.clone(), collector.clone()));
-    jobs.insert("heal/verify", verify(context.clone(), collector));
+    let gateway = Gateway::new(components, settings);
+    gateway.show_minio_pages(pages);
+    // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
+    // processes, the replicator is a separate process.
+    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, &gateway));
+
+    let jobs = edge.jobs.into_iter().chain(shared_jobs).collect();
+    let api = Some(AdminApi::new(gateway.clone(), Arc::new(orders)));
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
-    let admin = AdminListener {
-        readiness: process.readiness.clone(),
-        status,
-        jobs,
-        api: Some(AdminApi::new(gateway.clone(), Arc::new(orders))),
-    };
-    admin.start(&context, listeners.admin);
+    AdminListener { readiness: process.readiness.clone(), status, jobs, api }.start(context, listeners.admin);
     if let Some(buckets) = &edge.settings.default_buckets {
-        Box::pin(buckets.make(&context, &gateway, &edge.settings.certificates)).await?;
+        Box::pin(buckets.make(context, &gateway, &edge.settings.certificates)).await?;
     }
+
     let serving = gateway.clone();
     let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve(listeners.s3).await });
+    let context = context.clone();
     Ok(Box::pin(async move {
         gateway.stop(edge.settings.stop_delay);
         if served.await.is_err() {
             tracing::warn!("the S3 listener ended before all requests were finished");
         }
-        if let Some(log) = listeners.access_log
-            && context.clock.within(ACCESS_LOG_WAIT_MAX, log.close()).await.is_err()
-        {
-            tracing::warn!("the access log is too slow: its last lines are lost");
+        if let Some(log) = listeners.access_log {
+            close_access_log(&context, &log).await;
         }
         if let Some(stop) = stop_replicator {
             stop.await;
@@ -218,8 +185,80 @@ pub(super) async fn start_edge(
     }))
 }
 
-/// Returns the addresses at which other regions may reach a listener. Loopback addresses are left out unless they are
-/// the only ones, because a region on another machine that called such an address would reach itself.
+impl Edge {
+    async fn start_data_path(&self, context: &Context, services: Arc<dyn FragmentServices>) -> Result<Objects> {
+        let owner = SessionOwner { node: self.node, purpose: "gateway".to_owned(), release: crate::release::own() };
+        let objects = open_data_path(context, self.client.clone(), owner, services, &self.settings.data_path).await?;
+        objects.start_reencoding();
+        Ok(objects)
+    }
+
+    fn start_collector(
+        &self,
+        context: &Context,
+        services: Arc<dyn FragmentServices>,
+        session: WriterSession,
+    ) -> Collector {
+        let collector = Collector::new(context.clone(), self.client.clone(), services, self.settings.collector);
+        let background = collector.clone();
+        context.tasks.spawn("collector", OnExit::Report, async move { background.run(session).await });
+        collector
+    }
+
+    /// Returns the admin jobs that every process with an S3 listener has.
+    fn shared_jobs(&self, context: &Context, objects: &Objects, collector: Collector) -> BTreeMap<&'static str, Job> {
+        let backup_jobs = BackupJobs {
+            clock: context.clock.clone(),
+            client: self.client.clone(),
+            collector: collector.clone(),
+            objects: objects.clone(),
+            encoder: BackupEncoder::new(&self.cluster_key, context.entropy.clone()),
+            is_server: self.local.is_some(),
+        };
+        let mut jobs = BTreeMap::new();
+        jobs.extend(backup_jobs.by_path());
+        jobs.insert("collect", collect(context.clone(), collector.clone()));
+        jobs.insert("heal/verify", verify(context.clone(), collector));
+        jobs
+    }
+
+    fn cluster_status(&self, process: &Process) -> Arc<ClusterStatus> {
+        let local = self.local.as_ref().map(|disks| (self.node, disks.storage() as _));
+        Arc::new(ClusterStatus::new(process, self.client.clone(), local))
+    }
+
+    /// Returns the health checks and the status pages that MinIO's tools expect on the S3 port.
+    fn minio_pages(&self, process: &Process, status: &Arc<ClusterStatus>) -> ProcessPages {
+        ProcessPages {
+            clock: process.context.clock.clone(),
+            client: self.client.clone(),
+            readiness: process.readiness.clone(),
+            status: Arc::clone(status).into(),
+            node: self.node,
+            started: process.context.clock.now(),
+        }
+    }
+
+    /// Returns the component that sends `cairn admin disk` orders to the process that owns the disk.
+    fn order_sender(&self, process: &Process, status: &Arc<ClusterStatus>) -> OrderSender {
+        OrderSender {
+            status: Arc::clone(status),
+            context: process.context.clone(),
+            security: process.security(),
+            client: self.client.clone(),
+            local: self.local.clone(),
+        }
+    }
+}
+
+async fn close_access_log(context: &Context, log: &BufferedLog) {
+    if context.clock.within(ACCESS_LOG_WAIT_MAX, log.close()).await.is_err() {
+        tracing::warn!("the access log is too slow: its last lines are lost");
+    }
+}
+
+/// Returns the addresses at which other regions may reach a listener. If a region on another machine used a loopback
+/// address, it would connect to itself. So loopback addresses are returned only if there are no other addresses.
 fn own_addresses(listener: SocketAddr) -> Vec<SocketAddr> {
     let mut all = addresses_behind(listener.ip()).unwrap_or_default();
     // A link-local IPv6 address is useless without the name of the caller's interface.
@@ -236,7 +275,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         (true, false) => AddressStyles::PathOnly,
         (false, true) => AddressStyles::VirtualHostedOnly,
         (false, false) => {
-            anyhow::bail!("no request could name a bucket: turn on path-style, or virtual-style with a domain")
+            anyhow::bail!("clients cannot address any bucket: turn on path-style, or virtual-style with a domain")
         }
     };
     let sigv2 = if settings.allow_sigv2 { SigV2::Everywhere } else { SigV2::PresignedOnly };

@@ -1,5 +1,5 @@
-//! Collects the status page. All nodes are asked at the same time, and a node that does not answer in time counts as
-//! down.
+//! Collects the status page: the data that `cairn admin status` prints. All nodes are asked at the same time, and a
+//! node that does not answer in time counts as down.
 
 mod lines;
 mod needed_voter;
@@ -26,8 +26,8 @@ pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::verdict::metadata_obstacle;
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
-/// Longest time that the status page waits for the healer's count of endangered blobs. After the root shard has elected
-/// a new leader, there is no count for some seconds.
+/// Longest time that the status page waits for the healer's count of blobs that lack a fragment. After an election in
+/// the root shard, this count is unavailable for some seconds.
 const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Like `SUMMARY_WAIT_MAX`, but for `cairn admin heal status`. This wait is longer, so that a new leader has time to
 /// find out which disks are missing.
@@ -52,7 +52,7 @@ impl ClusterStatus {
         Self { transport: Arc::new(HttpTransport::new(context.clone(), process.security())), context, client, local }
     }
 
-    /// Asks all storage nodes which disks can be read.
+    /// Returns the readable disks, as the storage nodes report them.
     pub(super) async fn working_disks(&self) -> BTreeSet<DiskId> {
         let deadline = || self.context.clock.now() + PAGE_WAIT_MAX;
         let members = self.registered(deadline()).await;
@@ -112,14 +112,15 @@ impl ClusterStatus {
         }
     }
 
-    /// Returns the numbers of degraded runs and of garbage rows. `None` if a shard does not answer.
+    /// Returns two counts: the versions and parts that lack a fragment, and the rows of the garbage table. A count is
+    /// `None` if a shard does not answer.
     async fn counts(&self, deadline: Instant) -> (Option<u64>, Option<u64>) {
         let Ok(map) = self.client.shard_map(deadline).await else { return (None, None) };
         let shards: Vec<ShardId> = map.shards.iter().map(|shard| shard.id).collect();
         futures::join!(self.degraded(&shards, deadline), self.garbage(&shards, deadline))
     }
 
-    /// Counts the runs whose rows name a missing fragment. A run belongs to a version or a part.
+    /// Counts the runs whose rows list a fragment as missing. A run is the list of blobs of one version or part.
     async fn degraded(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
         let mut runs = 0;
         for shard in shards {
@@ -168,7 +169,7 @@ async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<No
 impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
-        // All questions are asked at the same time, so that one slow node does not use up the time of the others.
+        // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
         let ((members, responses), cluster, format, map, (degraded_versions, garbage), degraded_blobs) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),

@@ -1,7 +1,9 @@
 //! Asks metadata nodes for their status, and decides which answers to believe (docs/decisions/940-first-contacts.md).
 //!
-//! A starting process has no list of revoked certificates yet. So each node reports its list, and the process compares
-//! the lists with the certificates that the nodes have shown in their handshakes.
+//! A starting process has no list of revoked certificates yet, so it might be talking to an attacker with a stolen
+//! certificate. Therefore each node reports its list, and the process compares the lists with the certificates that the
+//! nodes have shown in their TLS handshakes. Node A *refuses* node B if A reports B's certificate as revoked, or B as
+//! removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +21,7 @@ use super::trust::Trust;
 /// Longest wait for the answer of a node or of the DNS.
 pub(super) const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Maximum number of peer addresses taken from one answer. The limit is needed because a node may lie.
+/// Maximum number of peer addresses taken from one answer. The limit is needed because a node might lie.
 const PEERS_PER_ANSWER_MAX: usize = 64;
 
 pub(crate) struct Survey {
@@ -38,7 +40,7 @@ struct Answer {
 }
 
 impl Answer {
-    /// Returns whether `list` refuses the certificate of this answer.
+    /// Returns whether `list` refuses the certificate of the node that sent this answer.
     fn is_refused_by(&self, list: &Refusals) -> bool {
         self.certificate.as_ref().is_some_and(|shown| list.check(shown).is_err())
     }
@@ -50,8 +52,9 @@ impl Survey {
         Self { context: context.clone(), trust, transport }
     }
 
-    /// Makes this process refuse the peers that the metadata nodes refuse. Needs no leader. Returns whether any
-    /// credible node has answered.
+    /// Asks the metadata nodes at `contacts` which peers they refuse, and makes this process refuse them too. Works
+    /// even while the root shard has no leader. Returns whether there was a credible answer from a node that is not
+    /// quarantined.
     pub(crate) async fn learn_refusals(&self, contacts: &[Address]) -> bool {
         let answers = self.ask_all(self.resolve(contacts).await, None).await;
         answers.values().for_each(|status| self.trust.credentials.add_refusals(refusals_of(status)));
@@ -65,8 +68,8 @@ impl Survey {
         resolved.await.into_iter().filter_map(|addresses| addresses.ok()?.ok()).flatten().collect()
     }
 
-    /// Asks these addresses, and then the peers that they name. Returns the credible answers. If `cluster` is given,
-    /// ignores the nodes of other clusters.
+    /// Asks these addresses, and then the peers that they name. Returns the credible answers (see `credible`).
+    /// If `cluster` is given, ignores the nodes of other clusters.
     pub(super) async fn ask_all(
         &self,
         known: BTreeSet<Address>,
@@ -84,8 +87,8 @@ impl Survey {
         answers.filter(|answer| cluster.is_none_or(|cluster| answer.status.cluster == cluster)).collect()
     }
 
-    /// Asks the node at `address` for its status. Returns `None` unless the node is a member of a cluster, and answers
-    /// under its own name and id.
+    /// Asks the node at `address` for its status. Returns `None` if the node is not a member of a cluster, or if the
+    /// name or id in its answer does not fit its certificate.
     async fn ask(&self, address: &Address) -> Option<Answer> {
         // Also ask a node that others have reported as revoked. The report may be false, and only that node's answer
         // lets the process find this out.
@@ -108,11 +111,11 @@ pub(super) fn refusals_of(status: &NodeStatus) -> Refusals {
     if status.quarantine.is_empty() { status.refusals() } else { Refusals::default() }
 }
 
-/// Returns the answers to believe. `reported` are the revocations that the process has taken from earlier answers.
+/// Returns the answers to believe. `reported` holds the certificates that earlier answers have listed as revoked.
 ///
-/// Confirmed members (see `confirmed_members`) are always believed. A node that refuses one of them has been deceived
-/// or is lying, so all refusals are erased from that node's answer. An answer whose certificate is in `reported` is
-/// dropped, unless it comes from a confirmed member.
+/// Confirmed members (see `confirmed_members`) are always believed. If a node refuses a confirmed member, that node is
+/// lying or was deceived. So all refusals are erased from that node's answer. An answer whose certificate is in
+/// `reported` is dropped, unless it comes from a confirmed member.
 fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Address, NodeStatus> {
     let confirmed = confirmed_members(&answers);
     for Answer { status, .. } in &mut answers {
@@ -126,13 +129,14 @@ fn credible(mut answers: Vec<Answer>, reported: BTreeSet<Serial>) -> BTreeMap<Ad
     drop_refused(answers)
 }
 
-/// Returns the certificates of the confirmed members. A node is confirmed if more than half of the answering nodes, and
-/// at least two, vote for it. A node votes for itself and for the peers that it knows, unless it refuses their
-/// certificate. Quarantined nodes are not counted.
+/// Returns the certificates of the confirmed members. To be confirmed, a node needs votes from more than half of the
+/// answering nodes. It also needs at least two votes. A node votes for itself and for each peer that it knows and does
+/// not refuse. Quarantined nodes are not counted.
 ///
-/// A node may vote only if it has caught up with a leader and has just read the roster. Otherwise it may have missed a
-/// revocation. Having caught up is not enough, because a node that is cut off does not know that it is behind. A node
-/// that was given up may not vote, so that the old majority cannot outvote the survivor of a recovery.
+/// A node that might have missed a revocation must not vote. So a voter must have caught up with a leader. It must also
+/// have just read the roster (the root shard's list of nodes and revoked certificates), because a node that is cut off
+/// wrongly believes that it has caught up. Finally, nodes that `cairn admin metadata recover` has excluded (*given up*)
+/// must not vote. Otherwise they could return and outvote the node that the recovery kept.
 fn confirmed_members(answers: &[Answer]) -> Vec<CertificateFacts> {
     let working = || answers.iter().map(|answer| &answer.status).filter(|status| status.quarantine.is_empty());
     let is_given_up = |node| working().any(|other| node < other.given_up_below || other.given_up.contains(&node));
@@ -153,9 +157,10 @@ fn confirmed_members(answers: &[Answer]) -> Vec<CertificateFacts> {
     answers.iter().filter(is_confirmed).filter_map(|answer| answer.certificate.clone()).collect()
 }
 
-/// Drops the answer of node B if node A refuses B, unless more nodes refuse A than B. For example, if an attacker with
-/// a stolen certificate refuses two real nodes and both refuse the attacker, only the attacker's answer is dropped. In
-/// a tie, the answers of both A and B are dropped.
+/// Drops the answers of refused nodes. If node A refuses node B, B's answer is dropped, unless A is refused by more
+/// nodes than B is. For example, an attacker with a stolen certificate refuses two real nodes, and both refuse the
+/// attacker. Only the attacker's answer is then dropped. If A and B refuse each other, and A is refused by as many
+/// nodes as B, both answers are dropped.
 fn drop_refused(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
     let lists: Vec<Refusals> = answers.iter().map(|answer| refusals_of(&answer.status)).collect();
     let name = |index: usize| answers[index].status.name.as_str();
@@ -209,7 +214,7 @@ mod tests {
         answers.split(' ').enumerate().map(answer).collect()
     }
 
-    /// Returns the credible names. `reported` names the nodes that earlier answers have called revoked.
+    /// Returns the credible names. `reported` names the nodes that earlier answers have listed as revoked.
     fn believed_after(reported: &str, answers: Vec<Answer>) -> String {
         let reported = reported.chars().map(|name| name.to_string().parse().unwrap()).collect();
         credible(answers, reported).into_values().map(|status| status.name).collect()

@@ -1,4 +1,4 @@
-//! Tells systemd when the process has started, that it is still working, and when it is stopping (see `man sd_notify`).
+//! Tells systemd that the process has started, is still working, or is stopping (see `man sd_notify`).
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -55,9 +55,9 @@ impl Systemd {
         self.send("STOPPING=1");
     }
 
-    /// Sends the reports to the watchdog. This runs on the threads that serve requests, so the reports end when those
-    /// threads hang, and systemd restarts the process. The reports go on while the process is not ready, because a
-    /// restart would not bring back a missing disk or peer.
+    /// Sends regular signs of life to systemd's watchdog. This task runs on the threads that serve requests. If those
+    /// threads hang, the reports stop, and systemd restarts the process. The reports go on while the process is not
+    /// ready, because a restart would not bring back a missing disk or peer.
     async fn report(self, context: Context, readiness: Readiness) {
         let interval = report_interval();
         while !self.send("READY=1") {

@@ -1,5 +1,6 @@
 //! Gives a process its certificate, and keeps it informed about revoked certificates and removed nodes. These two lists
-//! together are called the *refusals*.
+//! together are called the *refusals*. They come from the *roster*, the root shard's list of all nodes and revoked
+//! certificates.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,10 +25,10 @@ use crate::{directories, register};
 /// even if one read fails.
 const ROSTER_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Pause between two checks whether the refusals on disk are up to date.
+/// Interval at which a metadata node checks whether the refusals on its disk are up to date.
 const STORE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A warning is logged each time that reading the roster has failed for this long.
+/// While the roster cannot be read, a warning is logged at this interval.
 const ROSTER_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Time between two warnings that the certificate expires soon.
@@ -64,10 +65,14 @@ impl Trust {
         self.credentials.certificate().identity.name().to_owned()
     }
 
-    /// Fails if the data of this process was registered under a name that differs from its certificate.
+    /// Fails if the data of this process was registered under a name that differs from the name in the certificate.
     pub(super) fn check_name(&self, registered: &NodeProfile) -> Result<()> {
         let (owner, name) = (&registered.name, self.name());
-        ensure!(*owner == name, "the data belongs to {owner}, but the certificate to {name}: a node keeps its name");
+        ensure!(
+            *owner == name,
+            "the data belongs to {owner}, but the certificate to {name}: a node keeps its name. Start this node with \
+             the certificate of {owner}"
+        );
         Ok(())
     }
 
@@ -76,7 +81,8 @@ impl Trust {
         Arc::new(GrpcTransport::new(self.context.clone(), self.security.clone()))
     }
 
-    /// Returns whether `node` is registered as anything other than the metadata node `name`.
+    /// Returns whether the roster lists the id `node` under a name other than `name`, or with a role other than
+    /// metadata. If so, a metadata node that answers with this name and this id must not be believed.
     pub(super) fn is_other_metadata_node(&self, name: &str, node: NodeId) -> bool {
         Identity::new(Role::Metadata, name).map_or(true, |identity| self.credentials.is_other_node(&identity, node))
     }
@@ -95,8 +101,8 @@ impl Trust {
         Ok(())
     }
 
-    /// Starts a task that reads the roster until shutdown, and watches the expiry of the certificate. A metadata node
-    /// passes its directory, in which the refusals are then stored.
+    /// Starts a task that reads the roster regularly, and warns before the certificate expires. A metadata node passes
+    /// its directory as `data`. The task then also stores the refusals there, for the next start.
     pub(super) fn follow_roster(&self, client: MetadataClient, data: Option<PathBuf>) {
         let trust = self.clone();
         self.context.tasks.spawn("follow the roster", OnExit::Report, async move {

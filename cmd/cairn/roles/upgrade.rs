@@ -1,8 +1,9 @@
-//! The part that a running process plays in an upgrade.
+//! The tasks of a running process during an upgrade.
 //!
-//! Every process watches the format of the cluster. Once the cluster requires the new release, the process writes the
-//! new format into the file `format` of its data directories ("marks" them), so that the old release refuses them. A
-//! process of the old release exits. `cairn server` also finishes its own upgrade.
+//! Every process watches the cluster's format number. When `cairn cluster upgrade finish` begins, the cluster starts to
+//! require the new release. Each process then *marks* its data directories: it writes the new format into their file
+//! `format`. The old release refuses a marked directory. A process of the old release exits. `cairn server` also
+//! finishes its own upgrade, without a command.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -115,6 +116,8 @@ impl Watcher {
                 required.name
             );
         }
+        // Only tests get here. They let a debug build act as a made-up next release, the "stand-in". That release has
+        // one new command. Submitting it shows that the new format works once the upgrade is finished.
         if root.format == STAND_IN_FORMAT && matches!(self.participant, Participant::Gateway) {
             self.client.submit(Route::ROOT, StandIn, self.deadline()).await?;
             tracing::info!("the command of the stand-in release was applied");
@@ -122,8 +125,9 @@ impl Watcher {
         Ok(())
     }
 
-    /// Returns whether this process should finish the upgrade now. Only `cairn server` does so: once the time
-    /// `finish-upgrade-after` has passed, or if it has already begun to finish.
+    /// Returns whether this process should finish the upgrade now. Only `cairn server` finishes an upgrade by itself.
+    /// It does so once `finish-upgrade-after` has passed, counted from the first start of the new release. It also does
+    /// so if an earlier attempt to finish was interrupted.
     async fn is_finish_due(&self, root: &FormatRow) -> Result<bool> {
         let Participant::Server { node, finish_after, .. } = &self.participant else { return Ok(false) };
         let members = register::members(&self.client, self.deadline()).await?;
@@ -136,10 +140,11 @@ impl Watcher {
         let required = &release::required_by(root);
         match &self.participant {
             Participant::Gateway => {}
-            // It is fine if no disk could be marked: a storage node may have lost all its disks. An old release is
-            // still stopped, because a storage node checks the format with the root shard before it opens a disk.
+            // It is fine if no disk could be marked: a storage node might have lost all its disks. Even then an old
+            // release cannot start, because a storage node checks the format with the root shard before it opens a
+            // disk.
             Participant::Storage(disks) => drop(mark_disks(disks, required).await),
-            // One marked directory is enough to keep a server of the old release from starting.
+            // One marked directory is enough: a server of the old release then refuses to start.
             Participant::Server { disks, .. } => {
                 let marked = mark_disks(disks, required).await;
                 ensure!(!marked.is_empty(), "the file `format` cannot be written on any disk");

@@ -1,4 +1,5 @@
-//! Decides whether `cairn server` may run with a root secret that is easy to guess (decision 1021).
+//! Decides whether `cairn server` may run with a root secret that is easy to guess
+//! (`docs/decisions/1021-well-known-secrets.md`).
 
 use std::net::IpAddr;
 
@@ -21,7 +22,7 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
             );
         }
     }
-    // The message leaves out the access key, which may be the same text as the secret. No secret may be in a log
+    // The message leaves out the access key, which might be the same text as the secret. Secrets must never be logged
     // (invariant X5 in docs/architecture.md).
     tracing::warn!(
         "INSECURE: THE ROOT SECRET IS EASY TO GUESS: it {weakness}. Anybody who reaches this server, also through a \

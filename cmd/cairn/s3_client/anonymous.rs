@@ -1,4 +1,5 @@
-//! Translates MinIO's levels of anonymous access into statements of a bucket policy.
+//! Translates an access level, such as `download`, into statements of a bucket policy. The levels are those of MinIO's
+//! command `mc anonymous set`.
 
 use anyhow::Result;
 use clap::ValueEnum;
@@ -107,6 +108,8 @@ fn withdraw(statements: &mut Vec<Value>, path: &str) {
         if !allows_anybody(statement) || statement["Resource"].is_null() {
             return true;
         }
+        // Every statement that allows listing names the bucket's own ARN, whatever its prefix is. So remove that ARN
+        // only from statements whose condition matches this path.
         let lists_the_path = statement["Condition"] == scope.listing_condition;
         let is_withdrawn = |name: &Value| *name == scope.objects || (lists_the_path && *name == scope.bucket);
         statement["Resource"] = list(&statement["Resource"]).into_iter().filter(|name| !is_withdrawn(name)).collect();

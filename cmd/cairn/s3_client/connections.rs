@@ -1,4 +1,5 @@
-//! The HTTP client of `mc` and `curl`. It keeps connections open, and hands out bodies piece by piece.
+//! The HTTP client of our replacements for `mc` (MinIO's client) and `curl`. It keeps connections open, and hands out
+//! bodies piece by piece.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

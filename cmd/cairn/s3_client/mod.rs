@@ -1,4 +1,5 @@
-//! A small S3 client. It works with any S3 server, so that `mc mirror` can copy from MinIO.
+//! A small S3 client for our replacement of MinIO's client `mc`. It works with any S3 server, so that `mc mirror` can
+//! copy from MinIO.
 
 pub(crate) mod anonymous;
 pub(crate) mod connections;
@@ -31,7 +32,7 @@ pub(crate) struct S3Client {
     pub(crate) http: HttpClient,
     /// `None` for anonymous requests.
     keys: Option<Keys>,
-    /// The region to sign for. It is updated when an error answer names another region.
+    /// The region name in the signatures. It is updated when an error answer names another region.
     region: Mutex<String>,
 }
 
@@ -62,7 +63,7 @@ pub(crate) struct Refusal {
 }
 
 impl Call {
-    /// Begins a request for `BUCKET/KEY`, for `BUCKET`, or with an empty path for the list of buckets.
+    /// Begins a request. `path` is `BUCKET/KEY` or `BUCKET`. An empty path asks for the list of buckets.
     pub(crate) fn new(method: Method, path: &str) -> Self {
         let path = format!("/{}", uri_encode_path(path.as_bytes()));
         Self { method, path, query: Vec::new(), headers: HeaderMap::new(), body: Bytes::new() }
@@ -97,6 +98,8 @@ impl S3Client {
                 Err(error) => error,
             };
             match error.downcast_ref() {
+                // The request was signed for the wrong region. Sign the next attempt for the region that the server
+                // names.
                 Some(Refusal { status: 400, region: Some(named), .. }) if *named != region => {
                     self.region.lock().clone_from(named);
                 }
@@ -143,7 +146,7 @@ impl S3Client {
         }
         if matches!(call.method, Method::PUT | Method::POST) {
             headers.insert(header::CONTENT_LENGTH, call.body.len().into());
-            // A bucket with default retention refuses uploads that have no digest of this kind.
+            // A bucket with default retention refuses uploads that have no `Content-MD5` or other checksum header.
             headers.insert("content-md5", BASE64_STANDARD.encode(Md5::digest(&call.body)).parse()?);
         }
         Ok(request)

@@ -82,7 +82,7 @@ impl BufferedLog {
         Ok(log)
     }
 
-    /// Waits until the remaining lines are written. The caller limits the time.
+    /// Waits until the remaining lines are written. This has no timeout, so the caller must set one.
     pub(crate) async fn close(&self) {
         self.waiting.lock().is_closed = true;
         self.changed.notify_one();

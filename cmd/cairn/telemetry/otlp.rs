@@ -1,5 +1,5 @@
 //! Encodes spans in the OpenTelemetry protocol (OTLP). The messages have only the fields that Cairn sends.
-//! `test_traces.py` decodes them with the official definitions.
+//! `tests/clients/test_traces.py` decodes them with the official definitions.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -11,7 +11,8 @@ const STATUS_ERROR: i32 = 2;
 
 /// Returns the body of an export request. `process` holds the attributes that all spans share.
 pub(super) fn encode(process: &[(&'static str, String)], spans: impl Iterator<Item = SpanData>) -> Vec<u8> {
-    // Use `SystemTime` instead of `Clock::wall`, which counts only whole milliseconds. Many spans are shorter.
+    // Use `SystemTime` instead of `Clock::wall`, which counts only whole milliseconds. Many spans are shorter than a
+    // millisecond.
     let (now, wall) = (Instant::now(), SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
     let unix_nanos = |then: Instant| wall.saturating_sub(now - then).as_nanos() as u64;
     let spans = spans.map(|span| Span {

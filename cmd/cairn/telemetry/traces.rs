@@ -1,4 +1,5 @@
-//! Sends ended spans to a receiver of OTLP over HTTP, such as the OpenTelemetry Collector, Jaeger or Tempo.
+//! Sends finished spans (the timed steps of a request) over HTTP, in the OpenTelemetry protocol (OTLP). The receiver
+//! can be, for example, the OpenTelemetry Collector, Jaeger or Tempo.
 //!
 //! One background task sends the spans in batches, and sleeps while there are none. There are no retries: if a batch
 //! cannot be sent, its spans are counted as lost.
@@ -27,7 +28,7 @@ const QUEUED_SPANS_MAX: usize = 8_192;
 /// Maximum number of spans in one request. A full batch has about 400 KiB, which stays below the usual limit of proxies
 /// (1 MiB).
 const BATCH_SPANS_MAX: usize = 2_048;
-/// How long the first span of a batch waits for more.
+/// After the first span of a batch has arrived, the task waits this long for more spans.
 const BATCH_WAIT: Duration = Duration::from_millis(250);
 const SEND_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Longest time that a stopping process spends on sending its last spans.
@@ -131,6 +132,8 @@ impl Exporter {
             .body(Full::new(Bytes::from(body)))?;
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         let mut answer = Box::pin(sender.send_request(request));
+        // hyper sends and receives only while `connection` is polled. If the connection ends first, `answer` has the
+        // result.
         let status = match select(&mut answer, connection).await {
             Either::Left(answered) => answered?.status(),
             Either::Right(_) => answer.await?.status(),

@@ -58,6 +58,8 @@ pub(crate) fn aes_gcm(time: Duration) -> f64 {
     })
 }
 
+/// Repeats `work` for `time` and returns the throughput in GB/s. Each call of `work` processes `bytes` bytes. The first
+/// call warms up the caches and is not measured.
 fn rate(time: Duration, bytes: usize, mut work: impl FnMut()) -> f64 {
     work();
     let start = Instant::now();

@@ -1,5 +1,5 @@
-//! Measures how fast the disk under a directory is. Writes bypass the page cache and go to space that was written
-//! before, so that neither the cache nor the allocation of blocks is measured.
+//! Measures how fast the disk under a directory is. To measure only the disk, the writes bypass the page cache. They
+//! also overwrite existing files, so that the file system need not allocate blocks.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};

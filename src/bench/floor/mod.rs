@@ -1,5 +1,5 @@
-//! Measures the peak rates of the machine's CPU and disk (the "floor"). They are printed with the benchmark table, so
-//! that each result can be compared with the hardware's limits.
+//! Measures the peak rates of the machine's CPU and disk (the "floor": no server can do the same work in less time).
+//! The benchmarks print these rates, so that each result can be compared with the hardware's limits.
 
 mod cores;
 mod disk;
@@ -12,8 +12,7 @@ use serde::Serialize;
 
 pub(crate) use cores::aes_gcm;
 
-/// How long each peak rate of the machine's CPU and disk is measured. These rates (the "floor") are printed below the
-/// table.
+/// Duration of the measurement of each peak rate.
 pub(crate) const FLOOR_TIME: Duration = Duration::from_secs(2);
 
 /// The peak rates of the machine. CPU rates are for one core. 1 GB is 10^9 bytes.
@@ -22,9 +21,9 @@ pub(crate) struct Floor {
     /// MD5 of one stream.
     pub(crate) md5_gb_per_second: f64,
     pub(crate) sha256_gb_per_second: f64,
-    /// Reed–Solomon in geometry 4+2 with cells of 64 KiB, counted in source bytes.
+    /// Reed–Solomon in geometry 4+2 with cells of 64 KiB, counted in bytes of input.
     pub(crate) reed_solomon_gb_per_second: f64,
-    /// Sequential writes of 1 MiB into space that was written before, with one sync at the end.
+    /// Sequential writes of 1 MiB that overwrite an existing file, with one sync at the end.
     pub(crate) write_gb_per_second: f64,
     /// Writes of 4 KiB by one writer, each followed by a sync.
     pub(crate) synced_writes_per_second_1: f64,

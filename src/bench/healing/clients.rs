@@ -1,4 +1,4 @@
-//! The clients that read and write while a server heals.
+//! The S3 clients of `cairn bench healing`. They read and write while the server rebuilds lost fragments.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -35,8 +35,9 @@ pub(super) struct Served {
 
 impl Clients {
     /// Stores `objects` objects of 4 MiB as fast as possible. Also stores the small objects that the clients will read.
-    /// The request rate that the large PUTs reach becomes the rate of each of the two loads, so a slower machine gets a
-    /// lighter load.
+    ///
+    /// The clients' rate is taken from this step, so that a slower machine gets a lighter load. For example, if 50
+    /// large objects were stored per second, the clients will send 50 GETs and 50 PUTs per second.
     pub(super) fn fill(target: &BenchTarget, objects: u64) -> Result<Self> {
         let large = puts("large", ByteSize(4 * MIB), objects);
         make_bucket(&large, target)?;
@@ -66,6 +67,8 @@ fn repeat(load: &Load, target: &BenchTarget, is_over: &AtomicBool) -> Result<Loa
     let mut total = LoadOutcome::new(&load.name);
     while !is_over.load(Ordering::Relaxed) {
         let mut slice = checked(load, target)?;
+        // Slices run one after the other, so their durations must be summed. `add` does not do that: it is made for
+        // parallel workers, and keeps only the longer of two durations.
         slice.elapsed += total.elapsed;
         total.add(slice)?;
     }

@@ -1,5 +1,5 @@
 //! Watches a server while it rebuilds or moves fragments. The progress is read from the server's metrics. The predicted
-//! time left is read from the "summary", which is the output of `cairn admin heal status`.
+//! remaining time is read from the "summary", which is the output of `cairn admin heal status`.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -13,16 +13,17 @@ use crate::server_process::ServerProcess;
 
 /// Pause between two polls of the server.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Time for which the clients are measured without a rebuild.
+/// How long the benchmark measures the latency of its S3 clients before a rebuild, for comparison.
 const HEALTHY_TIME: Duration = Duration::from_secs(15);
-/// Predictions that are made less than this many seconds before the end are ignored. They cannot be exact, because the
-/// summary counts whole seconds and is up to 2 s old.
+/// A prediction is judged only if the rebuild goes on for at least this many seconds. Later predictions cannot be
+/// exact, because the summary counts whole seconds and is up to 2 s old.
 const JUDGED_SECONDS_MIN: f64 = 5.0;
 
-/// The output of `cairn admin heal status --json`, without removed disks.
+/// The summary: the output of `cairn admin heal status --json`, without removed disks.
 #[derive(Deserialize)]
 pub(super) struct Page {
     pub(super) disks: Vec<Disk>,
+    /// Number of places (positions in placement groups) whose disk still lacks fragments.
     pub(super) places_not_whole: u64,
     rebuilt_bytes: u64,
     left_seconds: Option<u64>,
@@ -60,14 +61,16 @@ pub(super) fn wait_for_page(server: &ServerProcess, is_wanted: impl Fn(&Page) ->
         match Page::of(server) {
             Ok(page) if is_wanted(&page) => return Ok(page),
             Err(error) if start.elapsed() > START_TIMEOUT => return Err(error),
-            _ => ensure!(start.elapsed() < HEAL_TIMEOUT, "the server did not get on with its healing"),
+            _ => ensure!(start.elapsed() < HEAL_TIMEOUT, "timed out waiting for the server to heal"),
         }
         thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Polls a healthy server as [`Course::watch`] polls a rebuilding one. Each poll starts a `cairn admin` process, which
-/// slows the clients down. For a fair comparison, the clients must be slowed down both with and without a rebuild.
+/// Polls a healthy server and ignores the answers, while the latency of the S3 clients is measured.
+///
+/// During a rebuild, [`Course::watch`] polls in the same way. Each poll starts a `cairn admin` process, which slows the
+/// clients down. Polling in both cases makes the two latencies comparable.
 pub(super) fn watch_healthy(server: &ServerProcess) -> Result<()> {
     let start = Instant::now();
     while start.elapsed() < HEALTHY_TIME {
@@ -90,23 +93,24 @@ pub(super) struct Course {
 
 /// The result of one poll of the server.
 struct Poll {
+    /// Seconds from the first sign of the rebuild or move to this poll.
     seconds: f64,
     /// Bytes that all disks have received so far.
     bytes: u64,
-    /// The seconds left, as predicted by the server. `None` if the summary has no prediction, or shows no progress
-    /// since the previous poll.
+    /// The seconds left, as predicted by the server. `None` if the summary has no prediction, or shows the same
+    /// progress as at the previous poll.
     predicted: Option<u64>,
 }
 
 impl Course {
     /// Waits until a rebuild or move begins. Then polls until every place of every placement group has all its
-    /// fragments (is "whole"). The server must have rebuilt nothing else since it started, because its byte counters
-    /// are taken to begin at 0.
+    /// fragments (is "whole"). This must be the first rebuild after the start of the server, because this function
+    /// assumes that the byte counters begin at 0.
     pub(super) fn watch(server: &ServerProcess) -> Result<Self> {
         let mut last = wait_for_page(server, |page| page.places_not_whole > 0)?;
         let (mut course, start) = (Self { used_before: last.used_bytes(), ..Self::default() }, Instant::now());
         while last.places_not_whole > 0 {
-            ensure!(start.elapsed() < HEAL_TIMEOUT, "{} places did not become whole", last.places_not_whole);
+            ensure!(start.elapsed() < HEAL_TIMEOUT, "timed out: {} places lack data", last.places_not_whole);
             let (page, metrics) = (Page::of(server)?, server.page("/metrics")?);
             course.received = page.disks.iter().map(|disk| (disk.disk, received(&metrics, disk.disk))).collect();
             let predicted = page.left_seconds.filter(|_| page.rebuilt_bytes != last.rebuilt_bytes);
@@ -123,7 +127,7 @@ impl Course {
     /// before the move. Returns all disks.
     pub(super) fn wait_for_sweep(&self, server: &ServerProcess) -> Result<Vec<Disk>> {
         let page = wait_for_page(server, |page| page.used_bytes() <= self.used_before + self.bytes() / 100);
-        Ok(page.context("the moved copies were not deleted")?.disks)
+        Ok(page.context("the old copies of moved fragments were not deleted")?.disks)
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -135,6 +139,7 @@ impl Course {
         self.end() - self.polls.iter().rfind(|poll| poll.bytes == 0).map_or(0.0, |poll| poll.seconds)
     }
 
+    /// Returns the time in seconds of the first poll at which all bytes had arrived.
     fn end(&self) -> f64 {
         self.polls.iter().find(|poll| poll.bytes == self.bytes()).map_or(0.0, |poll| poll.seconds)
     }

@@ -6,10 +6,10 @@ use super::clients::Served;
 use super::course::{Course, Disk};
 use crate::outcome::LoadOutcome;
 
-/// Bytes that the device reads and writes to rebuild one byte in the geometry 4+2: it reads four, writes one, and reads
-/// that one back.
+/// Bytes that the device transfers for each rebuilt byte in the geometry 4+2. The device reads four bytes, writes one
+/// byte, and reads that byte back. The "device" is the real disk that holds all data directories of the server.
 const DEVICE_BYTES_PER_REBUILT_BYTE: f64 = 6.0;
-/// Bytes that are written for one byte of a PUT in 4 + 2.
+/// Bytes that the device writes for each byte of a PUT in the geometry 4+2.
 const DEVICE_BYTES_PER_STORED_BYTE: f64 = 1.5;
 
 pub(super) struct Figures {
@@ -50,11 +50,13 @@ impl Figures {
         format!("| Healing | Measured | Goal |\n|---|---|---|\n{}", lines.concat())
     }
 
+    /// Compares the bytes that were moved with the bytes that ended up on the added disk. The ideal ratio is 1.
     fn moved(&self) -> String {
         let kept = self.disks.last().map_or(0, |disk| disk.used_bytes);
         format!("{:.2} times the {} MiB of the new disk", self.growth.bytes() as f64 / kept as f64, kept / MIB)
     }
 
+    /// Describes the difference between the fullest and the emptiest disk, in percentage points.
     fn fullness(&self) -> String {
         let levels = || self.disks.iter().map(|disk| 100.0 * disk.used_bytes as f64 / disk.capacity_bytes as f64);
         let (low, high) = (levels().fold(100.0, f64::min), levels().fold(0.0, f64::max));
@@ -62,6 +64,8 @@ impl Figures {
     }
 }
 
+/// Describes the speed of a rebuild, as a percentage of the free bandwidth. That is the device's bandwidth minus what
+/// the clients use.
 fn speed(course: &Course, free_bytes_per_second: f64) -> String {
     let rate = course.bytes() as f64 / course.seconds();
     let percent = 100.0 * rate * DEVICE_BYTES_PER_REBUILT_BYTE / free_bytes_per_second;
@@ -73,6 +77,8 @@ fn latency(before: &LoadOutcome, during: &LoadOutcome) -> String {
     format!("{:.1} times ({old:.1} to {new:.1} ms at {rate:.0}/s)", new / old)
 }
 
+/// Describes how evenly the rebuilt bytes were spread over the disks: how many disks received any, and how much the
+/// busiest disk received compared with the average.
 fn spread(course: &Course) -> String {
     let (all, active) = (course.received.len(), course.received.values().filter(|bytes| **bytes > 0).count());
     let most = course.received.values().copied().max().unwrap_or(0);

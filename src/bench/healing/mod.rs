@@ -1,7 +1,7 @@
 //! Measures how a server heals (docs/performance.md).
 //!
 //! The benchmark stores objects in a server with eight disks. The server loses one disk while it is idle, and another
-//! one under load. Then it gets a new disk. Blobs have 4 + 2 fragments all the time.
+//! one under load. Then it gets a new disk. At least six disks are left at all times, so the geometry stays 4 + 2.
 
 mod clients;
 mod course;

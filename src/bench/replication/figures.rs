@@ -11,7 +11,7 @@ use crate::outcome::{Latencies, LoadOutcome};
 /// The text in the column of goals if a figure has no goal.
 const NO_GOAL: &str = "–";
 
-/// The CPU time that a server took for some objects.
+/// The CPU time that a server used, and the number of objects that it handled in that time.
 #[derive(Clone, Copy)]
 pub(super) struct Cpu {
     pub(super) seconds: f64,
@@ -28,6 +28,7 @@ impl Cpu {
     }
 }
 
+/// The CPU cost of a feed (the list of a replicated bucket's changes). It is measured in several rounds of PUTs.
 pub(super) struct Feed {
     pub(super) with_feed: Cpu,
     pub(super) without_feed: Cpu,
@@ -48,11 +49,12 @@ impl Feed {
     }
 }
 
+/// The delivery of a backlog: objects that were written while replication was paused.
 pub(super) struct Backlog {
     pub(super) written: LoadOutcome,
-    /// Time from the end of the pause to the first arrival.
+    /// Time from resuming replication until the first replica arrived.
     pub(super) first_after: Duration,
-    /// Time from the end of the pause to the last arrival.
+    /// Time from resuming replication until the last replica arrived.
     pub(super) last_after: Duration,
     pub(super) source: Cpu,
     pub(super) destination: Cpu,
@@ -75,6 +77,7 @@ impl Backlog {
     }
 }
 
+/// The time from the write of each object until its replica arrived.
 pub(super) struct Lag {
     pub(super) written: LoadOutcome,
     pub(super) pace: Pace,
@@ -93,6 +96,7 @@ impl Lag {
     }
 }
 
+/// The time that `cairn admin replication verify` took to compare two buckets with this many versions.
 pub(super) struct Verified {
     pub(super) versions: u64,
     pub(super) time: Duration,

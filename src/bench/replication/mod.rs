@@ -1,6 +1,7 @@
 //! Measures replication between two servers (docs/performance.md).
 //!
-//! Each row has its own bucket, which is replicated in one direction: from the source to the destination.
+//! The result is a table. Each row of the table is measured with its own bucket, which is replicated in one direction:
+//! from the source to the destination.
 
 mod figures;
 mod regions;
@@ -17,8 +18,9 @@ use self::rows::{BacklogPlan, Bench};
 use crate::arguments::ReplicationArguments;
 use crate::size::ByteSize;
 
-/// The rows that measure how fast a backlog is delivered, one for each object size. In a run of 10 s, each row makes
-/// the two servers write between 0.5 and 0.9 GB.
+/// The rows that measure the delivery of a backlog: the objects that were written while replication was paused. There
+/// is one row for each object size. A row writes at most `share` × `--seconds` objects. With
+/// `--seconds 10`, each row makes the two servers write between 0.5 and 0.9 GB.
 const BACKLOGS: [BacklogPlan; 3] = [
     BacklogPlan { size: ByteSize(4 * KIB), share: 800.0 },
     BacklogPlan { size: ByteSize(MIB), share: 24.0 },
@@ -35,8 +37,8 @@ enum TableRow {
 }
 
 impl TableRow {
-    /// Returns the rows whose name contains one of the texts, or all rows if there is no text. The row "feed" comes
-    /// first. It compares the CPU time of the two servers, which is fair only while both are still empty.
+    /// Returns the rows whose name contains one of `texts`, or all rows if `texts` is empty. The row "feed" must come
+    /// first, because it compares the CPU time of the two servers. That is fair only while both are still empty.
     fn selected(texts: &[String]) -> Result<Vec<Self>> {
         let all = [&[Self::Feed][..], &BACKLOGS.map(Self::Backlog), &[Self::LagIdle, Self::LagUnderLoad, Self::Verify]];
         let mut rows = all.concat();

@@ -1,4 +1,5 @@
-//! Two linked servers, and the buckets that one replicates to the other.
+//! Starts the two servers of `cairn bench replication`, links them as regions, and controls the replication of buckets
+//! from one (the source) to the other (the destination).
 
 use std::fs;
 use std::path::Path;
@@ -48,7 +49,7 @@ impl Regions {
         Ok(Self { source, destination })
     }
 
-    /// Creates a bucket with the name of the load, and replicates it.
+    /// Creates the bucket `load.name` on the source server, and turns on its replication to the destination.
     pub(super) fn replicate(&self, load: &Load) -> Result<Route<'_>> {
         let target = |server: &ServerProcess| BenchTarget { bucket: load.name.clone(), ..server.target() };
         let route =
@@ -72,7 +73,7 @@ impl Regions {
 
 /// A bucket of the source, and its copy in the destination.
 pub(super) struct Route<'a> {
-    /// The source's server.
+    /// The server that holds the source bucket.
     server: &'a ServerProcess,
     pub(super) source: BenchTarget,
     pub(super) destination: BenchTarget,
@@ -109,7 +110,7 @@ impl Route<'_> {
         self.server.administer(&["replication", "resume", &self.source.bucket]).map(drop)
     }
 
-    /// Fails unless the feed holds every object of the load. This shows that the pause has worked.
+    /// Checks that every object of the load still waits to be replicated. This shows that `pause` has worked.
     pub(super) fn expect_waiting(&self, load: &Load) -> Result<()> {
         let (waiting, written) = (self.status()?.lag_versions, load.keys.made());
         ensure!(waiting == written, "{written} versions were written during the pause, but {waiting} are waiting");
@@ -154,7 +155,8 @@ impl Route<'_> {
         Ok(compared)
     }
 
-    /// Reads the times of all replicas of the load's objects. A missing replica is an error.
+    /// Returns two times for each object of the load: when it was written, and when its replica arrived. A missing
+    /// replica is an error.
     pub(super) fn arrivals(&self, load: &Load) -> Result<Vec<Arrival>> {
         run_request(load, &self.destination, async |worker| {
             let mut arrivals = Vec::new();
@@ -167,7 +169,8 @@ impl Route<'_> {
 }
 
 impl Arrival {
-    /// Takes the time of the write from the version id, because `Last-Modified` has only whole seconds.
+    /// Reads both times from the answer to a HEAD of the replica. The time of the write comes from the version id,
+    /// because `Last-Modified` has only whole seconds.
     fn of(answer: &HttpAnswer) -> Result<Self> {
         let VersionId::Ordered(order) = VersionId::parse(answer.header("x-amz-version-id")?)? else {
             bail!("the replica is a null version");

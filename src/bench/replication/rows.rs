@@ -1,9 +1,8 @@
-//! Measures the rows of the table.
+//! Takes the measurements for the table that `cairn bench replication` prints, one row at a time.
 //!
-//! A load ends when the benchmark's time is up, or earlier if it has reached a limit on the number of objects. The
-//! limit is given for each second of that time, and is called the load's **share**. For example, with a share of 800
-//! and a time of 10 s, the load ends after at most 8,000 objects. The shares keep a fast machine from writing many
-//! gigabytes.
+//! A load (a stream of PUTs) runs for the time in `--seconds`. A fast machine could write many gigabytes in that time,
+//! so most loads also have a limit on the number of objects. The limit is a number called `share`, multiplied by
+//! `--seconds`. For example, with a `share` of 800 and a time of 10 s, a load writes at most 8,000 objects.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -25,15 +24,15 @@ use crate::table::{Plan, row};
 use crate::target::BenchTarget;
 
 const SMALL: ByteSize = ByteSize(4 * KIB);
-/// Rounds for each of the two buckets of the row "feed".
+/// The row "feed" writes to two buckets. This is the number of rounds for each bucket.
 const FEED_ROUNDS: u32 = 10;
-/// The share (see the module's comment) of each bucket of the row "feed", for all its rounds together.
+/// The `share` (see the module's comment) for one bucket in the row "feed". It covers all rounds together.
 const FEED_SHARE: f64 = 1_000.0;
 /// The share of the row "lag under load".
 const LAG_SHARE: f64 = 1_200.0;
 /// Writes per second in the row "lag idle". The replicator has nothing to do between them.
 const IDLE_PER_SECOND: f64 = 3.0;
-/// Connections that write the objects of the row "verify". Many writes then share each sync.
+/// Number of connections that write the objects of the row "verify". It is high, so that many writes share each sync.
 const FILL_CONNECTIONS: usize = 64;
 
 #[derive(Clone, Copy)]
@@ -45,7 +44,7 @@ pub(super) struct BacklogPlan {
 pub(super) struct Bench<'a> {
     regions: &'a Regions,
     time: Duration,
-    /// PUTs per second with which the backlog of small objects was written.
+    /// The highest rate of small PUTs, per second. `backlog` measures it while it writes small objects.
     top_rate: Option<f64>,
 }
 
@@ -54,9 +53,11 @@ impl<'a> Bench<'a> {
         Self { regions, time, top_rate: None }
     }
 
-    /// Measures the CPU time that a feed adds to a PUT. Writes alternately to a bucket whose replication is paused, and
-    /// to a versioned bucket without a feed. The buckets are in different servers. In one server, the CPU time of each
-    /// bucket would include flushes and compactions that the other bucket has caused.
+    /// Measures the CPU time that a feed adds to a PUT. Writes alternately to two versioned buckets. One has a feed,
+    /// but its replication is paused. The other has no feed.
+    ///
+    /// The buckets are on different servers. On a shared server, writes to one bucket would cause background work in
+    /// RocksDB while the other bucket is being measured.
     pub(super) fn feed(&self) -> Result<Feed> {
         let stop = stop(self.time / FEED_ROUNDS, FEED_SHARE);
         let [with, without] = ["feed", "none"].map(|name| Load { stop, ..self.puts(name, SMALL) });
@@ -76,6 +77,7 @@ impl<'a> Bench<'a> {
         let mut ratios = Vec::new();
         for round in 0..FEED_ROUNDS {
             let mut millis = [0.0; 2];
+            // Alternate which bucket goes first, so that the order favours neither.
             for index in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
                 millis[index] = sides[index].round()?.millis_per_object();
             }
@@ -86,8 +88,8 @@ impl<'a> Bench<'a> {
         Ok(Feed { with_feed, without_feed, ratios })
     }
 
-    /// Writes objects while replication is paused. Then resumes replication, and measures how long their delivery
-    /// takes.
+    /// Writes objects while replication is paused. Then resumes replication, and measures how long the delivery of
+    /// these objects takes.
     pub(super) fn backlog(&mut self, BacklogPlan { size, share }: BacklogPlan) -> Result<Backlog> {
         let load = Load { stop: stop(self.time, share), ..self.puts(&format!("backlog-{}", size.0), size) };
         let route = self.regions.replicate(&load)?;
@@ -107,7 +109,7 @@ impl<'a> Bench<'a> {
         let source = Cpu { seconds: cpu_seconds(source)? - before[0], objects };
         let destination = Cpu { seconds: cpu_seconds(destination)? - before[1], objects };
 
-        // Take the times from the replicas. Their arrival times are more exact than the polls of the status.
+        // Each replica records when it arrived. Use these times: they are more exact than polling the status.
         let times: Vec<_> = route.arrivals(&load)?.iter().map(|arrival| arrival.arrived).collect();
         let (first, last) = times.iter().min().zip(times.iter().max()).context("no object was written")?;
         ensure!(*first >= resumed, "a replica arrived while replication was paused");
@@ -118,8 +120,8 @@ impl<'a> Bench<'a> {
         self.lag(&Load { pace: Pace::Open { per_second: IDLE_PER_SECOND }, ..self.puts("lag-idle", SMALL) })
     }
 
-    /// Measures the replication lag while objects are written at half of `top_rate`. If that rate is not known yet,
-    /// first runs the backlog `small` to find it.
+    /// Measures the replication lag while objects are written at half of `top_rate`, the highest rate of small PUTs. If
+    /// that rate is not known yet, first calls `backlog` with the plan `small` to measure it.
     pub(super) fn lag_under_load(&mut self, small: BacklogPlan) -> Result<Lag> {
         let top_rate = match self.top_rate {
             Some(rate) => rate,
@@ -138,15 +140,16 @@ impl<'a> Bench<'a> {
         Ok(Lag { written, pace: load.pace, lags })
     }
 
-    /// Replicates `versions` tiny objects, deletes a few replicas, and times the comparison that finds them.
+    /// Replicates `versions` tiny objects, deletes a few replicas, and measures how long `verify` takes to find the
+    /// differences.
     pub(super) fn verify(&self, versions: u64) -> Result<Verified> {
         let stop = Stop::Operations(versions);
         let load = Load { stop, connections: FILL_CONNECTIONS, ..self.puts("verify", ByteSize(1)) };
         let route = self.regions.replicate(&load)?;
         checked(&load, &route.source)?;
         route.wait_in_step()?;
-        // Spread the deleted keys evenly over the bucket. Keys sort by their prefix, and each of the first `PREFIXES`
-        // keys has a different prefix. So it is enough to pick evenly spaced keys among those.
+        // Spread the deleted keys evenly over the bucket. Key number n has the prefix n % `PREFIXES`, and keys sort by
+        // prefix. So the numbers 0, 100, 200, …, 900 give evenly spaced keys, even in a bucket with a million keys.
         let step = versions.min(PREFIXES) / DIFFERENCES;
         run_request(&load, &route.destination, async |worker| {
             for index in 0..DIFFERENCES {
@@ -163,7 +166,7 @@ impl<'a> Bench<'a> {
         Ok(Verified { versions, time })
     }
 
-    /// Returns a load of PUTs like those in the standard table. `name` must be a valid bucket name.
+    /// Returns a load of PUTs like those of `cairn bench table`. `name` must be a valid bucket name.
     fn puts(&self, name: &str, size: ByteSize) -> Load {
         let plan = Plan { time: self.time, list_keys: 0, payload: PayloadSigning::Chunked };
         row(&plan, name, Workload::Put, size, KeySet::new(name))
@@ -193,7 +196,8 @@ impl Side<'_> {
     }
 }
 
-/// Returns the CPU time of a server so far. Does not ask for its metrics, because that would cost it CPU time.
+/// Returns the CPU time of a server so far. Does not fetch the metrics, because that request would use some of the
+/// server's CPU time.
 fn cpu_seconds(server: &ServerProcess) -> Result<f64> {
     let probe = ServerProbe { metrics: None, ..server.probe()? };
     probe.snapshot()?.cpu_seconds.context("the CPU time of the server is unknown")

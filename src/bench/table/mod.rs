@@ -1,5 +1,5 @@
-//! Defines the rows of the standard table. Their order matters, because later rows use the keys that earlier ones
-//! create.
+//! Defines the rows of the table that `cairn bench table` prints. Each row measures one load, such as PUTs of 4 KiB.
+//! The order of the rows matters, because later rows use the keys that earlier ones create.
 
 mod render;
 
@@ -28,9 +28,10 @@ const LARGE_BYTES: u64 = 8 * MIB;
 #[derive(Debug, Clone)]
 pub(crate) struct TableRow {
     pub(crate) outcome: LoadOutcome,
-    /// Whether rates count keys instead of requests (DeleteObjects).
+    /// Whether the rates count keys instead of requests. True only for DeleteObjects.
     pub(crate) counts_items: bool,
-    /// Whether the row stores objects. The ratio of written to stored bytes is meaningful only for such rows.
+    /// Whether the load stores objects. If so, the row also shows how many bytes were written to disk per uploaded
+    /// byte.
     pub(crate) stores: bool,
 }
 
@@ -57,7 +58,7 @@ pub(crate) struct Plan {
     pub(crate) payload: PayloadSigning,
 }
 
-/// Returns the loads of the table in their order. Keys are deleted only after the rows that read them.
+/// Returns the loads of the table in their order. A load that deletes keys comes after all loads that read these keys.
 pub(crate) fn canonical_rows(plan: &Plan) -> Vec<Load> {
     let mut rows = Vec::new();
     let sizes = [4 * KIB, 64 * KIB, MIB, 16 * MIB].map(ByteSize);

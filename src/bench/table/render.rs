@@ -1,9 +1,13 @@
-//! Prints the table as Markdown with aligned columns, so that it can be read in a terminal and pasted into a document.
+//! Prints the results of a benchmark as a Markdown table with aligned columns, so that they can be read in a terminal
+//! and pasted into a document.
 
 use cairn_types::{GIB, MIB};
 
 use super::TableRow;
 
+/// The column titles. Before a read, a shard's leader checks that it still leads; "rounds" counts these checks.
+/// "stored" is the size of the uploaded objects. It is compared with the bytes that the server "copied" in memory, and
+/// with the bytes "written" to disk.
 const COLUMNS: [&str; 13] = [
     "row",
     "ops/s",

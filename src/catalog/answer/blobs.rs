@@ -1,9 +1,11 @@
 //! Answers queries about runs (the blobs of one body or part). Also tells the caller whether fragments can be deleted.
 //!
 //! # Invariants
-//! D5: a fragment may be collected only if its blob is unreferenced and will stay so. This is certain when no run row
-//! lists the blob and no command can add it any more. A blob can no longer be added once the session that wrote it is
-//! fenced, or has declared the blob finished ("resolved"). The fragment's label says which run row to check.
+//! D5: a fragment may be deleted only if its blob is unreferenced and will stay so. Two things must be true:
+//! - No run row lists the blob. Each fragment is stored with a *label* (bucket id, object key and run id), which says
+//!   which run row to check.
+//! - No command can add the blob later. Either the session that wrote the blob is fenced, or that session has promised
+//!   not to add it (the blob is "resolved").
 
 use bytes::Bytes;
 use cairn_types::{Label, ObjectKey};
@@ -17,7 +19,8 @@ use crate::reply::Refusal;
 use crate::rows::{BlobPlace, FragmentSet, Holder, RunPageRow, RunRow, run_of_replaced};
 use crate::state::{CatalogRead, ReadError, contradiction, read_row, required_row};
 
-/// Returns a run and one page of its blobs.
+/// Returns a run and one page of its list of blobs. Page 0 is in the run's own row, and each further page has its own
+/// row.
 pub(super) fn run_blobs<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -43,7 +46,7 @@ pub(super) fn run_blobs<S: CatalogRead>(
     Ok(Box::new(RunPage { run, blobs, more, ..RunPage::default() }))
 }
 
-/// Returns for each blob whether its fragments can be deleted, and which of its fragments are recorded as missing.
+/// Returns two facts about each blob: whether its fragments can be deleted, and which of them are recorded as missing.
 pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &CheckBlobs) -> Result<CheckedBlobs, Halt> {
     if query.blobs.len() > BLOBS_PER_CHECK_MAX {
         return refuse(Refusal::OutOfBounds);
@@ -76,8 +79,9 @@ fn check_one<S: CatalogRead>(
             Holder::Garbage(_) => (BlobState::Garbage, FragmentSet::EMPTY),
         });
     }
-    // The run under this label does not list the blob. There are four possible reasons: the writer abandoned the blob,
-    // the run was deleted, another blob replaced this one, or the command that adds the blob has not arrived yet.
+    // The label's run does not exist, or does not list the blob. There are four possible reasons: the
+    // writer abandoned the blob, the run was deleted, another blob replaced this one, or the command that adds the blob
+    // has not arrived yet. A replaced blob is kept in a garbage run of its own, whose id is derived from the blob's id.
     let is_replaced = read_row::<RunRow>(state, &run_key(label.bucket, &label.key, run_of_replaced(*blob)))?.is_some();
     let unnamed = match live_session(state, shard, blob.session)? {
         _ if is_replaced => BlobState::Garbage,

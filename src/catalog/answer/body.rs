@@ -1,4 +1,5 @@
-//! Finds the stored bytes of a body.
+//! Finds out where the bytes of a version's body are stored: in the metadata itself ("inline"), or in blobs on the
+//! storage nodes. A run lists the blobs of one body or one part.
 
 use cairn_types::{BucketId, ObjectKey, RunId};
 
@@ -9,9 +10,11 @@ use crate::query::{BodyRange, BodyStretch};
 use crate::rows::{BodyPlace, PartRow, RunPageRow, RunRow, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Returns where the bytes that `range` asks for are stored, as at most `STRETCHES_PER_ANSWER_MAX` stretches. A stretch
-/// is a contiguous piece of the body: either inline bytes, or the blobs that one row of a run lists. Also returns the
-/// stored length of the whole body.
+/// Returns the stretches of the body, starting at the first byte of `range`. Also returns the stored length of the
+/// whole body.
+///
+/// A stretch is a contiguous piece of the body: either inline bytes, or the blobs that are listed in one row of a run.
+/// At most `STRETCHES_PER_ANSWER_MAX` stretches are returned.
 pub(super) fn stretches<S: CatalogRead>(
     state: &S,
     scope: &KeyScope,
@@ -54,7 +57,7 @@ fn first_byte(body: &BodyPlace, range: &BodyRange, length: u64) -> Option<u64> {
     }
 }
 
-/// The upload part that a stretch belongs to. `number` is `None` if the body has no parts.
+/// Describes the part (of a multipart upload) that contains a stretch. `number` is `None` if the body has no parts.
 #[derive(Default)]
 struct Part {
     number: Option<u16>,
@@ -68,7 +71,7 @@ struct Gather<'a, S> {
     bucket: BucketId,
     /// Object key of the version.
     own: &'a ObjectKey,
-    /// Object key under which the body's runs or parts are stored.
+    /// Object key under which the body's runs or parts are stored. It differs from `own` after a rename.
     home: &'a ObjectKey,
     from: u64,
     stretches: Vec<BodyStretch>,
@@ -133,6 +136,7 @@ impl<S: CatalogRead> Gather<'_, S> {
         }
         let key = run_key(self.bucket, label, run);
         let row: RunRow = required_row(self.state, &key)?;
+        // `row.pages` holds the offset in the run at which each further page begins.
         let ends = row.pages.iter().copied().chain([row.length]);
         let starts = [0].into_iter().chain(row.pages.iter().copied());
         let mut first = Some(row.blobs);

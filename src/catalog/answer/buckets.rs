@@ -77,8 +77,8 @@ fn names_prefix(namespace: &str) -> Vec<u8> {
     prefix
 }
 
-/// Lists buckets whose deletion has begun. Returns at most as many as one
-/// [`ForgetBuckets`](crate::command::ForgetBuckets) command can list.
+/// Lists buckets whose deletion has begun. The answer is limited to the number of buckets that fit into one
+/// [`ForgetBuckets`](crate::command::ForgetBuckets) command.
 pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> Result<DeletedBuckets, Halt> {
     let all = prefix_range(root_prefix(Table::DeletedBucket));
     let range = just_after(&deleted_bucket_key(query.after))..all.end;

@@ -1,6 +1,8 @@
 //! Answers the queries with which replication reads versions and compares buckets.
 //!
-//! Digests are computed when they are asked for. A stored tree of digests would make every PUT pay for the comparison.
+//! A *fingerprint* is a hash that is equal for a version and its up-to-date replica. The *digest* of a range of
+//! versions is a sum of hashes of their keys and fingerprints. Digests are computed for each query and never stored,
+//! because a stored digest would have to be updated by every PUT.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, Digest128, ObjectKey};
@@ -19,7 +21,7 @@ use crate::reply::Refusal;
 use crate::rows::{BodyPlace, Row, VersionName, VersionRow, VersionState};
 use crate::state::{CatalogRead, ReadError, Rows, contradiction, decode_row};
 
-/// Returns the current state of the versions that the query names, in order. The answer ends early if it is full, or if
+/// Returns the current state of each version in the query, in order. The answer ends early if it is full, or if
 /// the next version lies in another shard.
 pub(super) fn export<S: CatalogRead>(
     state: &S,
@@ -46,8 +48,9 @@ pub(super) fn export<S: CatalogRead>(
     Ok(ExportPage { entries, ..ExportPage::default() })
 }
 
-/// Returns a digest for each range of versions in the query, in order. The answer may cover only the first ranges,
-/// because one query reads a limited number of rows, and only from this shard.
+/// Returns a digest for each range of versions in the query, in order. If `query.range_versions` is set, a range with
+/// more versions than that is split into several ranges. The answer might end before the last range: one query reads a
+/// limited number of rows, and reads only this shard.
 pub(super) fn digests<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -62,8 +65,10 @@ pub(super) fn digests<S: CatalogRead>(
     let mut scan = Scan::begin(state, shard, Table::Version, &range)?;
     let mut ends = query.ends.iter().peekable();
     let mut ranges = Vec::new();
+    // `open` holds the sums of the current range. `close` adds that range to the answer, and starts an empty one.
     let mut open = RangeDigest::default();
     let mut close = |open: &mut RangeDigest, end| ranges.push(RangeDigest { end, ..std::mem::take(open) });
+    // A cut is one split of a range. Each cut makes the answer longer, so the number of cuts is limited.
     let mut cuts_left = ENTRIES_PER_QUERY_MAX;
     while let Some(found) = scan.next::<VersionRow>()? {
         while let Some(end) = ends.next_if(|end| **end <= found.place) {
@@ -91,6 +96,8 @@ pub(super) fn digests<S: CatalogRead>(
     Ok(DigestPage { ranges, ..DigestPage::default() })
 }
 
+/// Returns a page of the versions in a range, each with its fingerprint. Skips the versions that the query's filter
+/// rejects.
 pub(super) fn fingerprints<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -111,6 +118,7 @@ pub(super) fn fingerprints<S: CatalogRead>(
     Ok(FingerprintPage { entries, next: scan.reached()?, ..FingerprintPage::default() })
 }
 
+/// Returns a page of the removal rows in a range. Each records that a version was deleted by its id.
 pub(super) fn removals<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -122,6 +130,7 @@ pub(super) fn removals<S: CatalogRead>(
     Ok(RemovalPage { entries, next: scan.reached()?, ..RemovalPage::default() })
 }
 
+/// Returns a page of the unfinished transfers of large versions from other buckets.
 pub(super) fn arriving_uploads<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -141,6 +150,7 @@ fn hash_with_key(key: &ObjectKey, fingerprint: Digest128) -> Digest128 {
 struct Export<'a, S> {
     state: &'a S,
     bucket: BucketId,
+    /// The space that the answer still has for inline bodies (small bodies that are stored with the metadata).
     inline_bytes_left: u64,
     /// Total length of the rows that were read.
     bytes: usize,
@@ -174,7 +184,8 @@ impl<S: CatalogRead> Export<'_, S> {
     }
 }
 
-/// Reads a bounded number of rows from a table whose row keys end with a `VersionOrder`.
+/// Reads a bounded number of rows from a table that has one row per version. Its row keys end with a `VersionOrder`,
+/// the version's position among the versions of its object key.
 struct Scan<'a> {
     rows: Rows<'a>,
     /// The end of the range, or the end of the shard if that comes first.

@@ -20,7 +20,8 @@ pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: 
 }
 
 /// Returns this shard's row for a bucket (the "share"). Refuses if the shard does not know the bucket, or the bucket is
-/// sealed for deletion. Also refuses if the query was authorised under an outdated configuration of the bucket.
+/// sealed (closed, because it is being deleted). Also refuses if the query was authorised under an outdated
+/// configuration of the bucket.
 pub(super) fn enter_bucket<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -60,7 +61,7 @@ pub(super) fn rest_of(range: Range<Bytes>, after: &[u8]) -> Range<Bytes> {
     start..range.end
 }
 
-/// Returns the lowest row key above `key`.
+/// Returns the first possible row key that sorts after `key`: `key` followed by a zero byte.
 pub(super) fn just_after(key: &[u8]) -> Bytes {
     let mut after = Vec::with_capacity(key.len() + 1);
     after.extend_from_slice(key);
@@ -68,7 +69,7 @@ pub(super) fn just_after(key: &[u8]) -> Bytes {
     after.into()
 }
 
-/// Reads the id at the end of a row key that consists of table, shard and id.
+/// Reads the id at the end of a row key that consists of a table (1 byte), a shard (4 bytes) and an id (8 bytes).
 pub(super) fn trailing_id(key: &Bytes) -> Result<u64, ReadError> {
     let raw = key.get(5..).and_then(|raw| raw.try_into().ok());
     raw.map(u64::from_be_bytes).ok_or_else(|| contradiction(key, "the key does not end with an id"))

@@ -1,4 +1,10 @@
-//! Answers queries about feeds and their readers.
+//! Answers queries about feeds (the lists of changes to be replicated) and their readers.
+//!
+//! A *share* is the row in which a shard keeps its counters and state for one bucket. A *gap* is a mark on a reader:
+//! the feed alone cannot bring the destination up to date, so both buckets must be compared.
+//!
+//! A *recovery* is `cairn admin metadata recover`: one member of a shard continues alone after the majority was lost.
+//! The newest changes can be lost in this way.
 
 use std::ops::Range;
 
@@ -25,12 +31,14 @@ use crate::rows::{
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, required_row};
 
 /// Returns the feed's changes after the position `query.after`, but only those in the requested lanes. Refuses a
-/// position that is no longer in the feed, because its row was trimmed or was lost in a recovery. Continuing from such
-/// a position would skip changes.
+/// position that is no longer in the feed, because its row was deleted ("trimmed") or was lost in a recovery.
+/// Continuing from such a position would skip changes.
 pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<FeedPage, Halt> {
     let share = open_share(state, shard, query.bucket)?;
     let Some(feed) = share.feed.filter(FeedState::is_on) else { return refuse(Refusal::NoSuchReader) };
     let after = query.after;
+    // `trimmed` is the last deleted position, and `head` is the newest one. For a position between these two, the time
+    // must match too: after a recovery, the same sequence number can belong to a different change.
     let is_known = after == feed.trimmed
         || after == feed.head
         || (feed.trimmed.sequence < after.sequence
@@ -58,7 +66,8 @@ pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Fo
     Ok(FeedPage { more: page.reached != feed.head, head: feed.head, totals: feed.totals, ..page })
 }
 
-/// Returns the buckets whose readers have work to do.
+/// Returns the buckets whose readers have work to do. The work can be rows in the feed, a gap, or changes that were set
+/// aside.
 pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListNews) -> Result<NewsPage, Halt> {
     let after = query.after.map(|bucket| news_key(shard.shard, bucket)).unwrap_or_default();
     let range = rest_of(table_range(Table::News, shard), &after);
@@ -110,8 +119,8 @@ pub(super) fn readers<S: CatalogRead>(
     Ok(ReaderPage { readers, next, ..ReaderPage::default() })
 }
 
-/// Computes how many changes and bytes a reader is behind. The feed keeps running totals for each lane, so the lag is
-/// the totals at the feed's head minus the totals at the reader's cursors.
+/// Computes how many changes and bytes a reader is behind. The feed keeps running totals for each lane, so the lag is a
+/// difference: the totals at the feed's head, minus the totals at the reader's cursors.
 fn lag(
     reader: &ReaderRow,
     feed: &FeedState,
@@ -127,8 +136,8 @@ fn lag(
             slowest = slowest.min(cursor.position.sequence);
         }
     }
-    // Find the oldest change that is still waiting. It need not be the row right after the slowest cursor: that row may
-    // belong to another lane, whose cursor has already passed it.
+    // Find the oldest change that is still waiting. This is not always the row right after the slowest cursor: that row
+    // might belong to another lane, whose cursor has already passed it.
     let mut oldest: Option<UnixMillis> = None;
     for sequence in (slowest.max(feed.trimmed.sequence) + 1..=feed.head.sequence).take(LAG_ROWS_MAX) {
         let row = row_at(sequence)?;
@@ -140,8 +149,8 @@ fn lag(
     Ok(Lag { oldest, ..lag })
 }
 
-/// Returns a page of a reader's set-aside changes: the slow or refused changes that its cursors have passed, and that
-/// are not delivered yet.
+/// Returns a page of a reader's set-aside changes: changes that were slow to send or were refused. The reader's cursors
+/// have moved past them, but they are not delivered yet.
 pub(super) fn set_aside<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -174,7 +183,8 @@ pub(super) fn set_aside<S: CatalogRead>(
     Ok(page)
 }
 
-/// Returns the shares (this shard's rows for buckets) of the buckets that have removal rows or arriving uploads.
+/// Returns the shares of the buckets that may need cleaning up: those with removal rows or arriving uploads (unfinished
+/// transfers from another bucket).
 pub(super) fn untidy_shares<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -194,8 +204,8 @@ pub(super) fn untidy_shares<S: CatalogRead>(
     Ok(page)
 }
 
-/// Returns for each reader of the bucket's feed whether the delivery of `version` is pending, completed or failed. If
-/// all readers are up to date, `share` alone gives the answer, and no further row is read.
+/// Returns the delivery state of `version` (pending, completed or failed) for each reader of the bucket's feed. Usually
+/// `share` already shows that all readers are up to date, and then no further row is read.
 pub(super) fn deliveries<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -227,17 +237,19 @@ pub(super) fn deliveries<S: CatalogRead>(
     feed.readers.iter().map(|id| Ok(Delivery { reader: *id, state: state_of(*id)? })).collect()
 }
 
-/// Returns whether the version with this `FeedMark` may be undelivered because of `gap`. A gap that was opened for a
-/// new replication rule also covers the versions that were written after the gap was opened, but before the rule was
-/// stored.
+/// Returns whether `gap` covers a version. If it does, the version might be undelivered. `mark` holds the sequence
+/// number of the version's last change in the feed, and the configuration version under which the version was written.
+///
+/// For a new replication rule, the gap is opened first and the rule is stored afterwards. Versions can be written
+/// between these two steps. The condition after `||` makes the gap cover them too.
 fn may_include(gap: Gap, mark: FeedMark) -> bool {
     (gap.first..=gap.last).contains(&mark.sequence) || (gap.first == 0 && mark.written_under <= gap.after_config)
 }
 
-/// Reads this shard's row for a bucket (the "share"). Refuses if the shard does not know the bucket, or the bucket is
-/// sealed.
+/// Reads the share of a bucket. Refuses if the shard does not know the bucket, or the bucket is sealed for deletion.
 fn open_share<S: CatalogRead>(state: &S, shard: &ShardContext, bucket: BucketId) -> Result<ShareRow, Halt> {
     let row: Option<ShareRow> = read_row(state, &share_key(shard.shard, bucket))?;
+    // Pass the share's own configuration version, so that `check_share` never refuses because of an outdated version.
     let version = row.as_ref().map(|row| row.config_version).unwrap_or_default();
     Ok(check_share(row, bucket, version)?)
 }

@@ -13,8 +13,8 @@ use crate::query::{
 use crate::rows::{DegradedRow, GarbageId, GarbageRow, GroupCountsRow, RunRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Lists garbage rows. The entry for a run includes the blobs in the run's own row, but not those in its overflow
-/// pages.
+/// Lists garbage rows. The entry for a run includes only the blobs in the run's own row. A long run lists its other
+/// blobs in further rows ("pages"), which the caller must read separately.
 pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListGarbage) -> Result<GarbagePage, Halt> {
     let all = prefix_range(shard_prefix(Table::Garbage, shard.shard));
     let end = match query.before {
@@ -41,15 +41,18 @@ fn entry<S: CatalogRead>(state: &S, key: &Bytes, row: GarbageRow) -> Result<Garb
     Ok(GarbageEntry { id, row, blobs, pages, ..GarbageEntry::default() })
 }
 
+/// Parses a row key that consists of a table (1 byte), a shard (4 bytes), a log index (8) and an ordinal (4).
 fn garbage_id(key: &[u8]) -> Option<GarbageId> {
     let index = u64::from_be_bytes(key.get(5..13)?.try_into().ok()?);
     let ordinal = u32::from_be_bytes(key.get(13..)?.try_into().ok()?);
     Some(GarbageId { index: LogIndex(index), ordinal })
 }
 
-/// Returns the number of blobs in each placement group. A blob that loses a fragment moves from one count to another
-/// count in the same row. A row is never split across two pages of the answer. So each blob is counted exactly once,
-/// even if it loses a fragment between two requests.
+/// Returns the number of blobs in each placement group, with a separate count for each set of missing fragments. For
+/// example: group 17 has 900 complete blobs, and 4 blobs that lack fragment 3.
+///
+/// A caller that reads all pages counts each blob exactly once, even if the blob loses a fragment meanwhile. Such a
+/// blob moves to another count, but that count is in the same row, and a row is never split across two pages.
 pub(super) fn group_counts<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,

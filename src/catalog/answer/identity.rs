@@ -31,9 +31,9 @@ pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Re
     Ok(Box::new(AccessKeyFound { key, account, user, policies, ..AccessKeyFound::default() }))
 }
 
-/// Returns a policy that is attached to a user. If the policy is missing, returns an empty document. The callers reject
-/// that document as an invalid policy. Leaving the policy out would be unsafe: the user might then be allowed actions
-/// that the policy denied.
+/// Returns a policy that is attached to a user. If the policy is missing, returns an empty document. The sender of the
+/// query then rejects that document as invalid. Skipping the policy would be unsafe: the missing policy might have
+/// forbidden an action that another policy allows.
 fn policy<S: CatalogRead>(state: &S, account: &CanonicalId, name: &str) -> Result<Bytes, ReadError> {
     let row: Option<IdentityDocumentRow> = read_row(state, &identity_document_key(account, POLICY_KIND, name))?;
     Ok(row.map(|row| row.document).unwrap_or_default())

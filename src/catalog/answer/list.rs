@@ -18,7 +18,8 @@ use crate::reply::Refusal;
 use crate::rows::{HeadRow, UploadRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-/// Lists keys whose latest version is not a delete marker. Reads one row per listed key. Deleted keys cost no reads.
+/// Lists the keys whose latest version is not a delete marker. Reads one `HeadRow` for each listed key: the row that
+/// describes the key's latest version. Deleted keys cost no reads.
 pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<ObjectPage, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let page = read_page(state, shard, list, Table::Head, None, |row, raw, value| {
@@ -39,10 +40,9 @@ pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
 pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<VersionPage, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let (list, start) = resolve_version_position(state, list)?;
-    // The first row of a key is its latest version, unless the page begins in the middle of that key's versions.
-    // `within` is the key in which the page begins. For that key, the head row says which version is the latest. The
-    // first row on this page can still be the latest, if the newer versions were deleted after the previous page was
-    // read.
+    // Each entry must say whether it is the latest version of its key. Normally the latest version is the key's first
+    // row on the page. But the page may begin in the middle of the versions of a key, here called `within`. For that
+    // key, look up the latest version: it is on an earlier page, unless all newer versions have since been deleted.
     let within = match (&list.after, &start) {
         (ListPosition::AfterVersion(position), Some(_)) => position.key.clone(),
         _ => Bytes::new(),
@@ -112,13 +112,14 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
     }
 }
 
-/// Works out where a version listing resumes. Returns the adjusted query and, if it resumes after a known version, the
-/// row key to start at.
+/// Works out where a version listing resumes. Returns the adjusted query. If the listing resumes after a known version,
+/// also returns the row key to start at.
 ///
-/// The id `null` and the reserved id of a multipart upload do not contain the version's `VersionOrder`, so the order
-/// must be looked up. If the version has been deleted since the previous page, the lookup finds nothing. The listing
-/// then restarts at the key's newest version. Skipping the key instead would hide its older versions from a client that
-/// lists and deletes page by page.
+/// Most version ids contain the version's `VersionOrder`, its position among the key's versions. Two kinds do not: the
+/// id `null`, and an id that a multipart upload reserved when it began. For these, the order must be looked up. If the
+/// version was deleted after the previous page was read, the lookup finds nothing. The listing then restarts at the
+/// key's newest version. The reason: some clients list one page, delete its versions, and then ask for the next page.
+/// If the listing skipped the key, they would never see the key's older versions.
 fn resolve_version_position<S: CatalogRead>(
     state: &S,
     list: &PagedList,
@@ -144,15 +145,19 @@ fn resolve_version_position<S: CatalogRead>(
 struct Page<E> {
     entries: Vec<E>,
     prefixes: Vec<Bytes>,
+    /// The position after which the next page begins.
     covered_to: ListPosition,
+    /// Whether this shard has nothing more to list.
     ended: bool,
+    /// The object key at which the next shard begins, if the listing continues there.
     shard_end: Option<Bytes>,
 }
 
 /// Fills a page with the rows of `table` that `list` asks for, beginning at the row key `start` if there is one.
 ///
-/// `take` returns the position of a row, and an entry if the row is to be listed. When the page is full, `read_page`
-/// still looks for one more entry. So it can set `ended` if nothing follows the full page.
+/// `take` is called for each row. It returns the row's position in the listing, and an entry if the listing includes
+/// the row. When the page is full, `read_page` still looks for one more entry, to find out whether the listing has
+/// ended.
 fn read_page<E, S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
@@ -168,8 +173,8 @@ fn read_page<E, S: CatalogRead>(
     let (end, shard_end) = end_of(table, shard, list);
     let place = raw_place(table, list.bucket(), &first_key);
     let from = start.unwrap_or_default().max(place);
-    // No object key contains a NUL, so a prefix with a NUL must match nothing. Make the range empty, because such a
-    // prefix could match the NUL that follows the object key in a row key.
+    // No object key contains a NUL, so a prefix with a NUL must match nothing. But in a row key, a NUL follows the
+    // object key, so the prefix "a\0" would match the rows of the key "a". Make the range empty instead.
     let end = if list.prefix.contains(&0) { from.clone() } else { end };
     let mut walk = Walk::new(state, from..end, list.prefix.len(), list.delimiter.clone());
     let max = (list.max as usize).min(ENTRIES_PER_QUERY_MAX);
@@ -199,6 +204,7 @@ fn read_page<E, S: CatalogRead>(
             }
         }
     }
+    // If the listing continues in the next shard, the next page must begin there.
     if let Some(end) = page.shard_end.clone().filter(|_| page.ended) {
         page.covered_to = at_least(list, page.covered_to, end);
     }

@@ -67,12 +67,14 @@ fn find_part<S: CatalogRead>(
     target: &PartTarget,
 ) -> Result<VersionFound, Halt> {
     let UploadVersion { mut version, is_open, algorithm } = version_of_upload(state, share, scope, target)?;
-    // After the upload was completed, accept only parts that belong to the version. A part that CompleteMultipartUpload
-    // left out still has a row until it is collected.
+    // After the upload was completed, accept only parts that belong to the version. CompleteMultipartUpload can leave
+    // parts out. Their rows stay until the garbage collector deletes them.
     let may_exist = is_open || version.body.parts().is_some_and(|parts| parts.contains(target.number));
     let key = part_key(scope.bucket, &scope.key, target.upload, target.number);
     let row: Option<PartRow> = if may_exist { read_row(state, &key)? } else { None };
     let attempt = row.as_ref().map(|row| row.attempt);
+    // A part gets a new attempt id whenever it is uploaded. If the query names an attempt id, it wants exactly the
+    // bytes of that attempt. So refuse if the part was uploaded again.
     if target.attempt.is_some() && target.attempt != attempt {
         return refuse(Refusal::PartChanged(WrongPart { number: target.number, size: None }));
     }
@@ -107,8 +109,8 @@ fn version_of_upload<S: CatalogRead>(
     Ok(UploadVersion { version, is_open: false, algorithm })
 }
 
-/// Returns the size and the ETag of a part, and its checksum in `algorithm`. If the checksum is encrypted, the result
-/// lacks its value: the caller must take that from the part's row.
+/// Returns the size and the ETag of a part, and its checksum in `algorithm`. An encrypted checksum is not included:
+/// the sender of the query must take it from the part's row.
 fn facts_of_part(row: &PartRow, algorithm: Option<ChecksumAlgorithm>) -> BodyFacts {
     let checksums = row.checksums.iter().filter(|checksum| Some(checksum.algorithm) == algorithm).cloned().collect();
     BodyFacts { size: row.size, etag: row.etag.clone(), checksums, ..BodyFacts::default() }

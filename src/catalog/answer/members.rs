@@ -15,6 +15,7 @@ pub(super) fn cluster<S: CatalogRead>(state: &S) -> Result<Box<ClusterState>, Ha
     Ok(Box::new(ClusterState { cluster, ..ClusterState::default() }))
 }
 
+/// Returns two maps: which disks form each placement group, and which shard holds which keys.
 pub(super) fn maps<S: CatalogRead>(state: &S) -> Result<MapsFound, Halt> {
     let groups = read_row(state, &map_key(MapKind::Groups))?;
     let shards = read_row(state, &map_key(MapKind::Shards))?;
@@ -27,13 +28,14 @@ pub(super) fn members<S: CatalogRead>(state: &S) -> Result<Members, Halt> {
     Ok(Members { nodes, disks, ..Members::default() })
 }
 
+/// Returns all nodes, and the serial numbers of the revoked certificates.
 pub(super) fn roster<S: CatalogRead>(state: &S) -> Result<Roster, Halt> {
     let nodes = all(state, Table::Node, |id, row| MemberNode { node: NodeId(id), row, ..MemberNode::default() })?;
     let revoked = read_row::<ClusterRow>(state, &cluster_key())?.unwrap_or_default().revoked.into_keys().collect();
     Ok(Roster { nodes, revoked, ..Roster::default() })
 }
 
-/// Lists the registered sessions.
+/// Lists the registered sessions, and the horizon: a session with a lower id is fenced unless it is in the list.
 pub(super) fn sessions<S: CatalogRead>(state: &S, shard: &ShardContext) -> Result<OpenSessions, Halt> {
     let horizon = read_row::<HorizonRow>(state, &horizon_key(shard.shard))?.unwrap_or_default().horizon;
     let sessions = all(state, Table::Lease, |id, row| RegisteredSession {

@@ -1,8 +1,8 @@
-//! Answers queries.
+//! Answers queries: requests that read the rows of a shard and change nothing.
 //!
 //! # Invariants
-//! Answers depend only on the rows and the query. The caller makes sure that the view of the rows is linearizable. The
-//! cost of a query depends on the size of its answer, not on the size of the bucket.
+//! Answers depend only on the rows and the query. The caller must pass a view of the rows that includes every
+//! acknowledged write. The cost of a query depends on the size of its answer, not on the size of the bucket.
 
 mod blobs;
 mod body;
@@ -35,8 +35,8 @@ use crate::query::{
 use crate::reply::Refusal;
 use crate::state::{CatalogRead, ReadError};
 
-/// Answers `query`. After [`ReadError::NotCached`], the caller repeats the call on a thread that may block on disk
-/// reads.
+/// Answers `query`. [`ReadError::NotCached`] means that a row is not in memory. The caller then repeats the call on a
+/// thread that may block on disk reads.
 pub fn answer(state: &impl CatalogRead, shard: &ShardContext, query: &Query) -> Result<Answer, ReadError> {
     let answered = match shard.is_root() {
         true => of_root(state, shard, query),
@@ -49,6 +49,7 @@ pub fn answer(state: &impl CatalogRead, shard: &ShardContext, query: &Query) -> 
     }
 }
 
+/// Answers a query in a shard that holds object keys, that is, any shard but the root shard.
 fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
     match query {
         Query::Session(query) => shard::session(state, shard, query).map(SessionState::pack),

@@ -32,6 +32,7 @@ pub(super) fn list_parts<S: CatalogRead>(state: &S, shard: &ShardContext, query:
 /// Returns a page of the parts of an upload. Unlike `list_parts`, this also works after the upload was completed.
 pub(super) fn part_rows<S: CatalogRead>(state: &S, shard: &ShardContext, query: &PartRows) -> Result<PartPage, Halt> {
     enter_key(state, shard, &query.scope)?;
+    // After a rename, the part rows are still stored under the old object key, which is called `home`.
     let home = query.home.as_ref().unwrap_or(&query.scope.key);
     if !shard.range.contains(query.scope.bucket, home.as_bytes()) {
         return refuse(Refusal::WrongShard);

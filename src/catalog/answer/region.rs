@@ -1,4 +1,5 @@
-//! Answers queries about the roster of replicators and about region documents.
+//! Answers queries about the list of running replicators (the "roster") and about region documents. A region document
+//! is a named row in the root shard. It holds facts about the linked regions.
 
 use super::entry::{rest_of, rows, trailing_text};
 use crate::apply::Halt;
@@ -19,8 +20,8 @@ pub(super) fn document<S: CatalogRead>(state: &S, name: &str) -> Result<RegionDo
     Ok(RegionDocumentPage { documents: Vec::from_iter(documents), ..Default::default() })
 }
 
-/// Returns a page of the documents whose names begin with a prefix. The page ends once the total size of its documents
-/// reaches the size limit for a single document.
+/// Returns a page of the documents whose names begin with a prefix. The page ends early once its documents
+/// together have `REGION_DOCUMENT_BYTES_MAX` bytes.
 pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListRegionDocuments) -> Result<RegionDocumentPage, Halt> {
     let range = prefix_range(region_document_key(&query.prefix).to_vec());
     let range = rest_of(range, &region_document_key(&query.after));

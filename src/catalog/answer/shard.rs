@@ -6,7 +6,7 @@ use crate::query::{BucketUsage, SessionStanding, SessionState, ShareFound};
 use crate::rows::{HorizonRow, SessionRow};
 use crate::state::{CatalogRead, read_row};
 
-/// Returns the state of a session.
+/// Returns this shard's row for a session, and whether the session is fenced (all its commands are refused).
 pub(super) fn session<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,

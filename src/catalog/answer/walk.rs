@@ -1,8 +1,9 @@
-//! Walks over the rows of a bucket in one table, and groups keys with a common prefix.
+//! Walks over the rows of a bucket in one table, and groups keys with a common prefix, as an S3 listing does. For
+//! example, with the delimiter `/`, the keys `a/1` and `a/2` are returned as the one prefix `a/`.
 //!
 //! # Invariants
-//! C2: rows are returned in key order. A row is skipped only if its common prefix has already been returned. The walk
-//! seeks past such rows, so its cost depends on the size of the result, not on the size of the bucket.
+//! C2: rows are returned in key order. A row is skipped only if its common prefix has already been returned. Skipped
+//! rows are not read, so the cost depends on the size of the result, not on the size of the bucket.
 
 use std::ops::Range;
 
@@ -12,7 +13,7 @@ use cairn_types::BucketId;
 use crate::keys::{ObjectRowKey, Table};
 use crate::state::{CatalogRead, ReadError, Rows, contradiction};
 
-/// Offset of the object key in a row's key: it follows the table and the bucket id.
+/// Offset of the object key in a row's key: it follows the table (1 byte) and the bucket id (8 bytes).
 pub(super) const KEY_AT: usize = 9;
 
 /// A row or a common prefix.
@@ -54,8 +55,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the object key up to and including its first delimiter after the prefix; `None` if there is no such
-    /// delimiter.
+    /// Cuts the object key after the first delimiter that follows the prefix. For the prefix `a/`, the key `a/b/c`
+    /// gives `a/b/`. Returns `None` if there is no such delimiter.
     fn common_prefix(&self, raw: &Bytes) -> Result<Option<Bytes>, ReadError> {
         if self.delimiter.is_empty() {
             return Ok(None);

@@ -1,8 +1,9 @@
-//! Access keys, in the root shard.
+//! Creates, changes and deletes access keys, in the root shard.
 //!
 //! # Invariants
-//! Each permanent (non-expiring) access key has an index entry under its account and user. A user can have only a few
-//! permanent keys, so one command can read them all. Temporary keys are neither indexed nor limited.
+//! Each permanent (non-expiring) access key has a second row, an index entry, by which the keys of a user can be
+//! listed. The number of permanent keys per user is limited, so one command can read them all. Temporary keys have no
+//! index entry and no such limit.
 
 use cairn_types::CanonicalId;
 
@@ -16,7 +17,8 @@ use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, AccessKeyState, UserRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
-/// Creates or replaces an access key. Its account and user must exist.
+/// Creates or replaces an access key, and returns the new version number of its row. The key's account and user must
+/// exist. A key cannot move to another account or user, and cannot change between permanent and temporary.
 pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessKey) -> Result<u64, Halt> {
     check_name(&[&command.id])?;
     let row = &command.row;
@@ -104,6 +106,7 @@ fn check_count<S: CatalogRead>(draft: &Draft<'_, S>, command: &PutAccessKey, is_
     if row.state != AccessKeyState::Active {
         return Ok(());
     }
+    // Start at 1 for the command's own key, which is active.
     let mut active = 1;
     for id in keys.iter().filter(|id| **id != command.id) {
         let other: AccessKeyRow = draft.required(&access_key_key(id))?;

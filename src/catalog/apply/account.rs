@@ -1,9 +1,9 @@
-//! Accounts, in the root shard.
+//! Creates, changes and deletes accounts, in the root shard.
 //!
 //! # Invariants
 //! An account's name, e-mail address, 12-digit id and namespace are its aliases. Each non-empty alias is unique and has
 //! an alias row. An account can be removed only after its users and buckets are gone. Removal takes a bounded number of
-//! writes: the account has few access keys, and a single range delete removes its documents.
+//! writes: the account has few access keys, and all its policies and other documents are deleted as one range of rows.
 
 use cairn_types::CanonicalId;
 
@@ -45,6 +45,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
         return refuse(Refusal::NoSuchEntity);
     };
     let is_root = draft.get::<ClusterRow>(&cluster_key())?.is_some_and(|cluster| cluster.root_account == *id);
+    // The root account cannot be deleted. Nor can an account that still has users or buckets.
     if is_root || has_rows(draft, user_key(id, "").to_vec())? || has_rows(draft, owner_prefix(id))? {
         return refuse(Refusal::EntityInUse);
     }

@@ -1,13 +1,16 @@
 //! Appends to an object.
 //!
-//! An object that has been appended to is stored as parts, like a multipart object. The first append turns the existing
-//! body into part 1. Each append adds a part with a number above 10,000.
+//! After an append, an object is stored as parts, like a multipart object. The first append turns the existing
+//! body into part 1. Each append adds a part with a number above 10,000. A multipart upload never uses such numbers.
 //!
 //! # Invariants
-//! E2: the new version has the parts of the old one and one more. When the old body becomes part 1, that part becomes
-//! the holder (owner) of the body's run of blobs. Later appends leave existing runs untouched. Nothing becomes garbage.
-//! The number of rows that an append writes does not depend on earlier appends. Only the `PartIndex` in the version's
-//! row grows, by a few bytes for each append. It does not grow while all appends have the same length.
+//! E2 (a run has one holder): the new version has all parts of the old version, plus one new part. When the old body
+//! becomes part 1, its run (list of blobs) passes from the old version to that part. Later appends leave existing runs
+//! untouched. Nothing becomes garbage.
+//!
+//! The number of rows that an append writes does not depend on earlier appends. Only the list of parts in the
+//! version's row (`PartIndex`) grows, by a few bytes for each append. If all appends have the same length, even
+//! that list does not grow.
 
 use cairn_types::{ObjectKey, UploadId};
 
@@ -50,6 +53,8 @@ pub(super) fn append_object<S: CatalogRead>(
         return refuse(Refusal::OutOfBounds);
     }
     let source = edit.latest_object(draft)?;
+    // `command.whole` holds the size and checksums after the append. The gateway computed them from the version that it
+    // had read. These values are wrong if another write has replaced that version.
     if source.as_ref().map(|source| source.order) != command.source {
         return refuse(Refusal::SourceChanged);
     }
@@ -190,8 +195,8 @@ fn first_part<S: CatalogRead>(
     }
 }
 
-/// Refuses an upload id that is already used for this object key. The parts of that other upload would be mistaken for
-/// parts of the object.
+/// Refuses an upload id that is already used for this object key. Otherwise the parts that already have this id would
+/// be mistaken for parts of the object.
 fn check_unused<S: CatalogRead>(draft: &Draft<'_, S>, command: &AppendObject) -> Result<(), Halt> {
     let (bucket, key) = (command.scope.bucket, &command.scope.key);
     let open = draft.get::<UploadRow>(&upload_key(bucket, key, command.upload))?.is_some();

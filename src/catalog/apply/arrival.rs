@@ -1,9 +1,13 @@
-//! Merges versions and removals that arrive from another bucket.
+//! Merges versions and removals that replication brings from another bucket. Each such command is an *arrival*.
+//!
+//! Normally the arriving version becomes a replica. The exception is `SenderAccess::Restore`: this bucket has lost one
+//! of its own versions, and *fetches it back* from a bucket to which it had been replicated.
 //!
 //! # Invariants
-//! A version keeps its `VersionOrder`, and becomes the latest only if it is the newest. Once a version has a removal
-//! row, every later arrival of that version is ignored. So the versions of a key depend only on what has arrived, not
-//! on the order of the arrivals or on repeats. An arrival never weakens an active compliance retention.
+//! An arriving version keeps its `VersionOrder` (its position among the key's versions), and becomes the latest only if
+//! it is the newest. Once a version has a removal row, every later arrival of that version is ignored. So a key always
+//! ends up with the same versions. It does not matter in which order the arrivals come, or whether one comes twice. An
+//! arrival never weakens an active compliance retention.
 
 use cairn_types::planted::Bug;
 use cairn_types::record::Record;
@@ -37,6 +41,8 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
         None if is_removed(draft, &share, terms, state.order)? => Arrived::Removed,
         None => create(draft, &mut share, command)?,
     };
+    // A large version is sent part by part into an "arriving upload". Discard that upload now, unless the new version
+    // uses its parts or the version is still missing here.
     let took_parts = outcome == Arrived::Created && matches!(command.body, ArrivingBody::Upload(_));
     if outcome != Arrived::Missing && !took_parts {
         arriving_upload::discard_unneeded(draft, &mut share, terms, state.order)?;
@@ -59,7 +65,8 @@ pub(super) fn arrive_removal<S: CatalogRead>(
     let row = match draft.get::<VersionRow>(&version_key(scope.bucket, &scope.key, order))? {
         Some(mut version) => {
             sender::check_access(terms, &version)?;
-            // The removal row says nothing about the ACL, and the tags no longer matter. Merge only the lock.
+            // The sender might have lifted the object lock before it removed the version. So merge the lock first, and
+            // then check whether the version may be removed. The tags and the ACL no longer matter.
             let stamps = Stamps { retention: stamps.retention, legal_hold: stamps.legal_hold, ..Stamps::default() };
             let meta = ObjectMeta { lock: command.removal.lock.clone(), ..ObjectMeta::default() };
             merge(&mut version, &VersionState { meta, stamps, ..VersionState::default() }, draft.now)?;
@@ -117,6 +124,7 @@ fn check_lockable(terms: &ArrivalTerms, version: &VersionRow) -> Result<(), Halt
     if is_locked && !terms.object_lock { refuse(Refusal::ObjectLockOff) } else { Ok(()) }
 }
 
+/// Merges the arriving attributes into a version that this bucket already has.
 fn change<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -142,9 +150,9 @@ fn change<S: CatalogRead>(
     Ok(Arrived::Changed)
 }
 
-/// Writes a feed row for a lost version or change that was fetched back from another bucket. The row is written as for
-/// a client's change, because this bucket's other destinations may lack the version too. The event is `Changed`, so the
-/// body is sent only to the destinations that lack the version.
+/// Writes a feed row for a version that was fetched back, as if a client had changed the version. The bucket's other
+/// destinations might never have received the version or its last change. The event is `Changed` and not `Published`,
+/// so that the body is sent only to the destinations that lack it.
 fn feed_restored<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -154,8 +162,8 @@ fn feed_restored<S: CatalogRead>(
     version.feed = share.feed(draft, &terms.scope.key, version, FeedEvent::Changed);
 }
 
-/// Copies into `version` every attribute whose last change is newer in `state` than in `version`. Returns whether there
-/// was such an attribute.
+/// Merges the attributes (tags, ACL, retention and legal hold) of `state` into `version`. For each attribute, the more
+/// recent change wins. Returns whether `version` was changed.
 fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Result<bool, Halt> {
     let present = VersionState::of(version.clone());
     if !state.has_newer_change_than(&present) {
@@ -171,6 +179,7 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
         stamps.tags = state.stamps.tags;
     }
     if newer.acl {
+        // If the replica was given a new owner, it does not use the source's ACL. Update only the saved original.
         let acl = match version.replica.as_mut().and_then(|replica| replica.owner.as_mut()) {
             Some(original) => &mut original.acl,
             None => &mut version.meta.acl,
@@ -178,8 +187,8 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
         (*acl, stamps.acl) = (state.meta.acl.clone(), state.stamps.acl);
     }
     if newer.retention {
-        // The sender may have shortened a compliance retention that had ended by the sender's clock. If the retention
-        // is still active by our clock, refuse the change for now.
+        // A compliance retention can be changed once it has ended, but clocks differ. The retention might have ended
+        // according to the sender's clock, and still be active according to ours. Then refuse the change for now.
         if weakens_compliance(&lock, arriving_lock.retention, now) {
             return refuse(Refusal::ArrivalTooEarly);
         }
@@ -189,13 +198,14 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
         (lock.legal_hold, stamps.legal_hold) = (arriving_lock.legal_hold, state.stamps.legal_hold);
     }
     if newer.retention || newer.legal_hold {
-        // Store an empty lock only if it is needed to report that the legal hold was lifted. A local change follows the
-        // same rule.
+        // An empty lock is normally dropped. Keep it if the last change was to lift the legal hold, so that a GET can
+        // report the hold as off. `update.rs` does the same for a client's change.
         version.meta.lock = (lock != ObjectLock::default() || stamps.legal_hold > stamps.retention).then_some(lock);
     }
     Ok(true)
 }
 
+/// Creates a version that this bucket lacks. Returns `Arrived::Missing` if the command did not bring the needed body.
 fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: &Arrive) -> Result<Arrived, Halt> {
     let (terms, scope, state) = (&command.terms, &command.terms.scope, &command.state);
     let body = match (&command.body, state.is_marker()) {
@@ -252,8 +262,8 @@ fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
     })
 }
 
-/// Applies the command's replacements (owner, storage class and encryption key) to `meta`. Saves the original values in
-/// `replica`.
+/// Gives the replica another owner, storage class or encryption key, if the command asks for that. Writes the new
+/// values to `meta`, and saves the original ones in `replica`.
 fn replace_values(command: &Arrive, meta: &mut ObjectMeta, replica: &mut Replica) -> Result<(), Halt> {
     let replacements = &command.replacements;
     if let Some(owner) = &replacements.owner {

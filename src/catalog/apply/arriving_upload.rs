@@ -1,9 +1,12 @@
-//! Arriving uploads: they collect the parts of a large version that comes from another bucket.
+//! Collects the parts of a large version that replication brings from another bucket. The parts are kept in an
+//! *arriving upload*, which is like a multipart upload but is invisible to clients.
 //!
 //! # Invariants
 //! A version has at most one arriving upload, so a sender that starts again finds the parts that are already here. The
-//! upload's id is random. So the parts of an aborted upload, which are collected later, never mix with those of a new
-//! upload. E2: when the row of an upload is removed, either a version or a garbage row takes over its parts.
+//! upload's id is random. The parts of an aborted upload stay until the garbage collector deletes them, and the random
+//! id ensures that they are not mistaken for parts of a new upload.
+//!
+//! E2: when the row of an upload is removed, either a version or a garbage row takes over its parts.
 
 use bytes::Bytes;
 use cairn_types::record::Record;
@@ -71,7 +74,7 @@ pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arriv
     Ok(())
 }
 
-/// Ends an upload without making a version. Succeeds if the upload has ended before.
+/// Ends an upload without making a version. Also succeeds if the upload has already ended.
 pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArrivingUpload) -> Result<(), Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let row = draft.get::<ArrivingUploadRow>(&row_key(&command.scope, command.order))?;
@@ -99,8 +102,9 @@ pub(super) fn discard_unneeded<S: CatalogRead>(
     }
 }
 
-/// Ends an upload and returns its parts as the body of the arriving version. Refuses unless the upload has exactly the
-/// parts that the version's state names.
+/// Ends an upload and returns its parts as the body of the arriving version. For a multipart version, the upload must
+/// have exactly the parts that are listed in the version's state. Any other large version is cut into arbitrary pieces
+/// for the transfer, so only its total length is checked.
 pub(super) fn finish<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -130,9 +134,10 @@ pub(super) fn finish<S: CatalogRead>(
     Ok(BodyPlace::Upload(UploadPlace { upload, parts, pieces: state.parts.is_none(), ..UploadPlace::default() }))
 }
 
-/// Returns the name under which a sender's upload is stored. This is normally the address of the source bucket. But a
-/// lost version may be fetched back from several destinations at the same time. These transfers share one upload, which
-/// is stored under an empty name that no bucket has.
+/// Returns the address that is recorded as the sender of an upload. This is normally the source bucket.
+///
+/// If this bucket has lost a version, it fetches the version back, possibly from several destinations at the same time.
+/// These transfers must share one upload. So they all use the empty address. No real bucket has that address.
 fn uploader(terms: &ArrivalTerms) -> BucketAddress {
     match terms.access {
         SenderAccess::Restore => BucketAddress::default(),

@@ -1,9 +1,10 @@
-//! Edits the entry (`BlobPlace`) of one blob in a run.
+//! Edits the entry of one blob in a run (the list of blobs of one body). The entry, a `BlobPlace`, names the blob's
+//! placement group and its missing fragments.
 //!
 //! # Invariants
-//! E8: the rows of a run say where its blobs are and which fragments are missing. For blobs with missing fragments, the
-//! run's `DegradedRow` holds a copy of this information. The shard also counts the blobs of each placement group, and
-//! these counts always match the run rows. Runs that are garbage are not counted.
+//! E8: two other kinds of row are derived from these entries, and always agree with them:
+//! - The run's `DegradedRow` lists the blobs that have missing fragments.
+//! - The shard counts the blobs of each placement group. Runs that are garbage are not counted.
 
 use cairn_types::planted::Bug;
 use cairn_types::{BlobId, Label};
@@ -17,11 +18,12 @@ use crate::reply::Refusal;
 use crate::rows::{BlobPlace, DegradedRow, Holder, RunPageRow, RunRow};
 use crate::state::{CatalogRead, ReadError};
 
-/// A blob in a live run, that is, a run that belongs to a version or part.
+/// A blob in a live run. A run is *live* if it belongs to a version or part.
 pub(super) struct BlobEdit<'a> {
     label: &'a Label,
     run: RunRow,
-    /// The number and content of the overflow page that lists the blob. `None` if the run's own row lists it.
+    /// A long run continues its list of blobs in further rows, called pages. This is the number and content of the page
+    /// that lists the blob, or `None` if the run's own row lists it.
     page: Option<(u32, RunPageRow)>,
     /// Position of the blob in the run's row or in the page.
     slot: usize,

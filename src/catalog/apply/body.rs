@@ -1,9 +1,10 @@
-//! Writes the bodies of versions, and moves a body from one version to another.
+//! Records the bodies of versions in the metadata, and moves a body from one version to another (as in a rename). A
+//! small body is stored in a row of its own ("inline"); for a larger one, the metadata lists its blobs in a run.
 //!
 //! # Invariants
-//! E2: when a body moves, the rows of its runs and parts stay under their old object key. A run that the old version
-//! owned gets the new version as its holder (owner). Parts need no change, because they belong to an upload id and not
-//! to a version. No run becomes garbage here.
+//! E2: when a body moves, the rows of its runs and parts stay under their old object key. The new version becomes the
+//! holder (owner) of the old version's runs. Parts need no change, because they belong to an upload id and not to a
+//! version. No run becomes garbage here.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, ObjectKey, VersionOrder};
@@ -18,7 +19,7 @@ use crate::reply::Refusal;
 use crate::rows::{BodyPlace, Holder, InlinePlace, RunPlace, RunPlaces, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
-/// Stores the bytes of a command as the body of the version with `order`.
+/// Stores `body` as the body of the version that `order` identifies.
 pub(super) fn place_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     scope: &KeyScope,
@@ -48,6 +49,8 @@ pub(super) fn move_body<S: CatalogRead>(
     to: &ObjectKey,
     order: VersionOrder,
 ) -> Result<BodyPlace, ReadError> {
+    // `home` is the object key under which the body's runs or parts are stored. The new version records `home` only if
+    // it differs from `to`.
     let home = source.body.home(from);
     let named_home = (home != to).then(|| home.clone());
     Ok(match &source.body {

@@ -1,4 +1,4 @@
-//! Buckets, in the root shard.
+//! Creates, configures and deletes buckets, in the root shard.
 
 use cairn_types::{BucketId, ConfigVersion};
 
@@ -14,7 +14,8 @@ use crate::reply::{BucketChanged, Refusal};
 use crate::rows::{BucketDocumentRow, BucketNameRow, BucketRow, BucketState, DeletedBucketRow};
 use crate::state::CatalogRead;
 
-/// Creates a bucket. The data shards do not know about the bucket until its configuration is recorded there.
+/// Creates a bucket. The shards that hold object keys learn of the bucket only later, from a `RecordConfiguration`
+/// command.
 pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateBucket) -> Result<BucketChanged, Halt> {
     let documents = &command.documents;
     let bad_document = |(_, document): &(_, bytes::Bytes)| document.len() > DOCUMENT_BYTES_MAX;
@@ -65,7 +66,7 @@ fn name_taken<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket, buck
     })
 }
 
-/// Sets or removes a sub-resource of a bucket.
+/// Sets or removes a sub-resource of a bucket, such as its policy.
 pub(super) fn set_document<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &SetBucketDocument,
@@ -101,7 +102,7 @@ pub(super) fn set_document<S: CatalogRead>(
     Ok(changed(draft, command.bucket, row.config_version))
 }
 
-/// Begins the deletion of a bucket, or reopens it.
+/// Begins the deletion of a bucket, or cancels the deletion.
 pub(super) fn set_state<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &SetBucketState,
@@ -123,7 +124,8 @@ pub(super) fn set_state<S: CatalogRead>(
     Ok(changed(draft, command.bucket, row.config_version))
 }
 
-/// Removes a bucket. The sender must first have sealed it (closed it to writes) in every shard.
+/// Removes a bucket. The sender of the command must first have closed the bucket to writes in every shard ("sealed"
+/// it). A `DeletedBucketRow` stays until the shards have removed their seals.
 pub(super) fn finish_delete<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &FinishDeleteBucket,

@@ -1,4 +1,5 @@
-//! The cluster and its placement maps, in the root shard.
+//! Applies the root shard's commands about the whole cluster: creating it, replacing its maps, revoking a certificate,
+//! and finishing a restore.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +40,8 @@ pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitClust
     Ok(())
 }
 
-/// Replaces the given maps atomically. Each stored map must have the expected epoch. P2: epochs only grow.
+/// Replaces the map of placement groups, the map of shards, or both at once. Refuses if a map has changed after the
+/// sender read it. The map's epoch (version number) then differs from the expected one. P2: epochs only grow.
 pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMaps) -> Result<(), Halt> {
     let mut kinds = BTreeSet::new();
     for change in &command.maps {
@@ -56,8 +58,9 @@ pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMa
     Ok(())
 }
 
-/// Adds a certificate to the list of revoked ones. Expired certificates are removed from the list only when it is full.
-/// This is rare on purpose: with a wrong clock, a valid certificate could look expired and lose its revocation.
+/// Adds a certificate to the list of revoked ones. Expired certificates stay in the list until it is full. Removing
+/// them earlier would be a needless risk: if the clock is wrong, a certificate could be removed before it has really
+/// expired, and would then work again.
 pub(super) fn revoke_certificate<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &RevokeCertificate,

@@ -1,4 +1,4 @@
-//! Creates a version from the parts of an upload.
+//! Completes a multipart upload: creates a version from its parts.
 //!
 //! # Invariants
 //! C5: one command writes the version and removes the upload's row. The part rows stay where they are: the version
@@ -21,7 +21,6 @@ use crate::reply::{Completed, Refusal, WrongPart};
 use crate::rows::{BodyPlace, FeedEvent, PartIndex, PartRow, UploadPlace, VersionKind, VersionRow, VersioningMode};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-/// Completes an upload.
 pub(super) fn complete_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &CompleteUpload,
@@ -54,9 +53,13 @@ pub(super) fn complete_upload<S: CatalogRead>(
     Ok(completed(&version))
 }
 
-/// Returns the version id that the upload has reserved, or `None` if the new version cannot use that id. Another
-/// version may already have the id: a recovery may have lost the upload's first completion, and the version from that
-/// completion may then have been fetched back from another region.
+/// Returns the version id that the upload reserved when it began, or `None` if the new version cannot use that id.
+///
+/// In a rare case, another version already has the id:
+/// 1. The upload is completed, and its version is replicated to another region.
+/// 2. The shard loses its newest changes (`cairn admin metadata recover`), so the upload is open again.
+/// 3. Replication fetches the lost version back, with its id.
+/// 4. A client completes the upload a second time.
 fn usable_id<S: CatalogRead>(
     draft: &Draft<'_, S>,
     command: &CompleteUpload,
@@ -77,7 +80,7 @@ fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> R
     }
 }
 
-/// Searches the key's newest versions for the version that an upload has created.
+/// Finds the version that an upload has created. Looks only at the key's newest versions.
 pub(crate) fn find_by_upload(
     state: &impl CatalogRead,
     scope: &KeyScope,

@@ -7,7 +7,7 @@ use crate::command::{DeleteConditions, ETagCondition, HttpConditions};
 use crate::reply::Refusal;
 use crate::rows::{HeadRow, VersionRow};
 
-/// Properties of the existing version that conditions look at. A delete marker counts as no version.
+/// The properties of an existing version that a condition can test. A delete marker counts as no version.
 #[derive(Clone, Copy)]
 pub(super) struct CurrentVersion<'a> {
     pub(super) etag: &'a str,
@@ -66,8 +66,10 @@ pub(super) fn check_delete(conditions: &DeleteConditions, current: Option<Curren
     if etag && time && size { Ok(()) } else { refuse(Refusal::PreconditionFailed) }
 }
 
-/// Checks the HTTP conditional headers. If there is no version, `If-Match` fails and the other conditions are met. A
-/// condition on the time is ignored if the request also has the corresponding condition on the ETag (RFC 9110, 13.2.2).
+/// Checks the HTTP conditional headers. If there is no version, `If-Match` fails and the other conditions are met.
+///
+/// With `If-Match`, `If-Unmodified-Since` is ignored. With `If-None-Match`, `If-Modified-Since` is ignored
+/// (RFC 9110, 13.2.2).
 pub(super) fn check_http(conditions: &HttpConditions, current: Option<CurrentVersion<'_>>) -> Result<(), Halt> {
     let Some(current) = current else {
         return if conditions.matches.is_some() { refuse(Refusal::NoSuchKey) } else { Ok(()) };

@@ -1,12 +1,15 @@
-//! Tracks each bucket's configuration version and seal in a data shard. Both are stored in the "share", the shard's row
-//! for the bucket. A seal blocks writes to a bucket that is being deleted.
+//! Tracks each bucket's configuration version and seal in a data shard (any shard but the root shard). Both are stored
+//! in the "share", the shard's row for the bucket. A seal blocks writes to a bucket that is being deleted.
 //!
 //! # Invariants
-//! E5: once a configuration version is recorded, commands authorised under an older version are refused.
-//! C6: a sealed share has no versions or delete markers, and none are added.
-//! E10: seals of deleted buckets are removed after a while. Even then, a late command cannot bring a deleted bucket
-//! back. The shard remembers the most recent deletion whose seal it has removed. It accepts an unknown bucket only if
-//! the sender found the bucket in the root shard after that deletion.
+//! - E5: once a configuration version is recorded, commands authorised under an older version are refused.
+//! - C6: a sealed bucket has no versions or delete markers in this shard, and none are added.
+//! - E10: the shard *forgets* a deleted bucket after a while: it removes the sealed share.
+//!
+//! A forgotten bucket looks like a new one, but a late command must not bring it back. Each deletion has an index in
+//! the root shard's log. When the data shard forgets buckets, it stores the highest index of their deletions. A command
+//! for an unknown bucket carries `known_at`: an index in the same log at which the bucket still existed. If `known_at`
+//! is lower than the stored index, the bucket might be a forgotten one, and the shard refuses the command.
 
 use cairn_types::{BucketId, LogIndex};
 
@@ -35,8 +38,8 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordC
 }
 
 /// Seals or unseals a share. Sealing is refused if the bucket still has versions or delete markers in this shard. Open
-/// uploads do not prevent it: they become garbage. A delayed command cannot undo a newer one: it has an older
-/// configuration version, and is refused.
+/// uploads do not prevent sealing: they become garbage. A delayed command cannot undo a newer one: the delayed command
+/// has an old configuration version, and is refused.
 pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucket) -> Result<(), Halt> {
     let scope = command.scope;
     let mut row = share_or_new(draft, scope.bucket, command.known_at)?;
@@ -54,6 +57,7 @@ pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucke
         }
         row.usage.uploads = 0;
         row.usage.part_bytes = 0;
+        // Uploads that began before this command count as aborted, even if the bucket is unsealed later.
         row.uploads_cut = draft.index;
     }
     row.state = if command.sealed { ShareState::Sealed } else { ShareState::Open };
@@ -102,8 +106,8 @@ fn delete_feed<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share
     }
 }
 
-/// Creates the share of a bucket that the shard does not know. Refuses if the bucket may have been deleted and
-/// forgotten since the sender looked it up.
+/// Creates the share of a bucket that the shard does not know. Refuses if the bucket might have been deleted and
+/// forgotten after the sender looked it up.
 fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result<ShareRow, Halt> {
     let forgotten = forgotten(draft)?;
     if known_at < forgotten {
@@ -112,13 +116,14 @@ fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result
     Ok(ShareRow::default())
 }
 
-/// Returns the index in the root shard's log up to which this shard has forgotten deleted buckets.
+/// Returns an index in the root shard's log: that of the newest deletion whose bucket this shard has forgotten.
 fn forgotten<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<LogIndex, Halt> {
     let row = draft.get::<ForgottenBucketsRow>(&forgotten_key(draft.shard.shard))?;
     Ok(row.map(|row| row.deleted).unwrap_or_default())
 }
 
-/// Reads the share of a bucket, or creates it. `known_at` is as in [`RecordConfiguration`].
+/// Reads the share of a bucket, or creates it. `known_at` is an index in the root shard's log at which the bucket
+/// existed: see [`RecordConfiguration`].
 pub(super) fn share_or_new<S: CatalogRead>(
     draft: &Draft<'_, S>,
     bucket: BucketId,

@@ -17,7 +17,8 @@ use crate::reply::Deleted;
 use crate::rows::{FeedEvent, ObjectMeta, VersionKind, VersionRow, VersioningMode};
 use crate::state::{CatalogRead, ReadError};
 
-/// Deletes a key or one version. Deleting something that does not exist succeeds and changes nothing.
+/// Deletes a key or one version. With versioning, a delete without a version id writes a delete marker. Removing a
+/// version that does not exist succeeds and changes nothing.
 pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteObject) -> Result<Deleted, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let mut edit = KeyEdit::read(draft, &command.scope, command.versioning)?;
@@ -45,7 +46,7 @@ pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     Ok(deleted)
 }
 
-/// Removes the null version, if there is one.
+/// Removes the null version (the version that a write without versioning creates), if there is one.
 fn remove_null<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &DeleteObject,

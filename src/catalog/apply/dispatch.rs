@@ -1,4 +1,4 @@
-//! Calls the handler of each command.
+//! Finds the function (handler) that applies a command to the rows of a shard, and calls it.
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
@@ -19,7 +19,8 @@ enum AppliedBy {
     Root,
 }
 
-/// Runs the handler of a command. A data shard refuses commands meant for the root shard, and vice versa.
+/// Runs the handler of a command. A data shard (one that holds object keys) refuses commands meant for the root shard,
+/// and vice versa.
 pub(super) fn run<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
     match (applied_by(body), draft.shard.is_root()) {
         (AppliedBy::Data, true) | (AppliedBy::Root, false) => refuse(Refusal::WrongShard),
@@ -109,7 +110,8 @@ fn run_root<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
     }
 }
 
-/// Calls `handler`. The signature makes sure that the handler returns the reply that [`TypedCommand`] promises.
+/// Calls `handler` and wraps its result in a `Reply`. The type parameter `C` makes the compiler check that the handler
+/// returns the reply type that [`TypedCommand`] declares for the command.
 fn handle<'a, S: CatalogRead, C: TypedCommand>(
     handler: fn(&mut Draft<'a, S>, &C) -> Result<C::Reply, Halt>,
     draft: &mut Draft<'a, S>,

@@ -13,23 +13,27 @@ use crate::keys::{ShardContext, garbage_key, group_counts_key};
 use crate::rows::{BlobPlace, GarbageId, GarbageRow, GroupCountsRow, Row, SessionRow};
 use crate::state::{CatalogRead, ReadError, Write, contradiction, read_row, required_row};
 
-/// A command that is being applied: the state it reads, its sender, and its changes so far. Reads return the state
-/// before the command.
+/// A command that is being applied: the state it reads, its sender, and its changes so far. `get` and `required` return
+/// the rows as they were before the command, so a handler cannot read its own writes.
 pub(super) struct Draft<'a, S> {
     pub(super) state: &'a S,
     pub(super) shard: &'a ShardContext,
+    /// Position of the command in the shard's Raft log.
     pub(super) index: LogIndex,
+    /// The time that is stored in the command. So all members of the shard use the same time.
     pub(super) now: UnixMillis,
     pub(super) session: SessionId,
+    /// Number of the command within the sender's session.
     pub(super) number: RequestNumber,
-    /// Row of the sender's session. Internal commands (session 0) have no row and get a default one. This is safe,
-    /// because they never add blobs.
+    /// Row of the sender's session. A command without a session (session id 0) gets a default row. This is safe,
+    /// because such commands never add blobs.
     pub(super) session_row: SessionRow,
     writes: Vec<Write>,
     garbage_rows: u32,
-    /// Number of blobs that this command has subtracted from the placement group counts.
+    /// Number of blobs that this command has subtracted from the blob counts of the placement groups.
     pub(super) blobs_uncounted: usize,
-    /// The placement group counts that this command has changed, by row key.
+    /// The rows that count the blobs of placement groups, by row key. Holds only the rows that this command has
+    /// changed.
     group_counts: BTreeMap<Bytes, GroupCountsRow>,
 }
 
@@ -54,7 +58,8 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
         read_row(self.state, key)
     }
 
-    /// Returns whether the shard may write the rows and fields that `format` introduced.
+    /// Returns whether the shard's format number is at least `format`. Only then may the shard write the rows and
+    /// fields that are new in that format.
     pub(super) fn has_reached(&self, format: FormatNumber) -> Result<bool, ReadError> {
         Ok(format_of(self.state, self.shard.shard)?.format >= format)
     }
@@ -115,6 +120,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
         self.group_counts.clear();
     }
 
+    /// Returns all writes of the command, including the changed blob counts of the placement groups.
     pub(super) fn into_writes(mut self) -> Vec<Write> {
         for (key, row) in std::mem::take(&mut self.group_counts) {
             match row.counts.is_empty() {

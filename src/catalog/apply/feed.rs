@@ -1,9 +1,10 @@
-//! Moves the cursors of a feed's readers, and removes the rows that no reader needs. `Share::feed` writes the rows.
+//! Moves the cursors of a feed's readers, and removes the rows that no reader needs. Removing them is called
+//! *trimming*. New rows are added to a feed by `Share::feed`.
 //!
 //! # Invariants
-//! E9: a feed has a row for every change after its slowest cursor. A cursor passes a change only if the reader has
-//! delivered the change or set it aside, or if the reader is marked as having a gap (a note that both buckets must be
-//! compared).
+//! E9: a feed has a row for every change after its slowest cursor. A cursor moves past a change in only three cases:
+//! the change was delivered, the change was set aside, or the reader is marked as having a *gap*. A gap means that both
+//! buckets must be compared to find the missing changes.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -45,11 +46,13 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
             return refuse(Refusal::UnknownFeedPosition);
         }
         let row = feed_row(draft.state, draft.shard.shard, command.bucket, moved.to.sequence)?;
+        // If the shard has lost its newest changes, the same sequence number can now belong to a different change.
         if row.time != moved.to.time {
             return refuse(Refusal::UnknownFeedPosition);
         }
         *cursor = cursor_at(moved.to, &row.totals, moved.lane);
     }
+    // If the reader has too many set-aside rows, some changes cannot be recorded. Only a comparison can find them.
     if !edit_set_aside(draft, command, &mut reader.row)? {
         let gap = Gap { cause: GapCause::Overflow, last: head.sequence, ..Gap::default() };
         reader.open_gap(draft, gap);
@@ -122,8 +125,8 @@ pub(super) fn trim<S: CatalogRead>(
     Ok(())
 }
 
-/// Reads the feed row with this sequence number. The row must exist: it must be newer than the trimmed rows, and at
-/// most as new as the feed's head.
+/// Reads the feed row with this sequence number. The row must exist, so `sequence` must be above the feed's `trimmed`
+/// position and not above its `head`.
 pub(crate) fn feed_row(
     state: &impl CatalogRead,
     shard: ShardId,
@@ -133,18 +136,21 @@ pub(crate) fn feed_row(
     required_row(state, &feed_key(shard, bucket, sequence))
 }
 
-/// Returns a cursor for `lane` that points at `position`. `totals` are the feed's running totals at that position.
+/// Returns a cursor for `lane` that points at `position`. `totals` counts the changes and bytes of each lane up to that
+/// position. The cursor keeps the counts of its lane, so that its lag can be computed by a subtraction.
 pub(super) fn cursor_at(position: FeedPosition, totals: &FeedTotals, lane: u8) -> Cursor {
     Cursor { position, changes: totals.changes_of(lane), bytes: totals.bytes_of(lane) }
 }
 
-/// Removes and writes the set-aside rows that the command names. Returns whether there was room for all new rows.
+/// Removes the set-aside rows in `command.cleared`, and writes those in `command.set_aside`. Returns whether there was
+/// room for all new rows.
 fn edit_set_aside<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &AdvanceReader,
     reader: &mut ReaderRow,
 ) -> Result<bool, Halt> {
-    // Collect the edits in a map first. The command may name a version twice, and a handler cannot read its own writes.
+    // Collect the edits in a map first. The command might name a version twice, and a handler cannot read its own
+    // writes.
     let mut rows: BTreeMap<Bytes, Option<SetAsideRow>> = BTreeMap::new();
     let cleared = command.cleared.iter().map(|change| (&change.key, change.order, change.sequence, None));
     let added =
@@ -164,6 +170,8 @@ fn edit_set_aside<S: CatalogRead>(
                 entry.insert(row)
             }
         };
+        // If the stored row is about a later change of the same version, keep it. An edit about an earlier change must
+        // not replace that row.
         if stored.as_ref().is_some_and(|stored| stored.sequence > sequence) {
             continue;
         }
@@ -185,7 +193,8 @@ fn edit_set_aside<S: CatalogRead>(
     Ok(had_room)
 }
 
-/// Copies a row, and shortens its reason. The reason may be a text from another region, so it could have any length.
+/// Copies a set-aside row, and shortens the text that says why the delivery failed. That text can come from another
+/// region, so it could have any length.
 fn with_short_reason(row: &SetAsideRow) -> SetAsideRow {
     let mut row = row.clone();
     if let SetAsideReason::Failed(reason) = &mut row.reason {

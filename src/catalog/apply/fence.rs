@@ -1,6 +1,8 @@
-//! Fences sessions and resolves blobs. A fenced session has all its commands refused, for good. A resolved blob can no
-//! longer be added to the metadata. This module fences only in data shards. In the root shard, sessions are fenced by
-//! the module `registry`.
+//! Applies two commands that limit what a session can still do:
+//! - `Fence` ends dead sessions. The shard refuses all commands of a *fenced* session, for good. The root shard does
+//!   not use this command: there, the module `registry` fences sessions.
+//! - `ResolveBlobs` is a session's promise not to add certain blobs to the metadata any more. These blobs are
+//!   *resolved*. If nothing references a resolved blob, the garbage collector may delete it.
 
 use bytes::Bytes;
 use cairn_types::{BlobSequence, SessionId};
@@ -16,8 +18,8 @@ use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 /// Fences every session whose id is below `command.horizon`, unless the root shard lists the session as live.
 ///
-/// A live session may not have sent a command to this shard yet. It gets a row now, because a session that is below the
-/// horizon and has no row counts as fenced.
+/// A live session has no row in this shard until it sends its first command here. Such a session gets a row now,
+/// because a session that is below the horizon and has no row counts as fenced.
 pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -> Result<(), Halt> {
     if command.live.len() > SESSIONS_MAX {
         return refuse(Refusal::OutOfBounds);
@@ -36,7 +38,7 @@ pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -
         }
     }
     for session in command.live.iter().take_while(|session| *session < command.horizon.0) {
-        // A session below the old horizon that has no row was fenced before, and stays fenced.
+        // If a session is below the old horizon and has no row, it is already fenced. It stays fenced.
         if session >= before.horizon.0 && with_row.binary_search(&session).is_err() {
             draft.put(session_key(draft.shard.shard, SessionId(session)), &SessionRow::default());
         }
@@ -53,7 +55,7 @@ pub(super) fn remove_session<S: CatalogRead>(draft: &mut Draft<'_, S>, session: 
     draft.delete(session_key(draft.shard.shard, session));
 }
 
-/// Returns the sessions below `horizon` that have a row, ascending.
+/// Returns the sessions that have a row and an id below `horizon`, in the order of their ids.
 fn sessions_below<S: CatalogRead>(
     draft: &Draft<'_, S>,
     horizon: SessionId,
@@ -77,8 +79,11 @@ fn session_of(key: &Bytes) -> Result<SessionId, ReadError> {
 }
 
 /// Raises the session's blob floor. All blobs with a number below the floor are resolved, except those that are listed
-/// as exceptions. A blob stays unresolved only if it is unresolved according to both the stored row and the command.
-/// Therefore these commands may arrive in any order, and a resolved blob stays resolved.
+/// as exceptions.
+///
+/// A resolved blob stays resolved, in whatever order these commands arrive. For example, the stored floor is 10 with
+/// the exception 7. A late command has the floor 8 with the exceptions 5 and 7. Blob 5 is already resolved, so the
+/// result is still floor 10 with the exception 7.
 pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ResolveBlobs) -> Result<(), Halt> {
     if command.exceptions.len() > FLOOR_EXCEPTIONS_MAX {
         return refuse(Refusal::OutOfBounds);

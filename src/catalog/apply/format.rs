@@ -1,11 +1,16 @@
 //! Raises the format number of a shard, and keeps processes of older releases out of the cluster.
 //!
 //! # Invariants
-//! Storage nodes register before they open a disk, and gateways open a session before they serve. The root shard
-//! applies these commands and `RequireRelease` one after the other. If an old process comes first, `RequireRelease` is
-//! refused and the upgrade cannot be finished. If `RequireRelease` comes first, the old process is refused. This check
-//! does not cover metadata nodes, because they must already run before they can register. So the sender of
-//! `RaiseFormat` asks each metadata node for its release.
+//! An upgrade is finished with two commands: `RequireRelease` shuts out old releases, and `RaiseFormat` switches a
+//! shard to the new format.
+//!
+//! A storage node or gateway of an old release cannot start unnoticed. A storage node registers before it opens a disk,
+//! and a gateway opens a session before it serves. Both steps are commands to the root shard, like `RequireRelease`, so
+//! they have a definite order. If the old process's command comes first, `RequireRelease` is refused and the
+//! upgrade cannot be finished. If `RequireRelease` comes first, the old process is refused.
+//!
+//! This check does not cover metadata nodes, because a metadata node has to be running before it can register. So the
+//! sender of `RaiseFormat` asks each metadata node for its release.
 
 use cairn_types::{FormatNumber, NodeId, NodeState};
 
@@ -63,6 +68,7 @@ fn find_older_node<S: CatalogRead>(draft: &Draft<'_, S>, format: FormatNumber) -
     if let Some((node, _)) = find(draft, Table::Node, is_older_storage)? {
         return Ok(Some(NodeId(node)));
     }
+    // Each open session has a `LeaseRow`, which names the node and the release of its process.
     let leases = prefix_range(root_prefix(Table::Lease));
     for row in draft.state.scan(&leases.start[..]..&leases.end[..]) {
         let (key, value) = row?;

@@ -11,8 +11,8 @@ use crate::reply::Refusal;
 use crate::rows::{GarbageId, GarbageRow, Holder, RunRow};
 use crate::state::{CatalogRead, contradiction};
 
-/// Removes runs whose fragments have been deleted. Garbage rows of uploads and buckets are refused: they must first be
-/// split into one garbage row for each run ("unrolled").
+/// Removes runs whose fragments have been deleted. Refuses a garbage row that stands for a whole upload or bucket. The
+/// command `UnrollGarbage` must first split such a row into one garbage row for each run.
 pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDone) -> Result<(), Halt> {
     if command.rows.len() > GARBAGE_DONE_MAX {
         return refuse(Refusal::OutOfBounds);

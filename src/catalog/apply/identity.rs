@@ -1,4 +1,4 @@
-//! Users and identity documents (such as policies), in the root shard.
+//! Creates, changes and deletes users and identity documents (such as policies), in the root shard.
 
 use cairn_types::CanonicalId;
 
@@ -35,7 +35,7 @@ pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &De
     Ok(())
 }
 
-/// Creates, replaces or removes an identity document.
+/// Creates, replaces or removes an identity document. Returns its new version number; `None` if it was removed.
 pub(super) fn put_document<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &PutIdentityDocument,
@@ -75,8 +75,8 @@ pub(super) fn check_account<S: CatalogRead>(draft: &Draft<'_, S>, account: &Cano
     }
 }
 
-/// Checks the command's condition on the version number of the existing row. `present` is that number, or `None` if
-/// there is no row. Returns the version number for the new row.
+/// Returns the version number for the new row. Refuses if the existing row does not meet the condition `check`.
+/// `present` is the version number of the existing row, or `None` if there is no row.
 pub(super) fn next_version(check: &VersionCheck, present: Option<u64>) -> Result<u64, Halt> {
     let holds = match check {
         VersionCheck::Any => true,

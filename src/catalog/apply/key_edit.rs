@@ -1,10 +1,15 @@
 //! Adds and removes the versions of one object key, and keeps the key's head row (a summary of its versions) up to
 //! date.
 //!
+//! A `VersionOrder` is the position of a version among the key's versions: a newer version has a higher order. The
+//! *null version* is the version with the id `null`. Without versioning, each write replaces it. `share` is the shard's
+//! row for the bucket, with its usage counters and the state of its feed.
+//!
 //! # Invariants
-//! C3: a version that is written here has a higher `VersionOrder` than the latest one. A version from another bucket
-//! becomes the latest only if it has the highest order. Every key that has a version has one head row. If the latest
-//! version is a delete marker, that row is stored in the table `MarkedHead`, which LIST does not read.
+//! C3: a version that a client writes to this bucket has a higher `VersionOrder` than the latest one. A version from
+//! another bucket becomes the latest only if it has the highest order. Every key that has a version has exactly one
+//! head row. If the latest version is a delete marker, that row is stored in the table `MarkedHead`, which LIST does
+//! not read.
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
@@ -27,7 +32,7 @@ use crate::rows::{
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row};
 
-/// What happens to the body of a version that is removed or replaced.
+/// The ways to handle the body of a version that is removed or replaced.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OldBody {
     /// The body becomes garbage.
@@ -64,7 +69,7 @@ impl KeyEdit {
         Ok(Self { bucket: scope.bucket, key: scope.key.clone(), versioning, before: head.clone(), head })
     }
 
-    /// Returns the properties of the latest version that preconditions are checked against.
+    /// Returns the latest version's ETag, size and time, for checking preconditions.
     pub(super) fn current(&self) -> Option<CurrentVersion<'_>> {
         CurrentVersion::latest(self.before.as_ref())
     }
@@ -80,8 +85,8 @@ impl KeyEdit {
         }
     }
 
-    /// Returns the order for a new version. Its timestamp is the current time, but at least 1 ms after the latest
-    /// version's, in case the clock went back.
+    /// Returns the order for a new version. Its timestamp is normally the current time. But the clock might have gone
+    /// back, so the timestamp is always at least 1 ms after that of the latest version.
     pub(super) fn next_order<S: CatalogRead>(&self, draft: &Draft<'_, S>) -> VersionOrder {
         let before = self.before.as_ref().filter(|_| !Bug::OrderByClock.is_planted());
         let after = before.map_or(0, |head| head.latest.time.saturating_add(1));
@@ -89,7 +94,10 @@ impl KeyEdit {
     }
 
     /// Writes a version as the latest. A null version replaces the old null version. Refuses if object lock protects
-    /// the old null version. The new version is this bucket's own, even if its row was copied from a replica.
+    /// the old null version.
+    ///
+    /// Clears the fields of `version` that mark it as a replica. This matters for a rename, which copies the row of the
+    /// old version. The old version might be a replica, but the renamed version is this bucket's own.
     pub(super) fn publish<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -126,8 +134,8 @@ impl KeyEdit {
         match self.head.as_ref().and_then(|head| head.null).filter(|_| version.null) {
             Some(null) if null > version.order => version.null = false,
             Some(null) => {
-                // The head row needs no update for the old null version. That version is older than the arriving one,
-                // so it is not the latest after this command.
+                // The old null version becomes an ordinary version. The head's summary needs no update for this: it
+                // describes only the latest version, and the arriving version is newer than the old one.
                 let key = version_key(self.bucket, &self.key, null);
                 let older = VersionRow { null: false, ..draft.required(&key)? };
                 draft.put(key, &older);
@@ -210,13 +218,14 @@ impl KeyEdit {
         head.summary = HeadSummary::of(version);
     }
 
-    /// Writes a removal row if another bucket may hold a copy of the version.
+    /// Writes a removal row if another bucket might hold a copy of the version.
     fn remember_removal<S: CatalogRead>(
         &self,
         draft: &mut Draft<'_, S>,
         share: &mut Share,
         version: &VersionRow,
     ) -> Result<(), ReadError> {
+        // A version that was written while its key was excluded from versioning is never replicated.
         if version.replica.is_none() && version.unversioned {
             return Ok(());
         }
@@ -228,7 +237,7 @@ impl KeyEdit {
         removal::record(draft, share, removal_key(self.bucket, &self.key, version.order), &row)
     }
 
-    /// Removes a version's row, and makes the next older version the latest if needed.
+    /// Removes a version's row. If the version was the latest, the next older version becomes the latest.
     fn take_out<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -313,8 +322,9 @@ pub(crate) fn find_by_id(
     Ok(version.filter(|version| version.id() == VersionId::Ordered(id)))
 }
 
-/// Returns the `VersionOrder` of the version with this id. An ordinary id is the order itself. A reserved id (given to
-/// a multipart upload when it began) must be looked up; returns `None` if no version has that id.
+/// Returns the `VersionOrder` of the version with this id. An ordinary id is the order itself. A reserved id is one
+/// that a multipart upload got when it began. Such an id must be looked up, and the result is `None` if no version has
+/// it.
 pub(crate) fn order_of_id(
     state: &impl CatalogRead,
     bucket: BucketId,
@@ -335,6 +345,8 @@ fn older_version(
     bucket: BucketId,
     key: &ObjectKey,
 ) -> Result<VersionRow, ReadError> {
+    // Versions are sorted newest first, so the next row is the next older version. Appending a 0 byte gives the lowest
+    // row key after `row_key`.
     let mut start = row_key.to_vec();
     start.push(0);
     let end = prefix_range(object_prefix(Table::Version, bucket, key)).end;

@@ -1,9 +1,10 @@
-//! Object lock: retention and legal holds.
+//! Enforces S3 Object Lock. A *retention* protects a version until a given time, and has the mode *governance* or
+//! *compliance*. A *legal hold* protects a version until the hold is lifted.
 //!
 //! # Invariants
-//! No command removes or replaces a version that has compliance retention or a legal hold. Active compliance retention
-//! is never shortened. Under governance retention, only a caller with the bypass permission can remove the version or
-//! shorten the retention. Expiry is checked against the time at which the leader proposed the command.
+//! No command removes or replaces a version that has active compliance retention or a legal hold. Active compliance
+//! retention is never shortened. Under governance retention, only a caller with the bypass permission can remove the
+//! version or shorten the retention. Expiry is checked against the time at which the leader proposed the command.
 
 use cairn_types::UnixMillis;
 use cairn_types::s3::{Retention, RetentionMode};
@@ -33,8 +34,8 @@ pub(super) fn check_removable(version: &VersionRow, now: UnixMillis, bypass: Byp
 
 /// Sets or removes the retention of a version.
 ///
-/// An active retention can only be extended, with one exception: a caller with the bypass permission may change
-/// governance retention freely.
+/// While a retention is active, the only allowed change is to extend it. The exception: a caller with the bypass
+/// permission may change governance retention freely.
 pub(super) fn set_retention(lock: &mut ObjectLock, change: &RetentionChange, now: UnixMillis) -> Result<(), Halt> {
     if let Some(active) = active_retention(lock, now) {
         let prolonged = change.retention.is_some_and(|new| new.mode == active.mode && new.until >= active.until);
@@ -47,7 +48,8 @@ pub(super) fn set_retention(lock: &mut ObjectLock, change: &RetentionChange, now
     Ok(())
 }
 
-/// Returns whether `lock` has an active compliance retention that is stronger than `new`.
+/// Returns whether setting the retention to `new` would remove or shorten an active compliance retention, or change its
+/// mode.
 pub(super) fn weakens_compliance(lock: &ObjectLock, new: Option<Retention>, now: UnixMillis) -> bool {
     let active = active_retention(lock, now).filter(|active| active.mode == RetentionMode::Compliance);
     active.is_some_and(|active| new.is_none_or(|new| new.mode != active.mode || new.until < active.until))

@@ -1,8 +1,8 @@
-//! Registers nodes and disks in the root shard. In addition, every shard records here each start of one of its members.
+//! Registers nodes and disks in the root shard. Every shard also records when one of its own members starts.
 //!
 //! # Invariants
-//! Ids are never reused, so the rows of removed nodes and disks stay. A node or disk is recognised by its "claim", the
-//! random bytes from its identity file, which it sends when it registers.
+//! Ids are never reused, so the rows of removed nodes and disks stay. A node or disk sends its "claim" when it
+//! registers: the random bytes from its identity file. The shard recognises the node or disk by this claim.
 
 use bytes::Bytes;
 use cairn_types::planted::Bug;
@@ -37,6 +37,8 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
             (node, NodeRow { claim: command.claim.clone(), registered: draft.now, ..NodeRow::default() })
         }
     };
+    // Skip the check for a metadata node: it is already running when it registers. An upgrade checks its release
+    // separately.
     if !command.profile.has_role("metadata") {
         check_release(draft, node, &command.profile.release)?;
     }
@@ -49,10 +51,14 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     Ok(node)
 }
 
-/// Returns whether a storage node or gateway with the same name and role exists. The cluster refuses a name only when
-/// all nodes with that name are removed. So if a name could register twice, removing one node would not shut the name
-/// out. A metadata node may have the name of the node that it replaces, because only an administrator can add a
-/// metadata node.
+/// Returns whether a storage node or gateway with the same name and role exists.
+///
+/// Names must be unique, so that a removed node loses its access. A certificate carries a node's name. The cluster
+/// refuses the certificate only when all nodes with that name are removed. So if a node had registered under two ids,
+/// removing one id would not be enough.
+///
+/// Metadata nodes are exempt. A new one may have the name of the node that it replaces, because only an administrator
+/// can add a metadata node.
 fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Result<bool, ReadError> {
     if new.name.is_empty() || (new.roles != ["storage"] && new.roles != ["gateway"]) {
         return Ok(false);
@@ -63,7 +69,8 @@ fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Res
     Ok(find(draft, Table::Node, has_name)?.is_some())
 }
 
-/// Registers a disk. A known disk keeps its state: a fenced disk stays fenced, even if it is moved to another node.
+/// Registers a disk. A known disk keeps its state: a disk that was fenced (closed to writes after a failed sync) stays
+/// fenced, even if it is moved to another node.
 pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterDisk) -> Result<DiskId, Halt> {
     let mut cluster = cluster_of(draft, command.cluster, &command.claim)?;
     if draft.get::<NodeRow>(&node_key(command.node))?.is_none() {
@@ -111,7 +118,7 @@ pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     let Some(mut row) = draft.get::<DiskRow>(&disk_key(command.disk))? else {
         return refuse(Refusal::NoSuchMember);
     };
-    // A removed disk can only return to the state `Active`, which `cairn admin disk admit` sets.
+    // From the state `Removed`, the only allowed change is to `Active`. `cairn admin disk admit` makes that change.
     if row.state == DiskState::Removed && !matches!(command.state, DiskState::Removed | DiskState::Active) {
         return refuse(Refusal::IdTaken);
     }
@@ -150,8 +157,8 @@ pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Hold
     Ok(())
 }
 
-/// Records that a member started. Repeating the command for the same start changes nothing. Any other start must have a
-/// higher generation (start counter) than the recorded one. Otherwise the member must be running on an old copy of its
+/// Records that a member started. Repeating the command for the same start changes nothing. A new start must have a
+/// higher generation (start counter) than the recorded one. Otherwise the member is running on an old copy of its
 /// directory, and is refused.
 pub(super) fn record_generation<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
@@ -188,8 +195,8 @@ fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &
     }
 }
 
-/// Returns the first row of a table that `wanted` accepts. There are few nodes and disks and they rarely register, so a
-/// scan is good enough.
+/// Returns the id and the row of the first node or disk in `table` that `wanted` accepts. There are few nodes and disks
+/// and they rarely register, so a scan is good enough.
 pub(super) fn find<S: CatalogRead, R: Row>(
     draft: &Draft<'_, S>,
     table: Table,
@@ -200,6 +207,7 @@ pub(super) fn find<S: CatalogRead, R: Row>(
         let (key, value) = row?;
         let row: R = decode_row(&key, value)?;
         if wanted(&row) {
+            // The id follows the table number (1 byte) and the shard id (4 bytes).
             let id = key.get(5..).and_then(|raw| raw.try_into().ok()).map(u64::from_be_bytes);
             return Ok(Some((id.ok_or_else(|| contradiction(&key, "the key is not that of a member"))?, row)));
         }

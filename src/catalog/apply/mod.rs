@@ -71,9 +71,9 @@ use crate::state::{Applied, CatalogRead, ReadError};
 /// Applies one committed command. Returns the reply and the changes, which the caller writes in one atomic batch
 /// together with the command's log index, `index`.
 ///
-/// An error means that the command was not applied. After [`ReadError::NotCached`], the caller repeats the call on a
-/// thread that may block on disk reads. Any other error must stop the process: skipping the command would make this
-/// member's state differ from the other members' state.
+/// An error means that the command was not applied. [`ReadError::NotCached`] means that a row is not in memory. The
+/// caller then repeats the call on a thread that may block on disk reads. Any other error must stop the process:
+/// skipping the command would make this member's state differ from the other members' state.
 pub fn apply(
     state: &impl CatalogRead,
     shard: &ShardContext,

@@ -21,8 +21,11 @@ use crate::rows::{
 use crate::state::{CatalogRead, ReadError, read_row};
 use cairn_types::{UploadId, VersionOrder};
 
-/// Returns an open upload. An attempt to delete the bucket seals it. Uploads that began before the last seal count as
-/// aborted, even if the bucket was reopened.
+/// Returns the row of an upload, if the upload is still open.
+///
+/// An attempt to delete a bucket first *seals* the bucket (closes it to writes), which aborts its uploads. They stay
+/// aborted even if the deletion is cancelled. `share`, the shard's row for the bucket, says when the last seal
+/// happened.
 pub(crate) fn open_upload(
     state: &impl CatalogRead,
     share: &ShareRow,
@@ -136,8 +139,8 @@ pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &A
     Ok(())
 }
 
-/// Removes the row of an upload. `named` lists the parts to keep. If there are other parts, writes a single garbage row
-/// that covers them all.
+/// Removes the row of an upload. `named` lists the parts that the new version uses, and these parts are kept. If the
+/// upload has other parts, one garbage row is written for all of them.
 pub(super) fn end_upload<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     share: &mut Share,
@@ -155,8 +158,8 @@ pub(super) fn end_upload<S: CatalogRead>(
     Ok(())
 }
 
-/// Removes the body of a part. `replaced_by` is the part's new body, if any. If both bodies are inline, the new body
-/// overwrites the same row, so nothing is deleted.
+/// Removes the body of a part. `replaced_by` is the part's new body, if any. If both bodies are inline (stored in the
+/// metadata), the new body overwrites the same row, so nothing is deleted.
 pub(super) fn discard_part_body<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     scope: &KeyScope,
@@ -177,7 +180,7 @@ pub(super) fn discard_part_body<S: CatalogRead>(
     }
 }
 
-/// Stores the bytes of a part.
+/// Writes the rows for a part's body: the bytes themselves if they are inline, and otherwise the rows of the run.
 fn place_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PublishPart) -> Result<PartBody, Halt> {
     let scope = &command.scope;
     match &command.body {

@@ -1,9 +1,9 @@
-//! Publishes versions. This is the one point at which an object becomes visible.
+//! Publishes the version that a PUT or a copy has written, which makes the version visible.
 //!
 //! # Invariants
-//! One command checks the preconditions and writes the new version. If it replaces the null version, it puts the old
-//! body on the garbage table. It also updates the usage counters, the rows about missing fragments, and the change
-//! feed. All of this happens atomically, and at most once.
+//! One command checks the preconditions and writes the new version. If it replaces the null version (the one that a
+//! write without versioning overwrites), it puts the old body on the garbage table. It also updates the usage counters,
+//! the rows about missing fragments, and the change feed. All of this happens atomically, and at most once.
 
 use super::body::{move_body, place_body};
 use super::conditions::check_precondition;
@@ -44,8 +44,9 @@ pub(super) fn publish_version<S: CatalogRead>(
     Ok(version_name(&version))
 }
 
-/// Replaces the latest version with a version that has new metadata and the same body. The latest version must be the
-/// null version.
+/// Replaces the latest version with a version that has new metadata and the same body. Refuses unless `command.source`
+/// is still both the latest version and the null version. Also refuses if versioning is enabled, because the old
+/// version must then keep its body.
 pub(super) fn replace_metadata<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ReplaceMetadata,

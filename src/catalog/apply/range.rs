@@ -50,8 +50,8 @@ pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, Re
     Ok(shard_row(state, shard)?.range.unwrap_or_else(RangeRow::none))
 }
 
-/// Builds the `ShardContext` of a shard from `state`. It stays valid until a command for which
-/// [`CommandBody::changes_context`](crate::command::CommandBody::changes_context) holds.
+/// Builds the `ShardContext` of a shard from `state`. The caller must build the context again after each command for
+/// which [`CommandBody::changes_context`](crate::command::CommandBody::changes_context) returns true.
 pub fn context_of(state: &impl CatalogRead, shard: ShardId, release: Release) -> Result<ShardContext, ReadError> {
     let row = if shard == ShardId::ROOT { ShardRow::default() } else { shard_row(state, shard)? };
     let range = row.range.unwrap_or_else(RangeRow::none).key_range();

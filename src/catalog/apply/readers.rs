@@ -1,8 +1,12 @@
 //! Adds and removes the readers of a feed, and records their gaps and comparisons.
 //!
+//! A *gap* is a mark on a reader: the feed alone cannot bring the destination up to date, so both buckets must be
+//! compared. A *share* is the row in which a shard keeps its counters and state for one bucket.
+//!
 //! # Invariants
-//! A gap is closed only by a comparison that began after the gap got its present id. The share's counts of gaps and
-//! set-aside rows equal the sums over its readers.
+//! A gap gets a new id whenever it is opened or widened. A comparison can close the gap only if the id has not changed
+//! during the comparison. Otherwise the comparison might have missed the new differences. The share's counts of gaps
+//! and set-aside rows equal the sums over its readers.
 
 use std::ops::Range;
 
@@ -93,6 +97,7 @@ impl ReaderEdit {
         draft.delete(reader_key(draft.shard.shard, share.bucket, self.id));
     }
 
+    /// Subtracts the gap and the set-aside rows that the reader had before the command from the counts in `share`.
     fn uncount(&self, share: &mut Share) {
         let feed = share.feed_state();
         feed.gaps = feed.gaps.saturating_sub(self.had_gap.into());
@@ -104,8 +109,8 @@ impl ReaderEdit {
 pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader) -> Result<(), Halt> {
     let row = share_or_new(draft, command.bucket, command.known_at)?;
     let mut share = Share::of(draft, command.bucket, row).if_open()?;
-    // The sender has read this configuration version from the root shard. So requests that were authorised under an
-    // older version are outdated.
+    // Raise the share's configuration version to `added_under`. The sender has read that version from the root shard,
+    // so all older versions are outdated.
     share.row.config_version = share.row.config_version.max(command.added_under);
     let id = ReaderId::of(&command.destination);
     let mut reader = match share.row.readers().contains(&id) {
@@ -158,6 +163,7 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveR
     if command.unused_in <= reader.row.added_under {
         return Err(Refusal::ReaderInUse(reader.row.added_under).into());
     }
+    // If all set-aside rows of the bucket belong to this reader, delete them as one range.
     let has_all_rows = reader.row.set_aside == share.feed_state().set_aside;
     if reader.row.set_aside > 0 && has_all_rows {
         draft.delete_range(set_aside_range(draft.shard, command.bucket));
@@ -174,7 +180,8 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveR
         trim(draft, &mut share, others.iter().map(|other| other.row.slowest()).min().unwrap_or(head))?;
         reader.delete(draft, &mut share);
         if others.is_empty() {
-            // No cursor refers to the totals any more. Without them, the share is cheaper to write.
+            // The feed's running totals only serve to compute how far a reader is behind. Drop them, so that the share
+            // is smaller.
             share.feed_state().totals = FeedTotals::default();
         }
     }
@@ -223,6 +230,7 @@ pub(super) fn note_comparison<S: CatalogRead>(draft: &mut Draft<'_, S>, command:
     match &command.note {
         ComparisonNote::ProvenEqual(at) => row.proven_equal_at = row.proven_equal_at.max(draft.now.min(*at)),
         ComparisonNote::Found(findings) => row.findings = *findings,
+        // The remaining notes are valid only if the gap is still the one that the comparison began with.
         _ if command.gap != row.gap_id() => return refuse(Refusal::GapChanged),
         ComparisonNote::Reached(resume) if resume.len() > COMPARISON_RESUME_BYTES_MAX => {
             return refuse(Refusal::OutOfBounds);

@@ -1,4 +1,5 @@
-//! The roster of replicators and the region documents, in the root shard.
+//! Updates the list of running replicators (the "roster") and the region documents. A region document is a named row in
+//! the root shard with facts about the regions that this cluster is linked to.
 
 use cairn_types::UnixMillis;
 
@@ -14,8 +15,8 @@ use crate::reply::Refusal;
 use crate::rows::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};
 use crate::state::CatalogRead;
 
-/// Records a replicator's report that it is running, and drops the replicators that have stopped reporting. If the
-/// members change, the roster gets a new epoch.
+/// Records a replicator's report that it is running, and drops the replicators that have stopped reporting. If a
+/// replicator joins or leaves, the roster gets a new epoch.
 pub(super) fn report_replicator<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     command: &ReportReplicator,
@@ -37,6 +38,8 @@ pub(super) fn report_replicator<S: CatalogRead>(
         roster.members.sort_by_key(|member| member.id);
     }
     if ids(&roster) != before {
+        // The new epoch is at least the current time in milliseconds. So the epoch keeps growing even if the metadata
+        // was restored to an older state.
         roster.epoch = (roster.epoch + 1).max(now.0);
     }
     draft.put(replicators_key(), &roster);

@@ -1,4 +1,5 @@
-//! The registry of sessions, in the root shard.
+//! The registry of sessions, in the root shard. Each open session has a *lease*: a row that its process must renew
+//! regularly. If the renewals stop, the session is fenced.
 //!
 //! # Invariants
 //! The id of a session is the log index of the command that opened it, so ids grow and are never reused. When a command

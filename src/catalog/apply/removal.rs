@@ -1,20 +1,24 @@
 //! Removal rows: they remember that a version was removed, until no other bucket can send the version any more.
 //!
+//! A background task, the *janitor*, sends `ForgetRemoval` for rows that are no longer needed. A *share* is the row in
+//! which a shard keeps its counters and state for one bucket.
+//!
 //! # Invariants
-//! E8: the share counts its removal rows exactly. A row is deleted no sooner than `REMOVAL_KEPT_MS` after the first
-//! `ForgetRemoval`, or together with its bucket.
+//! E8: the share counts its removal rows exactly. After the first `ForgetRemoval`, a row is kept for at least
+//! `REMOVAL_KEPT_MS`, unless its bucket is deleted.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, UnixMillis, VersionOrder};
 
 use super::draft::Draft;
 use super::halt::Halt;
+use super::readers::ReaderEdit;
 use super::share::Share;
 use crate::command::ForgetRemoval;
 use crate::keys::{Table, object_range, removal_key};
 use crate::limits::REMOVAL_KEPT_MS;
 use crate::reply::Stepped;
-use crate::rows::{BucketGarbage, GarbageRow, RemovalRow, ShareRow, VersionRow};
+use crate::rows::{BucketGarbage, GapCause, GarbageRow, ReaderRow, RemovalRow, ShareRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Builds the removal row of a version.
@@ -48,9 +52,13 @@ pub(super) fn record<S: CatalogRead>(
     Ok(())
 }
 
-/// Records that a version written in this bucket was removed and has no removal row, either because the feed was off
-/// or because the row was forgotten. A recovery of the metadata can bring an earlier replication rule back. The
-/// comparison for that rule must not conclude that the recovery has lost this version.
+/// Records that a version of this bucket was removed, but has no removal row. Either the bucket had no replication at
+/// the time, or the row has been deleted.
+///
+/// Without this note, the version could come back. Suppose that a restore of older metadata brings back a replication
+/// rule that had been deleted. The rule's destination still has the version. A comparison of the two buckets would
+/// conclude that this bucket has lost the version, and would fetch it back. The note is only a time
+/// (`removal_rows_since`), so it prevents this for the version `order` and for all older versions.
 pub(super) fn note_missing_row(share: &mut Share, order: VersionOrder) {
     if let Some(feed) = &mut share.row.feed {
         feed.removal_rows_since = feed.removal_rows_since.max(UnixMillis(order.time.saturating_add(1)));
@@ -64,16 +72,19 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     let key = removal_key(command.scope.bucket, &command.scope.key, command.order);
     let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Stepped::default()) };
     let is_old = |since: UnixMillis| draft.now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS);
-    let is_due = !command.cancel && row.unneeded_since.is_some_and(is_old);
+    let mut is_due = !command.cancel && row.unneeded_since.is_some_and(is_old);
+    if is_due && row.source.is_none() {
+        // When the row is deleted, `note_missing_row` is called. After that, comparisons no longer fetch back older
+        // versions. So keep the row while a comparison may still have to fetch versions back.
+        is_due = !ReaderEdit::read_all(draft, &share)?.iter().any(|reader| may_fetch_back(&reader.row));
+    }
     if command.cancel {
         draft.put(key, &RemovalRow { unneeded_since: None, ..row });
     } else if is_due {
         let left = share.row.removals.checked_sub(1);
         share.row.removals = left.ok_or_else(|| contradiction(&key, "the share counts no removal rows"))?;
-        // The janitor did not ask the destinations of deleted rules, which may still hold the version. But while a gap
-        // is open, a comparison may have yet to fetch back older versions, and the note would prevent that.
-        let has_gap = share.row.feed.as_ref().is_some_and(|feed| feed.gaps > 0);
-        if row.source.is_none() && !has_gap {
+        // The destination of a deleted replication rule might still hold the version: the janitor has not asked it.
+        if row.source.is_none() {
             note_missing_row(&mut share, command.order);
         }
         draft.delete(key);
@@ -84,7 +95,14 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     Ok(Stepped { more: !is_due, ..Stepped::default() })
 }
 
-/// Frees the removal rows and the arriving uploads of a deleted bucket.
+/// Returns whether a comparison may still have to fetch lost versions back from the reader's destination. The cause
+/// `Backfill` counts too: if a recovery happens during a backfill, the gap keeps that cause.
+fn may_fetch_back(reader: &ReaderRow) -> bool {
+    let cause = reader.gap.map(|gap| gap.cause);
+    matches!(cause, Some(GapCause::Backfill | GapCause::Recovery)) || reader.findings.must_fetch_back
+}
+
+/// Frees the removal rows and the arriving uploads (unfinished transfers from other buckets) of a deleted bucket.
 pub(super) fn forget_bucket<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share: &ShareRow) {
     if share.removals > 0 {
         draft.delete_range(object_range(Table::Removal, &draft.shard.range.clone().within(bucket)));

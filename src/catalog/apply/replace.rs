@@ -1,11 +1,12 @@
-//! Replaces a blob of a run by a new blob with the same bytes.
+//! Replaces a blob of a run by a new blob with the same bytes, for example one with another geometry.
 //!
 //! # Invariants
 //! E3: the new blob must pass the same checks as a blob in a new run.
 //! E2: the old blob moves into a new run that is held by a garbage row. So the old blob stays readable until the
 //! garbage collector deletes that run.
-//! D5: if the garbage collector misses some fragments of the old blob, the disk sweep deletes them as orphans. Their
-//! label still names the original run, which no longer lists the old blob.
+//! D5: if the garbage collector misses some fragments of the old blob, a later scan of the disks deletes them. Each
+//! fragment is stored with a *label*: the bucket, object key and id of its original run. That run no longer lists the
+//! old blob, so the scan sees that the fragment is unreferenced.
 
 use cairn_types::{BlobId, Label, RunId};
 

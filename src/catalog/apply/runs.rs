@@ -1,10 +1,10 @@
-//! Runs of blobs: each is added to the metadata ("introduced") once and has one holder.
+//! Runs (the lists of blobs of bodies). Each run is added to the metadata ("introduced") once and has one holder.
 //!
 //! # Invariants
 //! E2: the row of a run names its holder. Giving the run to another holder changes that row and nothing else.
 //! E3: a blob is introduced once, and only by a command of the live session that wrote it. The blob's sequence number
-//! must be at or above `SessionRow::blob_floor`, or be listed in `SessionRow::blob_exceptions`. Any other blob of the
-//! session is called "resolved" and is refused.
+//! must be at or above `SessionRow::blob_floor`, or be listed in `SessionRow::blob_exceptions`. Every other blob is
+//! called "resolved": the session has promised not to add it, and the shard refuses it.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::reply::Refusal;
 use crate::rows::{BlobPlace, DegradedBlob, DegradedRow, GarbageRow, Holder, RunPageRow, RunRow, StagedRun};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
-/// Writes the rows of a staged run and makes `holder` its holder.
+/// Writes the rows of a staged run (one whose fragments are already on disk) and makes `holder` its holder.
 ///
 /// The run's own row lists the first `BLOBS_PER_PAGE` blobs, and overflow pages list the rest. Every blob is added to
 /// the counts of its placement group. Blobs with missing fragments are also listed in a `DegradedRow`.
@@ -63,7 +63,7 @@ pub(super) fn introduce<S: CatalogRead>(
     Ok(())
 }
 
-/// Refuses a run that is empty or too large, lists a blob twice, or has a blob that may not be introduced.
+/// Refuses a run that is empty or too large, lists a blob twice, or fails `check_blob` for one of its blobs.
 fn check_introducible<S: CatalogRead>(draft: &Draft<'_, S>, staged: &StagedRun) -> Result<(), Halt> {
     let total = staged.blobs.iter().try_fold(0u64, |sum, blob| sum.checked_add(blob.length));
     if !(1..=BLOBS_PER_RUN_MAX).contains(&staged.blobs.len()) || total.is_none() {
@@ -139,7 +139,7 @@ pub(crate) fn further_pages<'a, S: CatalogRead>(
     (1..=pages as u32).map(move |page| required_row(state, &key(page)))
 }
 
-/// Puts a run on the garbage table, and subtracts its blobs from the placement group counts.
+/// Puts a run on the garbage table, and subtracts its blobs from the blob counts of the placement groups.
 pub(super) fn discard<S: CatalogRead>(
     draft: &mut Draft<'_, S>,
     bucket: BucketId,

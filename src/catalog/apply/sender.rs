@@ -1,9 +1,12 @@
-//! Decides whether a shard accepts something that arrives from another bucket.
+//! Decides whether a shard accepts a version, change or removal that replication brings from another bucket.
 //!
 //! # Invariants
-//! Once a shard has accepted an epoch from a cluster, it refuses that cluster's older epochs. A lease could not do
-//! this, because a request of a replaced replicator may be delayed for any length of time. A sender never changes or
-//! removes replicas that came from a third bucket.
+//! Each request carries the epoch of the sending cluster's replicators, a number that grows whenever a replicator joins
+//! or leaves. Once a shard has accepted an epoch, it refuses that cluster's older epochs. This shuts out a replicator
+//! that has been replaced. Waiting for a timeout would not be enough, because that replicator's requests can be delayed
+//! for any length of time.
+//!
+//! A sender can change or remove a replica only if the replica came from the sender's own bucket.
 
 use cairn_types::planted::Bug;
 
@@ -17,8 +20,9 @@ use crate::reply::Refusal;
 use crate::rows::{SenderEpochRow, VersionRow, VersioningMode};
 use crate::state::CatalogRead;
 
-/// Reads the share of the bucket, like `Share::enter`. Also refuses a bucket without versioning, a request that was
-/// sent too long ago, and a request from a replicator with an outdated epoch.
+/// Reads this shard's row for the bucket (the "share"), like `Share::enter`. Also refuses a bucket without versioning,
+/// a request whose sending time is too far from the shard's time, and a request from a replicator with an outdated
+/// epoch.
 pub(super) fn enter<S: CatalogRead>(draft: &mut Draft<'_, S>, terms: &ArrivalTerms) -> Result<Share, Halt> {
     let share = Share::enter(draft, &terms.scope)?;
     if matches!(terms.versioning, VersioningMode::Off | VersioningMode::Suspended) {
@@ -41,13 +45,14 @@ pub(super) fn enter<S: CatalogRead>(draft: &mut Draft<'_, S>, terms: &ArrivalTer
     Ok(share)
 }
 
-/// Refuses a version or change whose time is too far in the future. Every later local write of the key would have to
-/// get a still later time.
+/// Refuses a version or change whose time is too far in the future. If it were accepted, all later writes of the key
+/// would get times in the future too, because each must be newer than the one before.
 pub(super) fn check_not_ahead<S: CatalogRead>(draft: &Draft<'_, S>, time: u64) -> Result<(), Halt> {
     if time > draft.now.0.saturating_add(ARRIVAL_AHEAD_MAX_MS) { refuse(Refusal::ArrivalTooEarly) } else { Ok(()) }
 }
 
-/// Refuses unless the sender may change or remove an existing version.
+/// Refuses unless the sender is allowed to change or remove `version`. A replica accepts changes only from its source.
+/// For a version that was written in this bucket, `terms.access` decides.
 pub(super) fn check_access(terms: &ArrivalTerms, version: &VersionRow) -> Result<(), Halt> {
     let is_allowed = match &version.replica {
         Some(replica) => replica.source == terms.sender.source,

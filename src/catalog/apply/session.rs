@@ -5,9 +5,11 @@
 //!
 //! # Invariants
 //! E1: the reply is written in the same batch as the changes. The reply is kept until the session raises its "request
-//! floor" (the lowest request number that it may still retry) above the request's number. Any later retry is refused.
-//! If a command runs and is refused, the refusal is stored like any other reply, so a retry gets the same answer.
-//! Refusals from the session checks in this module are not stored.
+//! floor" (the lowest request number that it may still retry) above the request's number. After that, a retry is
+//! refused.
+//!
+//! If a command runs and is refused, the refusal is stored like any other reply, so a retry gets the same answer. Only
+//! the refusals of `admit` are not stored, because the command has not run.
 
 use cairn_types::{RequestNumber, SessionId};
 
@@ -21,7 +23,7 @@ use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
 /// Whether a command runs.
 pub(super) enum Admission {
-    /// The command runs. Holds the session's row, or `None` for an internal command (session 0).
+    /// The command runs. Holds the session's row, or `None` for a command without a session (session id 0).
     Run(Option<SessionRow>),
     /// The command does not run. This is its reply, and nothing changes.
     Answer(Box<Reply>),
@@ -29,8 +31,8 @@ pub(super) enum Admission {
 
 /// Decides whether a command runs.
 ///
-/// A command of a session is refused if the session is fenced or has declared the request finished. A retry gets the
-/// stored reply. A new request runs, unless the shard already keeps too many replies for the session.
+/// A command of a session is refused if the session is fenced, or if the request's number is below the request floor. A
+/// retry gets the stored reply. A new request runs, unless the shard already keeps too many replies for the session.
 pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Command) -> Result<Admission, ReadError> {
     let refused = |refusal| Ok(Admission::Answer(Box::new(Reply::Refused(refusal))));
     let rule = session_rule(&command.body);
@@ -97,16 +99,15 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, floor: RequestNum
     draft.put(session_key(shard, session), &row);
 }
 
-/// Whether a command must come from a session. Sessions detect retries, so the rule depends on whether the command is
-/// idempotent.
+/// Whether a command must come from a session. A shard detects retries only for commands that have a session.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SessionRule {
     /// A retry would take effect again, so the command needs a session.
     Required,
-    /// The command is idempotent, so a session is optional.
+    /// Applying the command twice is harmless, so a session is optional.
     Optional,
-    /// The command is idempotent, and it removes sessions. It must be sent without a session, because it could remove
-    /// the session that sent it.
+    /// The command must be sent without a session, because it removes sessions and could remove its own. Applying it
+    /// twice is harmless.
     Forbidden,
 }
 

@@ -1,5 +1,8 @@
 //! Edits a "share": the row in which a shard keeps a bucket's configuration version, usage counters and feed state.
 //!
+//! A bucket is *sealed* while it is being deleted, and then accepts no writes. Its feed is *on* while the feed has a
+//! reader. The table `News` lists the buckets whose readers have work to do.
+//!
 //! # Invariants
 //! E5: each command states the configuration version under which it was authorised. If that version is older than the
 //! version in the share, the command is refused. A newer version replaces the version in the share.
@@ -25,7 +28,7 @@ pub(super) struct Share {
     key: Bytes,
     /// Whether the bucket had a row in the table `News` before the command.
     had_news: bool,
-    /// The request that the command belongs to; kept only while the feed is on.
+    /// The sender of the S3 request. The command's feed rows record this. `None` while the feed is off.
     requester: Option<Box<Requester>>,
     pub(super) row: ShareRow,
 }
@@ -108,8 +111,8 @@ impl Share {
         Ok(())
     }
 
-    /// Updates the number of keys whose latest version is an object. `was` says whether the changed key's latest
-    /// version was an object before the command, and `is` says the same for after the command.
+    /// Updates the number of keys whose latest version is an object. `was` and `is` say whether the changed key counts
+    /// as such a key: `was` before the command, and `is` after it.
     pub(super) fn count_object(&mut self, was: bool, is: bool) -> Result<(), ReadError> {
         match (was, is) {
             (false, true) => self.row.usage.objects += 1,
@@ -125,7 +128,8 @@ impl Share {
         decrease(&mut self.row.usage.part_bytes, part_bytes, &self.key)
     }
 
-    /// Counts a new part of an open upload: adds `after` bytes, and subtracts the `before` bytes of a replaced part.
+    /// Counts a new part of an open upload. `after` is its size in bytes. `before` is the size of the part that it
+    /// replaces, or 0.
     pub(super) fn replace_part(&mut self, before: u64, after: u64) -> Result<(), ReadError> {
         decrease(&mut self.row.usage.part_bytes, before, &self.key)?;
         self.row.usage.part_bytes = self.row.usage.part_bytes.saturating_add(after);
@@ -142,8 +146,9 @@ impl Share {
         self.row.feed.get_or_insert_with(FeedState::default)
     }
 
-    /// Adds a change that a client of this bucket made to the feed, if the feed is on. Returns the mark with which the
-    /// version must be stored. A version that this command creates never inherits the mark of another version.
+    /// Writes a feed row for a client's change to `version`, if the feed is on. Returns the new value for
+    /// `version.feed`, which links the version to the feed. If this command creates the version, the old value is
+    /// ignored, because it may have been copied from another version.
     pub(super) fn feed<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -151,8 +156,9 @@ impl Share {
         version: &VersionRow,
         event: FeedEvent,
     ) -> Option<FeedMark> {
-        // The index alone does not prove that this command created the version. After a recovery, log indexes are used
-        // again, so a version that was fetched back from a destination can have this command's index.
+        // Find out whether this command created the version. An equal log index does not prove it. Suppose that the
+        // shard lost the end of its log, and fetched a lost version back from a replication destination. The lost
+        // indexes are used again, so that version can have the same index as this command.
         let has_new_order = version.order.index == draft.index.0
             && version.order.region == draft.shard.region
             && version.order.time >= draft.now.0;
@@ -168,9 +174,11 @@ impl Share {
         Some(FeedMark { sequence: self.append(draft, row), ..mark })
     }
 
-    /// Adds a change that arrived from the bucket `origin` to the feed, if a reader wants such changes. A change to a
-    /// version that was written in this bucket is also added if the bucket has a destination other than `origin`,
-    /// because that destination needs the change too. Returns the mark with which the version must be stored.
+    /// Writes a feed row for a change that arrived from the bucket `origin`, if the row is needed. Returns the new
+    /// value for `version.feed`.
+    ///
+    /// The row is needed in two cases. First, a reader has asked for all arriving changes. Second, the version was
+    /// written in this bucket, and the change must be passed on to a destination other than `origin`.
     pub(super) fn feed_arrival<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -188,7 +196,8 @@ impl Share {
         if goes_on { Some(FeedMark { sequence, ..version.feed.unwrap_or_default() }) } else { version.feed }
     }
 
-    /// Completes a feed row and writes it. Returns its sequence number.
+    /// Fills in the time and the feed's running totals in `row`, and writes the row at the end of the feed. Returns its
+    /// sequence number.
     fn append<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, mut row: FeedRow) -> u64 {
         row.time = draft.now;
         row.config_version = self.row.config_version;

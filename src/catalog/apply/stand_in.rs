@@ -2,8 +2,9 @@
 //! command that the stand-in adds (`docs/decisions/931-stand-in-release.md`).
 //!
 //! # Invariants
-//! [`Release::Current`] behaves as if this file did not exist. That release never writes the field. A member that runs
-//! it stops at the new command, as at any command that the member cannot decode.
+//! [`Release::Current`] behaves as if this file did not exist. The current release never writes the field. If a member
+//! that runs the current release finds the new command in its log, it stops, as it does for any command that it cannot
+//! decode.
 
 use cairn_types::record::{Reader, Record, Writer};
 

@@ -1,7 +1,7 @@
-//! Splits ("unrolls") a large garbage row into smaller rows, step by step. An upload is split into the runs of its
-//! parts, and a bucket is split into its uploads.
+//! Splits ("unrolls") a garbage row that stands for a whole upload or bucket, step by step. The row of an upload
+//! becomes one garbage row for each part's run. The row of a bucket becomes one garbage row for each upload.
 //!
-//! This lets a command delete a large object by writing a single garbage row, however many parts the object has.
+//! This lets a command delete a large object by writing a single garbage row, no matter how many parts the object has.
 
 use bytes::Bytes;
 
@@ -96,7 +96,8 @@ struct EndedUpload {
     parts: u32,
 }
 
-/// Decodes the row of an upload. Returns `None` if the upload began after the seal, and so must stay.
+/// Decodes the row of an upload. Returns `None` if the upload must stay, because it began after the bucket's deletion
+/// was cancelled.
 fn ended_upload(garbage: &BucketGarbage, key: &Bytes, value: Bytes) -> Result<Option<EndedUpload>, ReadError> {
     if garbage.arriving {
         let ArrivingUploadRow { upload, parts, .. } = decode_row(key, value)?;

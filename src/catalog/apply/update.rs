@@ -1,10 +1,10 @@
 //! Changes tags, ACL, lock or encryption key of a version.
 //!
 //! # Invariants
-//! The version keeps its `VersionOrder`, body and ETag. So its id and last-modified time stay the same. A locked
-//! version may be changed too: the lock protects only its body.
-//! Each change of tags, ACL or lock gets a stamp that is higher than all stamps of the version. So it wins in every
-//! bucket against the value that it replaced.
+//! The version keeps its `VersionOrder`, body and ETag. So its id and last-modified time stay the same. Even a locked
+//! version can be changed, because object lock protects only the body. Each change of tags, ACL or lock gets a stamp
+//! that is higher than all stamps of the version. The higher stamp wins, so the change also takes effect in every
+//! bucket that the version is replicated to.
 
 use cairn_types::VersionOrder;
 use cairn_types::s3::VersionSelector;
@@ -109,13 +109,14 @@ fn set_stamp(version: &mut VersionRow, change: &VersionChange, stamp: VersionOrd
     let stamps = &mut version.stamps;
     match change {
         VersionChange::Tags(_) => stamps.get_or_insert_default().tags = stamp,
-        // The replica has another owner than its original, so its ACL names accounts of this cluster and is not
-        // replicated. Leave the stamp unchanged: it describes the ACL in the source.
+        // This replica was given a different owner when it arrived. So its ACL names accounts of this cluster, and is
+        // not replicated. Leave the stamp unchanged: it belongs to the ACL that the version has in the source bucket.
         VersionChange::Acl(_) if has_other_owner => {}
         VersionChange::Acl(_) => stamps.get_or_insert_default().acl = stamp,
         VersionChange::Retention(_) => stamps.get_or_insert_default().retention = stamp,
         VersionChange::LegalHold(_) => stamps.get_or_insert_default().legal_hold = stamp,
-        // This change is not replicated and needs no stamp: each cluster wraps the data key with a key of its own.
+        // This change is not replicated and needs no stamp: each cluster encrypts the version's data key with a key of
+        // its own.
         VersionChange::Encryption(_) => {}
     }
 }
@@ -124,8 +125,8 @@ fn lock(lock: &mut Option<ObjectLock>) -> &mut ObjectLock {
     lock.get_or_insert_with(ObjectLock::default)
 }
 
-/// Replaces the encrypted data key. The encryption id must stay the same, because the body's encryption depends on that
-/// id, and the body is not rewritten.
+/// Replaces the encrypted form of the data key (the key that encrypts the body). The body is not rewritten, and
+/// decrypting it needs the original `encryption_id`. So a change of that id is refused.
 fn rewrap(before: &mut Option<Encryption>, after: &Encryption) -> Result<(), Halt> {
     match before {
         Some(before) if before.encryption_id == after.encryption_id => {

@@ -1,4 +1,7 @@
-//! Commands that bring versions, changes and removals from another bucket. All of them can be repeated, in any order.
+//! Commands that bring versions, changes and removals from another bucket. Such a command is called an *arrival*.
+//! Arrivals are safe to repeat, and can come in any order.
+//!
+//! An *arriving upload* collects the parts of a large version that comes from another bucket.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
@@ -15,20 +18,22 @@ record! {
         1 => pub source: BucketAddress,
         /// Epoch of the source cluster's replicators. A shard that has seen a higher epoch refuses the command.
         2 => pub epoch: u64,
-        /// When the source read the state that it sends, by its own clock. A shard refuses the command if this time is
-        /// more than [`ARRIVAL_AGE_MAX_MS`](crate::limits::ARRIVAL_AGE_MAX_MS) away from the shard's time.
+        /// When the source read the data for this command, according to the source's clock. A shard refuses the
+        /// command if this time is more than [`ARRIVAL_AGE_MAX_MS`](crate::limits::ARRIVAL_AGE_MAX_MS) away from the
+        /// shard's time.
         3 => pub sent: UnixMillis,
     }
 }
 
 record_enum! {
-    /// The versions that a sender may write. The receiving cluster decides this, never the sender.
+    /// Says which versions a sender is allowed to write. The receiving cluster decides this, never the sender.
     pub enum SenderAccess {
-        /// The sender may create, change and remove replicas of its own versions.
+        /// The sender may create, change and remove replicas of the versions that were written in its own bucket.
         1 => Replicas,
-        /// This bucket replicates to the sender. So the sender may also change and remove this bucket's own versions.
+        /// The sender may also change and remove the versions that were written in the receiving bucket. A sender gets
+        /// this access if the receiving bucket also replicates to the sender's bucket.
         2 => OwnVersions,
-        /// This cluster fetches a version that it has lost back from a destination. The version is stored as if it had
+        /// This cluster has lost a version, and fetches it back from a destination. The version is stored as if it had
         /// been written here, not as a replica. The epoch is not checked.
         3 => Restore,
     }
@@ -48,14 +53,15 @@ record! {
 }
 
 record! {
-    /// The values that an arriving version gets here instead of the values that the sender sent. They do not apply to
-    /// an existing version.
+    /// Values that replace the sender's values when the version is created in this bucket. They are ignored if the
+    /// version exists already.
     #[derive(Eq)]
     pub struct Replacements {
         /// Another owner. The version is then private to this owner.
         1 => pub owner: Option<CanonicalId>,
         2 => pub class: Option<StorageClass>,
-        /// The encryption with the data key wrapped for this cluster. Required to create an encrypted version.
+        /// The version's encryption settings, with its data key encrypted by a key of this cluster. Required to create
+        /// an encrypted version.
         3 => pub encryption: Option<Encryption>,
     }
 }
@@ -63,14 +69,15 @@ record! {
 record_choice! {
     /// The stored bytes of an arriving version. They are used only if the version is not here yet.
     pub enum ArrivingBody {
-        /// No bytes. This creates a delete marker, but no other kind of version.
+        /// No bytes. An existing version is updated. A missing version is created only if it is a delete marker.
         1 => Absent,
-        /// No bytes, and not even a delete marker is created.
+        /// No bytes. An existing version is updated. Nothing is created, not even a delete marker.
         2 => ChangeOnly,
         /// All bytes of a version without parts.
         3 => Whole(Body),
-        /// The parts of this arriving upload. If the state has no parts, the upload's parts are just consecutive pieces
-        /// of the stored bytes, and clients see one body.
+        /// The bytes are in the parts of the arriving upload with this id. A version that was not a multipart upload
+        /// can be sent in parts too. The parts are then just consecutive pieces of its stored bytes, and clients see
+        /// one body.
         4 => Upload(UploadId),
     }
 }
@@ -153,13 +160,15 @@ record! {
 }
 
 record! {
-    /// Says that no other bucket holds a removed version any more. The first command only marks the removal row. A
-    /// command at least [`REMOVAL_KEPT_MS`](crate::limits::REMOVAL_KEPT_MS) later deletes the row. By then, every
-    /// arrival that was already on its way is too old to be accepted.
+    /// Says that a removed version is gone from all other buckets too. The first such command only marks the removal
+    /// row. Another command at least [`REMOVAL_KEPT_MS`](crate::limits::REMOVAL_KEPT_MS) later deletes the row. By
+    /// then, every arrival that was already on its way is too old to be accepted.
+    ///
+    /// The row stays longer while a comparison may still have to fetch lost versions back.
     pub struct ForgetRemoval {
         1 => pub scope: KeyScope,
         2 => pub order: VersionOrder,
-        /// Clears the mark instead, because the row is needed after all.
+        /// If true, the command removes the mark, because the row is needed after all.
         3 => pub cancel: bool,
     }
 }

@@ -23,9 +23,9 @@ use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSessi
 use crate::rows::{RangeRow, ReleaseInfo};
 
 record_choice! {
-    /// What a command does. Commands 1–19 go to any shard, 20–59 to data shards, 60 and up to the root shard. There are
-    /// two exceptions: `Fence` goes only to data shards, and `ForgetBuckets` to any shard. A shard refuses commands
-    /// meant for another kind of shard.
+    /// The action of a command. Commands 1–19 go to any shard. Commands 20–59 go to data shards (those with object keys).
+    /// All higher commands go to the root shard. There are two exceptions: `Fence` goes only to data shards, and
+    /// `ForgetBuckets` to any shard. A shard refuses commands meant for another kind of shard.
     pub enum CommandBody {
         /// Does nothing. The reply shows whether the session is fenced.
         1 => Noop,
@@ -71,24 +71,24 @@ record_choice! {
         /// Records a bucket's configuration version.
         40 => RecordConfiguration(RecordConfiguration),
         41 => SealBucket(SealBucket),
-        /// Removes the rows that are left of deleted buckets.
+        /// Removes the remaining rows of deleted buckets.
         42 => ForgetBuckets(ForgetBuckets),
         /// Adds a reader to a bucket's feed.
         43 => AddReader(Box<AddReader>),
         44 => RemoveReader(RemoveReader),
         /// Gives a new shard the range of its object keys.
         45 => SetRange(RangeRow),
-        /// Records that a reader needs a comparison.
+        /// Records that a feed's reader might miss changes, so that the bucket must be compared with its destination.
         46 => OpenGap(OpenGap),
-        /// Records the progress or the result of a comparison.
+        /// Records the progress or the result of a comparison between a bucket and its destination.
         47 => NoteComparison(NoteComparison),
         /// Removes the rows of runs whose fragments are deleted.
         50 => GarbageDone(GarbageDone),
-        /// Turns some parts or uploads of a garbage row into garbage rows of their own.
+        /// Splits a garbage row into smaller rows, one step at a time. The row stands for a whole upload or bucket.
         51 => UnrollGarbage(UnrollGarbage),
         /// Records that a fragment is no longer missing.
         52 => ClearDegraded(FragmentNote),
-        /// Records a reader's progress, and trims the feed.
+        /// Records a reader's progress, and removes the feed rows that all readers have passed.
         53 => AdvanceReader(Box<AdvanceReader>),
         /// Removes the oldest rows of a feed that takes too much space.
         54 => CutFeed(CutFeed),
@@ -113,20 +113,20 @@ record_choice! {
         69 => FinishRestore,
         70 => OpenSession(OpenSession),
         71 => RenewSession(RenewSession),
-        /// Ends a session whose owner is done.
+        /// Ends a session that its process no longer needs.
         72 => CloseSession(CloseSession),
-        /// Ends sessions whose leases ran out.
+        /// Ends sessions that were not renewed in time.
         73 => FenceSessions(FenceSessions),
         /// Says that a replicator is running, or that it stops.
         74 => ReportReplicator(ReportReplicator),
         /// Creates, replaces or removes a document about linked regions.
         75 => PutRegionDocument(PutRegionDocument),
-        /// From now on, refuses storage nodes and gateways that do not know this release's format. The command is
-        /// refused while a storage node or a running gateway still has an older format.
+        /// Makes the root shard refuse storage nodes and gateways that do not know the format of the given release. The
+        /// command itself is refused while such a storage node is registered, or such a gateway is running.
         79 => RequireRelease(ReleaseInfo),
         /// Creates a bucket.
         80 => CreateBucket(Box<CreateBucket>),
-        /// Sets or removes a sub-resource of a bucket.
+        /// Sets or removes a sub-resource of a bucket, such as its policy.
         81 => SetBucketDocument(Box<SetBucketDocument>),
         /// Begins or cancels the deletion of a bucket.
         82 => SetBucketState(SetBucketState),

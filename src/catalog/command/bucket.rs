@@ -28,14 +28,14 @@ record! {
         /// Region that the bucket is created for.
         5 => pub region: String,
         6 => pub settings: BucketSettings,
-        /// Sub-resources that the bucket starts with: name and document.
+        /// Name and content of each sub-resource (such as a policy) that the bucket starts with.
         7 => pub documents: Vec<(String, Bytes)>,
     }
 }
 
 record! {
-    /// For the root shard: sets or removes one sub-resource of a bucket, and can replace the bucket's settings in the
-    /// same step. Raises the bucket's configuration version.
+    /// For the root shard: sets or removes one sub-resource of a bucket, such as its policy. Can replace the bucket's
+    /// settings in the same step. Raises the bucket's configuration version.
     #[derive(Eq)]
     pub struct SetBucketDocument {
         1 => pub bucket: BucketId,
@@ -62,8 +62,8 @@ record! {
 }
 
 record! {
-    /// For the root shard: removes a bucket that every shard has sealed, and frees its name. Refused unless the bucket
-    /// is being deleted.
+    /// For the root shard: removes a bucket that every shard has sealed (closed to writes), and frees its name. Refused
+    /// unless the bucket is being deleted.
     #[derive(Copy, Eq)]
     pub struct FinishDeleteBucket without unknown {
         1 => pub bucket: BucketId,
@@ -71,11 +71,12 @@ record! {
 }
 
 record! {
-    /// Removes the last traces of deleted buckets. A data shard removes their seals (the marks that block writes); the
+    /// Removes the last rows of deleted buckets. A data shard removes their seals (the marks that block writes); the
     /// root shard removes the `DeletedBucketRow` of each.
     ///
-    /// Without a seal, a late command could bring the deleted bucket back. So from now on a data shard accepts an
-    /// unknown bucket only if the sender found the bucket in the root shard after these deletions.
+    /// Without a seal, a late command could bring the deleted bucket back. To prevent this, a data shard remembers the
+    /// log index `deleted`. From then on, it accepts an unknown bucket only if the sender has seen that bucket in the
+    /// root shard at this index or later.
     #[derive(Eq)]
     pub struct ForgetBuckets {
         1 => pub buckets: Vec<BucketId>,
@@ -91,8 +92,9 @@ record! {
     #[derive(Copy, Eq)]
     pub struct RecordConfiguration without unknown {
         1 => pub scope: BucketScope,
-        /// An index in the root shard's log at which the bucket existed. If the bucket is new to the shard, the command
-        /// is refused when this index is below `ForgottenBucketsRow::deleted`: the bucket may have been deleted since.
+        /// An index in the root shard's log at which the bucket existed. It matters only if the data shard does not
+        /// know the bucket yet. The command is then refused if this index is below `ForgottenBucketsRow::deleted`,
+        /// because the bucket might have been deleted in the meantime.
         2 => pub known_at: LogIndex,
     }
 }

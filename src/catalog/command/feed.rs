@@ -1,5 +1,9 @@
-//! Commands on the feed of a bucket in one shard, and on the feed's readers. All of them may be repeated, so they need
-//! no session.
+//! Commands on the feed of a bucket in one shard, and on the feed's readers. All of them are safe to repeat, so they
+//! need no session.
+//!
+//! A *gap* is a mark on a reader: the feed alone cannot bring the destination up to date, so both buckets must be
+//! compared. A *recovery mark* is a number that changes whenever a cluster's metadata is recovered or restored. A new
+//! mark means that the cluster might have lost changes.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
@@ -20,24 +24,27 @@ record! {
         /// If set, opens a gap with this cause. To close it, a comparison must use a configuration version above
         /// `added_under`.
         4 => pub gap: Option<GapCause>,
-        /// Whether a new reader wants rows for changes that arrive from other buckets.
+        /// Whether the reader also wants feed rows for changes that arrive from other buckets. Ignored if the reader
+        /// exists already.
         5 => pub wants_arrivals: bool,
-        /// As in [`RecordConfiguration`](super::RecordConfiguration).
+        /// An index in the root shard's log at which the bucket existed, as in
+        /// [`RecordConfiguration`](super::RecordConfiguration).
         6 => pub known_at: LogIndex,
-        /// The recovery marks that a new reader begins with. Earlier recoveries cannot have lost any of its changes.
+        /// The recovery marks that a new reader begins with. They let the reader notice a later recovery.
         7 => pub marks: RecoveryMarks,
     }
 }
 
 record! {
-    /// Removes a reader with its set-aside rows, a bounded number at a time. The reply says whether the command must be
-    /// sent again. Removing the last reader switches the feed off.
+    /// Removes a reader and its set-aside rows. One command might remove only some of the rows, so the reply says
+    /// whether the command must be sent again. Removing the last reader switches the feed off.
     #[derive(Copy, Eq)]
     pub struct RemoveReader without unknown {
         1 => pub bucket: BucketId,
         2 => pub reader: ReaderId,
-        /// A configuration version in which no rule needs the reader. The command is refused unless this version is
-        /// above the reader's `added_under`, because the reader's rule may be just about to be stored.
+        /// A configuration version in which no rule needs the reader. It must be above the reader's `added_under`, or
+        /// the command is refused. The reason: a reader is added before its rule is stored, so a new reader looks
+        /// unused for a moment.
         3 => pub unused_in: ConfigVersion,
     }
 }
@@ -49,7 +56,7 @@ record! {
         1 => pub bucket: BucketId,
         2 => pub reader: ReaderId,
         3 => pub cause: GapCause,
-        /// Only a comparison under a higher configuration version closes the gap.
+        /// To close the gap, a comparison must use the rules of a higher configuration version than this.
         4 => pub after_config: ConfigVersion,
     }
 }
@@ -76,7 +83,7 @@ record_choice! {
         2 => Mended(Mended),
         /// A read-only comparison found both buckets equal at this time. A gap stays open.
         3 => ProvenEqual(UnixMillis),
-        /// Replaces the reader's findings. A gap stays open.
+        /// Replaces the stored findings about the reader's destination. A gap stays open.
         4 => Found(Findings),
     }
 }
@@ -99,7 +106,8 @@ record! {
     #[derive(Copy, Eq)]
     pub struct CursorMove without unknown {
         1 => pub lane: u8,
-        /// Position of a change of any lane. The cursor stays where it is if it has passed this position already.
+        /// Position of a change in the feed; the change may belong to another lane. The cursor stays where it is if it
+        /// has passed this position already.
         2 => pub to: FeedPosition,
     }
 }
@@ -115,12 +123,12 @@ record! {
 }
 
 record! {
-    /// A change that was set aside, and needs no further attempt.
+    /// A change that was set aside earlier, and no longer needs to be sent.
     #[derive(Eq)]
     pub struct ClearedChange without unknown {
         1 => pub key: ObjectKey,
         2 => pub order: VersionOrder,
-        /// Sequence number of the change. A set-aside row for a later change of the version stays.
+        /// Sequence number of the change. If the version's set-aside row is for a later change, the row is kept.
         3 => pub sequence: u64,
     }
 }
@@ -134,15 +142,16 @@ record! {
         /// The whole command is refused if a cursor would move to a position that the feed does not have.
         3 => pub cursors: Vec<CursorMove>,
         /// Each entry replaces the version's set-aside row, unless that row is for a later change. If the reader has
-        /// too many rows, it gets a gap instead of a new row.
+        /// reached its limit on set-aside rows, it gets a gap instead of a new row.
         4 => pub set_aside: Vec<SetAsideChange>,
-        /// These rows are removed before those of `set_aside` are written.
+        /// Set-aside rows to remove. They are removed before the rows in `set_aside` are written.
         5 => pub cleared: Vec<ClearedChange>,
     }
 }
 
 record! {
-    /// Removes the oldest rows of a feed that takes too much space. Readers that lose rows get a gap.
+    /// Removes the oldest rows of a feed that takes too much space. A reader that has not read all these rows gets a
+    /// gap.
     #[derive(Copy, Eq)]
     pub struct CutFeed without unknown {
         1 => pub bucket: BucketId,

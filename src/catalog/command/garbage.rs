@@ -1,4 +1,7 @@
-//! Removing garbage, noting missing fragments, and replacing blobs.
+//! Commands that remove garbage, record missing fragments, and replace blobs.
+//!
+//! A *label* says where the row of a run is: it consists of bucket id, object key and run id. Every fragment is stored
+//! with its run's label.
 
 use cairn_types::record::record;
 use cairn_types::{BlobId, Label};
@@ -6,8 +9,8 @@ use cairn_types::{BlobId, Label};
 use crate::rows::{BlobPlace, GarbageId};
 
 record! {
-    /// Removes the run rows and garbage rows of collected runs. Sent once every reachable disk has durably deleted the
-    /// runs' fragments. Unknown ids are ignored.
+    /// Removes garbage rows, and the rows of the runs that they hold. The garbage collector sends this command after
+    /// every reachable disk has durably deleted the runs' fragments. Unknown ids are ignored.
     #[derive(Eq)]
     pub struct GarbageDone {
         /// Garbage rows of runs, at most [`GARBAGE_DONE_MAX`](crate::limits::GARBAGE_DONE_MAX).
@@ -16,8 +19,9 @@ record! {
 }
 
 record! {
-    /// Processes some parts of an upload, or some uploads of a bucket: each gets a garbage row of its own. The sender
-    /// repeats the command until the reply says that nothing is left.
+    /// Splits up a garbage row that stands for a whole upload or bucket. Each command takes some of the upload's parts,
+    /// or some of the bucket's uploads, and gives each its own garbage row. The sender repeats the command until the
+    /// reply says that nothing is left.
     #[derive(Copy, Eq)]
     pub struct UnrollGarbage without unknown {
         /// The garbage row of the upload or bucket.

@@ -88,7 +88,7 @@ record! {
     /// own commands.
     pub struct PutIdentityDocument {
         1 => pub account: CanonicalId,
-        /// Kind of the document, as the policy layer names it.
+        /// Kind of the document, such as `policy`.
         2 => pub kind: String,
         3 => pub name: String,
         4 => pub check: VersionCheck,

@@ -7,8 +7,8 @@ use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, Nod
 use crate::rows::{AccessKeyRow, AccountRow, DiskState, MapKind, NodeProfile};
 
 record! {
-    /// For the root shard: creates the cluster with its first account and access key. Refused if another cluster
-    /// exists. A retry with the same cluster id does nothing.
+    /// For the root shard: creates the cluster with its first account and access key. Refused if the shard already
+    /// belongs to a cluster with another id. A retry with the same cluster id does nothing.
     #[derive(Eq)]
     pub struct InitCluster {
         1 => pub cluster: ClusterId,
@@ -26,8 +26,7 @@ record! {
 }
 
 record! {
-    /// For the root shard: registers a node, or updates what is known about it. A node that registers again gets the
-    /// same id.
+    /// For the root shard: registers a node, or updates its row. A node that registers again gets the same id.
     #[derive(Eq)]
     pub struct RegisterNode {
         /// Cluster id from the node's identity file.

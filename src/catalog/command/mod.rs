@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! E1: a command of a session takes effect at most once; a retry keeps its request number. The numeric tags of commands
-//! and fields are never reused. A leader proposes a command only if the shard's format number is at least that of the
-//! command ([`CommandBody::format`]).
+//! and fields are never reused. A leader proposes a command only if the shard has reached the format that introduced
+//! the command ([`CommandBody::format`]).
 
 mod arrival;
 mod body;

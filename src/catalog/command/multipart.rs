@@ -41,8 +41,9 @@ record! {
     #[derive(Copy, Eq)]
     pub struct ListedPart without unknown {
         1 => pub number: u16,
-        /// Says which upload of this part number the gateway has read. Absent if there was no part with this number, or
-        /// if its ETag or checksum differs from the client's list.
+        /// A client can send the same part number several times. This id says which attempt the gateway has read.
+        /// Absent if the gateway found no part with this number, or if the part's ETag or checksum differs from the
+        /// client's list.
         2 => pub attempt: Option<AttemptId>,
     }
 }

@@ -1,4 +1,6 @@
 //! Commands on the versions of an object key: publish, append, rename, update and delete.
+//!
+//! The *null version* is the version with the id `null`. Without versioning, each write replaces it.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
@@ -16,7 +18,7 @@ record! {
         /// The bucket's configuration version at the time the gateway authorised the request. A shard that has recorded
         /// a newer version refuses the request.
         3 => pub config_version: ConfigVersion,
-        /// Who sent the request, and which operation it is. The bucket's feed records this. Gateways set the field only
+        /// The request's sender and operation. The bucket's feed records this. Gateways set the field only
         /// for buckets whose feed has readers.
         4 => pub requester: Option<Box<Requester>>,
     }
@@ -51,8 +53,9 @@ record! {
     /// object onto itself.
     ///
     /// The new version takes over the old version's run or parts, and nothing becomes garbage. Two versions cannot
-    /// share a body, so the old version must be removed. It would stay if the bucket has versioning enabled, or if the
-    /// source is not the null version. In these cases the sender must copy the body and use `PublishVersion` instead.
+    /// share a body, so this command removes the old version. But the old version must stay if the bucket has
+    /// versioning enabled. It must also stay if it is not the null version. In these two cases the sender must copy the
+    /// body and use `PublishVersion` instead.
     pub struct ReplaceMetadata {
         1 => pub scope: KeyScope,
         /// The bucket's versioning mode, as of the configuration version in `scope`.
@@ -67,7 +70,7 @@ record! {
 
 record! {
     /// Appends bytes to the latest version of a key, in a bucket without versioning. If the key has no version and the
-    /// offset is 0, creates the object.
+    /// offset is 0, the command creates the object.
     ///
     /// The new version has the parts of the old one and one more. Nothing is copied, and nothing becomes garbage.
     pub struct AppendObject {
@@ -114,7 +117,7 @@ record! {
     /// Moves the latest version of a key to another key of the same shard, where it becomes the latest version. Body
     /// and metadata stay the same.
     ///
-    /// The rows of runs and parts stay under the old key, because the label of every fragment on disk names that key. A
+    /// The rows of runs and parts stay under the old key, because every fragment on disk is stored with that key. A
     /// version that is replaced under the new key becomes garbage, as with a PUT. If versioning is or was on, the old
     /// key gets a delete marker and keeps its older versions.
     pub struct RenameObject {
@@ -195,7 +198,7 @@ record! {
 }
 
 record_choice! {
-    /// `If-Match` of a delete.
+    /// The value of a condition on the ETag, such as `If-Match`.
     pub enum ETagCondition {
         /// Any version (`*`).
         1 => Any,
@@ -205,7 +208,7 @@ record_choice! {
 }
 
 record! {
-    /// Conditions on the version that the `VersionSelector` selects. All of them must hold.
+    /// Conditions on the version that `DeleteObject::target` selects. All of them must hold.
     pub struct DeleteConditions {
         /// Condition on the ETag. If the key is missing or its version is a delete marker, the command is refused with
         /// `NoSuchKey`.

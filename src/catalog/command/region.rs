@@ -7,7 +7,8 @@ use super::identity::VersionCheck;
 
 record! {
     /// Says that a replicator is running, or that it stops. Also drops the replicators that have not reported for
-    /// [`REPLICATOR_SILENCE_MILLIS`](crate::limits::REPLICATOR_SILENCE_MILLIS). The reply is the roster.
+    /// [`REPLICATOR_SILENCE_MILLIS`](crate::limits::REPLICATOR_SILENCE_MILLIS). The reply lists the running
+    /// replicators.
     #[derive(Copy, Eq)]
     pub struct ReportReplicator without unknown {
         1 => pub id: u64,
@@ -16,7 +17,8 @@ record! {
 }
 
 record! {
-    /// Creates, replaces or removes a region document. Removing a missing document succeeds if `check` holds.
+    /// Creates, replaces or removes a region document: a named row with facts about the regions that this cluster is
+    /// linked to. Removing a missing document succeeds if `check` holds.
     pub struct PutRegionDocument {
         1 => pub name: String,
         2 => pub check: VersionCheck,

@@ -1,5 +1,6 @@
-//! Commands on sessions. The root shard keeps the registry of sessions; data shards fence sessions and resolve their
-//! blobs.
+//! Commands on sessions. The root shard keeps the registry of sessions; the other shards (data shards) fence sessions
+//! and record which blobs each session may still add. A session's *lease* is the time for which it stays alive without
+//! being renewed.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +28,8 @@ record! {
     #[derive(Eq)]
     pub struct RenewSession {
         1 => pub session: SessionId,
-        /// For each shard, the log index at which the session's oldest unfinished read began. Data that became garbage
-        /// after this index is kept.
+        /// For each shard, the log index at which the session's oldest unfinished read began. The garbage collector
+        /// keeps data that became garbage after this index, because the read might still need it.
         2 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
     }
 }
@@ -42,10 +43,10 @@ record! {
 }
 
 record! {
-    /// Ends sessions whose leases ran out, and sets the root shard's `HorizonRow` to the log index of this command.
+    /// Ends sessions whose leases ran out, and sets the root shard's horizon to the log index of this command.
     ///
-    /// The root shard's leader decides which sessions to end. A new leader first restarts the timer of every lease. An
-    /// ended session can still write to a data shard until that shard has applied a [`Fence`](super::Fence).
+    /// The root shard's leader decides which sessions to end. A newly elected leader first restarts the timer of every
+    /// lease. An ended session can still write to a data shard until that shard has applied a [`Fence`](super::Fence).
     #[derive(Eq)]
     pub struct FenceSessions {
         1 => pub sessions: NumberSet,

@@ -40,6 +40,6 @@ use bytes::Bytes;
 /// If `prefix` consists of 0xff bytes only. This cannot happen for a row key, which begins with a table number below
 /// 255.
 pub fn prefix_range(prefix: Vec<u8>) -> std::ops::Range<Bytes> {
-    let end = successor(&prefix).expect("a key begins with its table, which is below 255");
+    let end = successor(&prefix).expect("a row key begins with a table number below 255");
     Bytes::from(prefix)..Bytes::from(end)
 }

@@ -1,5 +1,5 @@
 //! Builds and parses the row keys of the object tables. Each of these row keys contains a bucket id and an S3 object
-//! key.
+//! key. For example, `version_key` returns the row key under which a version is stored. `Table` describes the tables.
 
 use bytes::Bytes;
 use cairn_types::{BlobId, BucketId, ObjectKey, RunId, UploadId, VersionOrder};

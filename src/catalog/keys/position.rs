@@ -59,7 +59,7 @@ impl KeyRange {
         (self.start.bucket, &*self.start.key) <= at && self.end.as_ref().is_none_or(|end| at < (end.bucket, &*end.key))
     }
 
-    /// Returns whether the range may contain a key of `bucket`.
+    /// Returns whether the range covers some of the possible keys of `bucket`.
     pub fn overlaps(&self, bucket: BucketId) -> bool {
         self.start.bucket <= bucket && self.end.as_ref().is_none_or(|end| (bucket, &[][..]) < (end.bucket, &*end.key))
     }

@@ -1,4 +1,5 @@
-//! Builds the row keys of the root shard's tables. A function `x_key` returns the row key under which `x` is stored.
+//! Builds the row keys of the root shard's tables. For example, `node_key` returns the row key under which a node is
+//! stored.
 
 use bytes::Bytes;
 use cairn_types::{BucketId, BucketName, CanonicalId, DiskId, NodeId, SessionId, ShardId};

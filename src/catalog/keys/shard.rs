@@ -1,4 +1,5 @@
-//! Keys of rows that belong to a shard and not to an object key.
+//! Builds the keys of rows that belong to a shard and not to an object key. Each begins with the table (1 byte) and the
+//! shard id (4 bytes). `Table` describes the tables.
 
 use bytes::Bytes;
 use cairn_types::{
@@ -46,13 +47,13 @@ pub fn garbage_key(shard: ShardId, id: GarbageId) -> Bytes {
     with_suffix(Table::Garbage, shard, &[&id.index.to_be_bytes(), &id.ordinal.to_be_bytes()])
 }
 
-/// Key of the row that lists the degraded blobs of a run.
+/// Key of the row that lists the degraded blobs of a run: those with missing fragments.
 pub fn degraded_key(shard: ShardId, bucket: BucketId, key: &ObjectKey, run: RunId) -> Bytes {
     let run = run.0.to_be_bytes();
     with_suffix(Table::Degraded, shard, &[&bucket.to_be_bytes(), key.as_bytes(), &[0], &run])
 }
 
-/// Parses the label of a run from a key built by [`degraded_key`].
+/// Parses the label of a run (bucket id, object key and run id) from a key built by [`degraded_key`].
 pub fn label_of_degraded(raw: &[u8]) -> Option<Label> {
     let bucket = BucketId(u64::from_be_bytes(raw.get(5..13)?.try_into().ok()?));
     let rest = raw.get(13..)?;
@@ -72,7 +73,7 @@ pub fn share_key(shard: ShardId, bucket: BucketId) -> Bytes {
     with_suffix(Table::Share, shard, &[&bucket.to_be_bytes()])
 }
 
-/// Key of the `ForgottenBucketsRow`, which says which deleted buckets this shard no longer has rows for.
+/// Key of the `ForgottenBucketsRow`, which says which deleted buckets this shard no longer remembers.
 pub fn forgotten_key(shard: ShardId) -> Bytes {
     with_suffix(Table::ForgottenBuckets, shard, &[])
 }
@@ -107,7 +108,7 @@ pub fn bucket_of_reader_key(raw: &[u8]) -> Option<BucketId> {
     Some(BucketId(u64::from_be_bytes(raw.get(5..13)?.try_into().ok()?)))
 }
 
-/// Key of the row that says that the readers of a bucket have work to do.
+/// Key of a row that exists while the readers of the bucket's feed have work to do.
 pub fn news_key(shard: ShardId, bucket: BucketId) -> Bytes {
     with_suffix(Table::News, shard, &[&bucket.to_be_bytes()])
 }
@@ -117,7 +118,7 @@ pub fn generation_key(shard: ShardId, node: NodeId) -> Bytes {
     with_suffix(Table::Generation, shard, &[&node.to_be_bytes()])
 }
 
-/// Key of the row with the highest epoch of a cluster's replicators.
+/// Key of the row with the highest epoch that this shard has accepted from the replicators of `cluster`.
 pub fn sender_epoch_key(shard: ShardId, cluster: ClusterId) -> Bytes {
     with_suffix(Table::SenderEpoch, shard, &[&cluster.0])
 }

@@ -11,6 +11,7 @@ pub enum Table {
     MarkedHead = 2,
     /// Versions, newest first.
     Version = 3,
+    /// Small bodies, which are stored in the metadata instead of in fragments.
     Inline = 4,
     Run = 5,
     /// Overflow pages: the blobs that do not fit in a long run's own row.
@@ -19,32 +20,35 @@ pub enum Table {
     Upload = 7,
     /// Parts of open uploads, and of versions created by a multipart upload or an append.
     Part = 8,
+    /// Like `Inline`, for the bodies of small parts.
     PartInline = 9,
-    /// Maps the version id that a multipart upload reserved to the version that the upload became.
+    /// A multipart upload reserves a version id when it begins. This table maps that id to the completed version.
     ReservedId = 10,
-    /// Changes that the cursor of a reader has passed, although they are not delivered yet.
+    /// Changes that replication has set aside, because they are slow to send or were refused.
     SetAside = 11,
-    /// Removed versions that another bucket may still send.
+    /// Removal rows: removed versions that another bucket might still send.
     Removal = 12,
     /// Large versions that are on their way from another bucket.
     ArrivingUpload = 13,
+    /// One session id. A session with a lower id is fenced, unless it has a row in `Session`.
     Horizon = 32,
     /// Live sessions.
     Session = 33,
-    /// Stored replies, for repeated requests.
+    /// Stored replies. A retry of a command gets its reply from here.
     Reply = 34,
     Garbage = 35,
     /// Runs with blobs that have missing fragments.
     Degraded = 36,
     /// Number of blobs for each combination of placement group and set of missing fragments.
     GroupCounts = 37,
-    /// One row for each bucket: its configuration version, its usage counters in this shard, and whether it is sealed.
+    /// One row for each bucket: its configuration version, its usage counters in this shard, and whether it is sealed
+    /// (closed to writes, in order to delete it).
     Share = 38,
-    /// Changes of buckets that have a change feed.
+    /// The rows of the buckets' change feeds.
     Feed = 39,
     /// The last recorded start of each member.
     Generation = 40,
-    /// Running digest of all writes.
+    /// A hash of all writes so far. It is equal on members that have applied the same commands.
     Digest = 41,
     /// One index in the root shard's log. This shard has removed the rows of buckets that were deleted up to that
     /// index.
@@ -70,8 +74,10 @@ pub enum Table {
     BucketName = 68,
     Bucket = 69,
     BucketDocument = 70,
-    /// Buckets whose deletion has begun. A bucket stays here until every shard has removed the bucket's seal.
+    /// Buckets whose deletion has begun. A bucket stays here until every shard has removed its `Share` row for the
+    /// bucket.
     DeletedBucket = 71,
+    /// The open sessions of the cluster, and when each was last renewed.
     Lease = 72,
     Account = 73,
     User = 74,
@@ -84,7 +90,7 @@ pub enum Table {
     UserKey = 78,
     /// Buckets by owner.
     OwnedBucket = 79,
-    /// The roster of the running replicators.
+    /// The list of the running replicators.
     Replicators = 80,
     /// Documents about linked regions, by name.
     RegionDocument = 81,

@@ -1,4 +1,8 @@
 //! Queries about runs, garbage and missing fragments.
+//!
+//! A run's own row lists its first blobs. A long run lists the rest in further rows, called *overflow pages*. A *label*
+//! says where the row of a run is: it consists of bucket id, object key and run id. Every fragment is stored with its
+//! run's label.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
@@ -32,7 +36,7 @@ record! {
     /// Identifies the blob of a fragment on a disk.
     #[derive(Eq)]
     pub struct BlobCheck {
-        /// The label stored with the fragment. It says where the row of the blob's run is.
+        /// The label stored with the fragment.
         1 => pub label: Label,
         /// Blob that the fragment belongs to.
         2 => pub blob: BlobId,
@@ -51,7 +55,7 @@ record! {
 record_enum! {
     /// Whether the fragments of a blob can be deleted.
     pub enum BlobState {
-        /// Keep them: a command may still add the blob to a run.
+        /// Keep them: a command might still add the blob to a run.
         1 => Undecided,
         /// Keep them: a version or part uses the blob.
         2 => Referenced,
@@ -114,8 +118,8 @@ record! {
     pub struct ListGarbage {
         /// Returns rows after this one.
         1 => pub after: GarbageId,
-        /// Returns only rows created before this log index; 0 means all rows. The caller passes the index of the oldest
-        /// read in progress, because that read may still need data that became garbage later.
+        /// Returns only rows created before this log index; 0 means all rows. The caller passes the index at which the
+        /// oldest unfinished read began, because that read might still need data that became garbage later.
         2 => pub before: LogIndex,
         /// Maximum number of rows.
         3 => pub max: u32,

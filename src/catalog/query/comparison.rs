@@ -1,4 +1,8 @@
-//! Queries with which replication reads versions, and compares a bucket with its destination.
+//! Queries that replication uses to read versions, and to compare a bucket with its destination.
+//!
+//! A *fingerprint* is a hash that is equal for a version and its up-to-date replica. An *inline* body is a small body
+//! that is stored in the metadata. An *arriving upload* collects the parts of a large version that comes from another
+//! bucket.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
@@ -9,27 +13,29 @@ use crate::keys::order_suffix;
 use crate::rows::{ArrivingUploadRow, BucketAddress, RemovalRow, Selection, VersionName, VersionRow, VersionState};
 
 record! {
-    /// A place between two versions of a bucket. It means the same in every bucket and cluster. Versions are sorted by
-    /// key, and the versions of a key from newest to oldest. The default is the start of the bucket.
+    /// A position between two versions of a bucket. A cursor from one bucket can be used in any other bucket or
+    /// cluster. Versions are sorted by key, and the versions of a key from newest to oldest. The default is the start
+    /// of the bucket.
     #[derive(Eq, PartialOrd, Ord, Hash)]
     pub struct VersionCursor without unknown {
-        /// Compared with an object key followed by a NUL and the inverted order. Any bytes are a valid cursor.
+        /// These bytes are compared with the sort key of a version: its object key, a NUL, and its `VersionOrder` with
+        /// all bits inverted. Any bytes are a valid cursor.
         1 => pub raw: Bytes,
     }
 }
 
 impl VersionCursor {
-    /// Returns the place before all versions.
+    /// Returns the position before all versions.
     pub fn start() -> Self {
         Self::default()
     }
 
-    /// Returns the place after all versions. No object key begins with the byte 0xff, because keys are UTF-8.
+    /// Returns the position after all versions. No object key begins with the byte 0xff, because keys are UTF-8.
     pub fn end() -> Self {
         Self { raw: Bytes::from_static(&[0xff]) }
     }
 
-    /// Returns the place just before a version.
+    /// Returns the position just before a version.
     pub fn before(key: &ObjectKey, order: VersionOrder) -> Self {
         Self { raw: [key.as_bytes(), &[0], &order_suffix(order)].concat().into() }
     }
@@ -44,7 +50,7 @@ record_choice! {
     pub enum VersionFilter {
         /// At the source: the versions that the rules select.
         1 => Selected(Selection),
-        /// At the destination: the replicas of this bucket.
+        /// At the destination: the replicas that came from the given source bucket.
         2 => ReplicasOf(BucketAddress),
     }
 }
@@ -64,7 +70,7 @@ record! {
         1 => pub scope: BucketScope,
         /// At most [`ENTRIES_PER_QUERY_MAX`](crate::limits::ENTRIES_PER_QUERY_MAX) versions.
         2 => pub versions: Vec<VersionName>,
-        /// Inline bodies are included while their total length is at most this many bytes.
+        /// Limit on the total length of the inline bodies in the answer, in bytes.
         3 => pub inline_bytes: u64,
     }
 }
@@ -96,8 +102,8 @@ record_choice! {
 
 record! {
     pub struct ExportPage {
-        /// The first versions of the query, in the same order. The list stops at a key of another shard, or when the
-        /// answer is full.
+        /// The states of the requested versions, in the order of the query. The list ends early at the first key of
+        /// another shard, or when the answer is full.
         1 => pub entries: Vec<Exported>,
     }
 }
@@ -124,8 +130,8 @@ record! {
         1 => pub end: VersionCursor,
         /// Number of versions.
         2 => pub versions: u64,
-        /// Sum of one hash for each version, over its key and fingerprint. A sum does not depend on where shards or
-        /// answers divide the range.
+        /// The sum of the versions' hashes. Each hash covers a version's key and fingerprint. A range may be divided
+        /// among several shards or answers. Adding their sums always gives the digest of the whole range.
         3 => pub digest: Digest128,
     }
 }
@@ -141,14 +147,14 @@ impl RangeDigest {
 
 record! {
     pub struct DigestPage {
-        /// At least one range. The last range ends early if the shard ends, or if the query has reached its limit on
-        /// rows to read.
+        /// At least one range. The last range is cut short if the shard's keys end inside it, or if the query has read
+        /// the maximum number of rows.
         1 => pub ranges: Vec<RangeDigest>,
     }
 }
 
 record! {
-    /// The rows that a query lists: those from `from` up to, but without, `until`.
+    /// The rows that a query lists: those between `from` (inclusive) and `until` (exclusive).
     pub struct CursorRange {
         1 => pub scope: BucketScope,
         2 => pub from: VersionCursor,

@@ -1,4 +1,7 @@
-//! Queries about feeds and their readers.
+//! Queries about feeds (the lists of changes that replication follows) and their readers.
+//!
+//! A *gap* is a mark on a reader: the feed alone cannot bring the destination up to date, so both buckets must be
+//! compared. A *share* is the row in which a shard keeps its counters and state for one bucket.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
@@ -42,7 +45,7 @@ record! {
         3 => pub reached: FeedPosition,
         /// Position of the feed's newest change.
         4 => pub head: FeedPosition,
-        /// The totals at `head`.
+        /// The number of changes and bytes in each lane, counted up to `head`.
         5 => pub totals: FeedTotals,
         /// The newest configuration version of the bucket that the shard knows.
         6 => pub config_version: ConfigVersion,
@@ -50,7 +53,8 @@ record! {
 }
 
 record! {
-    /// Asks for the buckets whose feeds have rows, gaps or set-aside rows. Other buckets add nothing to the cost.
+    /// Asks for the buckets whose feeds have rows, gaps or set-aside rows. Buckets that have none of these do not make
+    /// the query slower.
     #[derive(Copy, Eq)]
     pub struct ListNews without unknown {
         /// Returns buckets with higher ids.
@@ -65,7 +69,8 @@ record! {
         /// The newest configuration version of the bucket that the shard knows.
         2 => pub config_version: ConfigVersion,
         3 => pub feed: FeedState,
-        /// Whether the bucket is being deleted, or is deleted. Its feed takes space, but cannot be read.
+        /// Whether the bucket is being deleted, or is deleted. The feed of such a bucket still takes space, but cannot
+        /// be read.
         4 => pub sealed: bool,
     }
 }
@@ -80,10 +85,12 @@ record! {
 }
 
 record! {
-    /// Asks for readers with their lag. Readers of buckets that are being deleted are left out.
+    /// Asks for readers with their lag (the changes that they have not passed yet). Readers of buckets that are being
+    /// deleted are left out.
     #[derive(Eq)]
     pub struct ListReaders without unknown {
-        /// Returns the readers of this bucket, which fit in one page. If absent, returns the readers of all buckets.
+        /// Returns only the readers of this bucket. They always fit in one page. If absent, returns the readers of all
+        /// buckets.
         1 => pub bucket: Option<BucketId>,
         /// `next` of the previous page; empty for the first page.
         2 => pub after: Bytes,
@@ -112,7 +119,7 @@ record! {
         5 => pub head: FeedPosition,
         /// The newest configuration version of the bucket that the shard knows.
         6 => pub config_version: ConfigVersion,
-        /// See `FeedState::removal_rows_since`.
+        /// Versions that were written before this time might have been removed without leaving a removal row.
         7 => pub removal_rows_since: UnixMillis,
     }
 }
@@ -149,7 +156,8 @@ record! {
 }
 
 record! {
-    /// Asks for the shares that have removal rows or arriving uploads.
+    /// Asks for the shares of the buckets that may need cleaning up: those with removal rows or arriving uploads
+    /// (unfinished transfers from another bucket).
     #[derive(Copy, Eq)]
     pub struct ListUntidyShares without unknown {
         /// Returns buckets with higher ids.
@@ -175,12 +183,12 @@ record! {
 }
 
 record_enum! {
-    /// How far a reader has got with one version.
+    /// Whether a reader has delivered one version to its destination.
     pub enum DeliveryState {
-        /// The reader has not passed the version's last change, has set the change aside as slow, or has a gap that may
-        /// include the change.
+        /// The version's last change might still have to be sent. There are three cases: the reader has not reached the
+        /// change yet, the change was set aside as slow, or a gap might include the change.
         1 => Pending,
-        /// The reader has nothing left to do. It has delivered the version, if a rule selects the version.
+        /// The reader has nothing left to do. Either it has delivered the version, or no rule selects the version.
         2 => Completed,
         /// The destination refused the version.
         3 => Failed,

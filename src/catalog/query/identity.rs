@@ -28,7 +28,8 @@ record! {
 }
 
 record! {
-    /// Asks for an account by its canonical id. If `id` is empty, searches by the alias in `kind` and `name`.
+    /// Asks for an account by its canonical id. If `id` is empty, searches by an alias instead: the account's name,
+    /// e-mail address, 12-digit id or namespace.
     #[derive(Eq)]
     pub struct FindAccount {
         /// Canonical id of the account.

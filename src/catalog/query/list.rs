@@ -21,8 +21,8 @@ record! {
     #[derive(Eq)]
     pub struct VersionPosition {
         1 => pub key: Bytes,
-        /// The version's `VersionOrder`, or the version id that its multipart upload reserved; absent means the null
-        /// version.
+        /// The version's id: its `VersionOrder`, or the id that its multipart upload reserved when it began. Absent for
+        /// the null version (the one with the id `null`).
         2 => pub order: Option<VersionOrder>,
     }
 }
@@ -42,7 +42,7 @@ record_choice! {
     pub enum ListPosition {
         /// Before the first key.
         1 => Start,
-        /// After this key, with all its versions and uploads.
+        /// After this key, and after all its versions and uploads.
         2 => AfterKey(Bytes),
         /// After all keys with this prefix.
         3 => AfterPrefix(Bytes),
@@ -60,8 +60,9 @@ record! {
         1 => pub scope: BucketScope,
         /// Returns only keys with this prefix.
         2 => pub prefix: Bytes,
-        /// Keys that contain the delimiter after the prefix are grouped into one common prefix. An empty delimiter
-        /// turns grouping off.
+        /// Keys that contain the delimiter after the prefix are grouped into common prefixes. For example, with the
+        /// delimiter `/` and no prefix, `a/1` and `a/2` are listed once, as `a/`. An empty delimiter turns grouping
+        /// off.
         3 => pub delimiter: Bytes,
         /// Position at which the page begins.
         4 => pub after: ListPosition,

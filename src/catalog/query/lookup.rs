@@ -9,13 +9,14 @@ use crate::command::KeyScope;
 use crate::rows::{AttemptId, BlobPlace, PartRow, VersionRow};
 
 record_choice! {
-    /// The choices of a [`VersionSelector`](cairn_types::s3::VersionSelector), and two that only lookups have.
+    /// Says which version to look up. It has the variants of a [`VersionSelector`](cairn_types::s3::VersionSelector),
+    /// and also `Exact` and `Part`.
     pub enum LookupTarget {
         1 => Latest,
         2 => Null,
         /// The version with this id. This variant never matches the null version.
         3 => Ordered(VersionOrder),
-        /// The version with this `VersionOrder`, even if it is the null version. A reader uses this to fetch more of
+        /// The version with this `VersionOrder`, even if it is the null version. A download uses this to fetch more of
         /// the same body.
         4 => Exact(VersionOrder),
         /// One part of an open or completed upload. The answer shows the part as a version whose whole body is this
@@ -29,7 +30,8 @@ record! {
     pub struct PartTarget {
         1 => pub upload: UploadId,
         2 => pub number: u16,
-        /// Set by a reader that fetches more of the same part. The shard refuses if the part was uploaded again.
+        /// A client can send the same part number several times, and this id says which attempt is meant. A download
+        /// sets it when it fetches more of the same part. The shard refuses if the part has been uploaded again.
         3 => pub attempt: Option<AttemptId>,
     }
 }
@@ -70,8 +72,9 @@ record! {
 }
 
 record! {
-    /// A "stretch": consecutive bytes of a body, and where they are stored. A stretch is one inline body or part, or
-    /// the blobs that one row of a run lists.
+    /// A "stretch": consecutive bytes of a body, and where they are stored. There are two kinds of stretch. One
+    /// is a small body or part whose bytes are in the metadata ("inline"). The other consists of the blobs in one row
+    /// of a run.
     pub struct BodyStretch {
         /// Offset of the first byte in the stored body.
         1 => pub offset: u64,
@@ -89,7 +92,7 @@ record! {
         7 => pub blobs: Vec<BlobPlace>,
         /// Random salt for the nonces used to encrypt the part.
         8 => pub encryption_salt: Bytes,
-        /// The object key in the run's label. Set only if a rename has made it differ from the version's key.
+        /// The object key under which the run is stored. Set only if it differs from the version's key, after a rename.
         9 => pub label: Option<ObjectKey>,
     }
 }
@@ -105,7 +108,7 @@ record! {
         3 => pub stretches: Vec<BodyStretch>,
         /// Stored length of the whole body in bytes.
         4 => pub stored_length: u64,
-        /// How far each reader of the bucket's feed has got with the version.
+        /// For each reader of the bucket's feed: whether it has delivered the version to its destination.
         5 => pub deliveries: Vec<Delivery>,
         /// Set only in the answer to [`LookupTarget::Part`].
         6 => pub part: Option<Box<PartFound>>,
@@ -117,10 +120,11 @@ record! {
     pub struct PartFound {
         /// Whether the upload is still open. The version then has no order and no id yet.
         1 => pub is_open: bool,
-        /// Absent if the upload has no such part; the version then has no body. This is not a refusal, because the
-        /// gateway needs the version to decide whether the client may learn that the part is missing.
+        /// Absent if the upload has no such part; the version then has no body. The shard still returns the version,
+        /// because the gateway needs it for the access check. Only an authorised client learns that the part is
+        /// missing.
         2 => pub row: Option<PartRow>,
-        /// The target for fetching more of the same bytes. It names the attempt that was found.
+        /// The target for fetching more bytes of this part. Its `attempt` is that of the part that was found.
         3 => pub exact: PartTarget,
     }
 }

@@ -1,9 +1,9 @@
 //! Queries about a shard's state, and their answers.
 //!
 //! # Invariants
-//! Queries and answers are encoded as records, so that they can be sent over the network. A query that depends on a
-//! bucket's configuration states the configuration version under which it was authorised. The shard refuses the query
-//! if that version is outdated.
+//! Queries and answers are encoded as records, so that they can be sent over the network. Some queries depend on a
+//! bucket's configuration. Such a query carries the configuration version under which it was authorised. The shard
+//! refuses the query if that version is outdated.
 
 mod blobs;
 mod buckets;
@@ -59,8 +59,8 @@ use crate::reply::Refusal;
 use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, UploadRow, UserRow};
 
 record_choice! {
-    /// A query. Queries 1–39 go to data shards, 40 and up to the root shard. Every shard answers `Session`,
-    /// `Format` and `Shard`.
+    /// A query. Queries 1–39 go to data shards (those with object keys). All higher queries go to the root shard. As
+    /// an exception, every shard answers `Session`, `Format` and `Shard`.
     pub enum Query {
         /// State of a session in the shard.
         1 => Session(SessionState),
@@ -81,7 +81,7 @@ record_choice! {
         13 => ExportVersions(ExportVersions),
         /// Digests of ranges of versions.
         14 => DigestVersions(Box<DigestVersions>),
-        /// The versions of a range with their fingerprints.
+        /// The versions of a range, each with a hash for comparing it with its replica.
         15 => ListFingerprints(Box<ListFingerprints>),
         16 => ListRemovals(CursorRange),
         17 => ListArrivingUploads(CursorRange),
@@ -103,7 +103,7 @@ record_choice! {
         27 => ListReaders(ListReaders),
         /// The changes that a reader has set aside.
         28 => ListSetAside(ListSetAside),
-        /// Shares that have removal rows or arriving uploads.
+        /// Buckets that have removal rows, or unfinished transfers from other buckets.
         29 => ListUntidyShares(ListUntidyShares),
         /// Buckets whose readers have work to do.
         30 => ListNews(ListNews),
@@ -125,9 +125,9 @@ record_choice! {
         53 => OpenSessions,
         /// All nodes, and the revoked certificates.
         54 => Roster,
-        /// The roster of replicators, as of the last report.
+        /// The list of running replicators.
         55 => Replicators,
-        /// The region document with this name.
+        /// The region document (a row with facts about linked regions) with this name.
         56 => FindRegionDocument(String),
         57 => ListRegionDocuments(ListRegionDocuments),
         /// An access key with its account and user.

@@ -27,7 +27,8 @@ record! {
 
 record! {
     /// Asks for the parts of an upload. It also works after the upload was completed and became a version. The answer
-    /// may include parts that are garbage. The version's `PartIndex` says which parts belong to the version.
+    /// might then include parts that the version does not use, and that wait to be deleted. The version's `PartIndex`
+    /// says which parts belong to the version.
     pub struct PartRows {
         1 => pub scope: KeyScope,
         2 => pub upload: UploadId,

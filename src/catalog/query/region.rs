@@ -1,4 +1,5 @@
-//! Queries about region documents.
+//! Queries about region documents. A region document is a named row in the root shard with facts about the regions that
+//! this cluster is linked to.
 
 use cairn_types::record::record;
 

@@ -1,4 +1,4 @@
-//! Queries about sessions and shares of buckets.
+//! Queries about a shard's rows for sessions and for buckets.
 
 use cairn_types::record::record;
 use cairn_types::{BucketId, SessionId};

@@ -55,7 +55,7 @@ pub struct GetOpenSessions;
 #[derive(Clone, Copy, Debug)]
 pub struct GetRoster;
 
-/// Asks for the roster of replicators, as of the last report.
+/// Asks for the list of running replicators. The list is updated only when a replicator reports.
 #[derive(Clone, Copy, Debug)]
 pub struct GetReplicators;
 
@@ -63,11 +63,11 @@ pub struct GetReplicators;
 #[derive(Clone, Debug)]
 pub struct ListRemovals(pub CursorRange);
 
-/// Asks for the arriving uploads in a range.
+/// Asks for the arriving uploads (unfinished transfers of large versions from another bucket) in a range.
 #[derive(Clone, Debug)]
 pub struct ListArrivingUploads(pub CursorRange);
 
-/// Asks for the region document with this name.
+/// Asks for the region document (a row with facts about linked regions) with this name.
 #[derive(Clone, Debug)]
 pub struct FindRegionDocument(pub String);
 

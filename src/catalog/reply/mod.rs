@@ -37,7 +37,7 @@ record! {
         1 => pub version: Option<Published>,
         /// Whether `version` is a delete marker.
         2 => pub marker: bool,
-        /// Whether `version` was written; otherwise it was removed.
+        /// True if the command wrote `version` as a new delete marker; false if the command removed `version`.
         3 => pub written: bool,
     }
 }
@@ -45,7 +45,7 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct PartPublished {
-        /// Tells this upload of the part apart from other uploads of the same part number.
+        /// Identifies this attempt. A client can send the same part number several times.
         1 => pub attempt: AttemptId,
         2 => pub modified: cairn_types::UnixMillis,
     }
@@ -82,16 +82,16 @@ record! {
 }
 
 record_enum! {
-    /// The effect of something that arrived from another bucket.
+    /// The effect of an *arrival*: a version, change or removal that replication has brought from another bucket.
     pub enum Arrived {
         /// The version was already here, and the arrival brought no newer tags, ACL or lock.
         1 => Unchanged,
         2 => Created,
         /// The version was here, and has taken over newer tags, ACL or lock.
         3 => Changed,
-        /// The version has a removal row.
+        /// The version is removed: either by this command, or earlier. It has a removal row.
         4 => Removed,
-        /// The version is not here, and the command could not create it.
+        /// The version is not here, and the command brought no body from which to create it.
         5 => Missing,
     }
 }
@@ -110,7 +110,7 @@ record_choice! {
         6 => Completed(Completed),
         /// A bounded step of a longer job is done.
         7 => Stepped(Stepped),
-        /// The roster after the report of a replicator.
+        /// The list of running replicators, after the report of one of them.
         8 => Replicators(ReplicatorRoster),
         9 => SessionOpened(SessionId),
         10 => NodeRegistered(NodeId),
@@ -120,7 +120,7 @@ record_choice! {
         /// An account, user, access key or document was stored. Holds its new version.
         13 => DocumentPut(u64),
         20 => Arrived(Arrived),
-        /// The id of the arriving upload that was begun or found.
+        /// The id of the upload that collects the parts of a large version from another bucket.
         21 => ArrivingUpload(UploadId),
     }
 }

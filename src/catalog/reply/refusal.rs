@@ -37,7 +37,7 @@ record_choice! {
         /// The session has too many outstanding requests. The sender must first declare older requests finished, by
         /// raising `Command::request_floor`.
         3 => TooManyReplies,
-        /// The command needs a session and a request number, because a retry would take effect again.
+        /// The command needs a session and a request number, because otherwise a retry would take effect again.
         4 => SessionRequired,
         /// The key lies in another shard, or shards of this kind do not apply the command.
         5 => WrongShard,
@@ -47,8 +47,8 @@ record_choice! {
         7 => BucketSealed(SealedBy),
         /// The shard has no recorded configuration of the bucket.
         8 => UnknownBucket,
-        /// The blob cannot be added: it was added before, its session has declared it finished, or it belongs to
-        /// another session.
+        /// The blob cannot be added, for one of three reasons: it was added before; its session has promised not to add
+        /// it any more; or it belongs to another session.
         9 => BlobNotIntroducible(BlobId),
         /// A value in the command exceeds a limit or is not valid.
         10 => OutOfBounds,
@@ -106,23 +106,24 @@ record_choice! {
         44 => BucketBusy,
         /// The bucket's configuration has changed since the sender read it. Holds the current version.
         45 => ConfigurationChanged(ConfigVersion),
-        /// The shard does not know the bucket, which may have been deleted since the sender looked it up. The sender
-        /// must look the bucket up again once the root shard has applied the given log index.
+        /// The shard does not know the bucket. The bucket might have been deleted after the sender looked it up. The
+        /// sender must wait until the root shard has applied the given log index, and then look the bucket up again.
         47 => LookupTooOld(LogIndex),
 
 
-        /// Newer replicators of the sender's cluster have written to this shard. Holds their epoch.
+        /// The replicator's epoch is outdated: this shard has seen a higher epoch from the same cluster. Holds that
+        /// epoch.
         55 => OldReplicator(u64),
-        /// The sender read the version too long ago. It must read the version again.
+        /// A replicated version arrived too long after the sender read it. The sender must read the version again.
         56 => ArrivalTooOld,
-        /// The sender's clock is ahead of this shard's. The arrival can be repeated later.
+        /// The sender's clock is ahead of this shard's. The sender can try again later.
         57 => ArrivalTooEarly,
         /// Another version has the same id, or the sender is not allowed to change this version.
         58 => VersionConflict,
-        /// Arrivals need a bucket with versioning enabled.
+        /// Replicated versions can only arrive in a bucket with versioning enabled.
         59 => VersioningOff,
 
-        /// Another cluster exists already.
+        /// The root shard already belongs to a cluster with another id.
         60 => ClusterExists,
         /// The node or disk belongs to another cluster, or there is no cluster yet.
         61 => ForeignCluster,
@@ -132,8 +133,8 @@ record_choice! {
         63 => NoSuchMember,
         /// The map has changed since the sender read it. Holds the current epoch.
         64 => EpochChanged(Epoch),
-        /// The member's generation (the number of its start) is not above the recorded one: the member runs on an old
-        /// copy of its directory.
+        /// The member's generation (a number that grows with each start) is not above the recorded one. So the member
+        /// runs on an old copy of its directory.
         65 => GenerationSeen,
         /// The maximum number of open sessions is reached.
         66 => TooManySessions,
@@ -141,12 +142,14 @@ record_choice! {
 
         /// The bucket's feed has no such reader.
         70 => NoSuchReader,
-        /// The feed does not have this position: the row was trimmed or cut, or a recovery has lost it. The sender must
-        /// read the reader's cursors again.
+        /// The feed does not have this position: the row was deleted, or was lost in a recovery of the metadata. The
+        /// sender must read the reader's cursors again.
         71 => UnknownFeedPosition,
-        /// A rule may still need the reader. Holds the configuration version under which the reader was added.
+        /// A replication rule might still need the reader. Holds the configuration version under which the reader was
+        /// added.
         72 => ReaderInUse(ConfigVersion),
-        /// The reader's gap is newer than the comparison, or than the rules that the comparison used.
+        /// A comparison of two buckets is outdated and must begin again. Either the reader's "gap" (the mark that asks
+        /// for a comparison) changed after the comparison began, or the comparison used old replication rules.
         73 => GapChanged,
         /// The bucket's feed has the maximum number of readers.
         74 => TooManyReaders,
@@ -169,16 +172,22 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
             Self::Fenced => "the session is fenced and cannot send commands any more",
-            Self::BelowRequestFloor => "the request was resolved before and its reply is deleted",
-            Self::TooManyReplies => "the session has too many unresolved requests",
+            Self::BelowRequestFloor => {
+                "the sender has already declared this request finished, so its stored reply was deleted"
+            }
+            Self::TooManyReplies => "the session has too many unfinished requests",
             Self::SessionRequired => "the command needs a session and a request number",
             Self::WrongShard => "the key or command belongs to another shard",
             Self::StaleConfiguration(current) => {
-                return write!(f, "the request was decided under an older bucket configuration than version {current}");
+                return write!(
+                    f,
+                    "the request was authorised under an outdated bucket configuration; the current version \
+                     is {current}"
+                );
             }
             Self::BucketSealed(_) => "the bucket is being deleted or is deleted",
             Self::UnknownBucket => "the shard does not know the bucket",
-            Self::BlobNotIntroducible(blob) => return write!(f, "blob {blob} cannot be introduced"),
+            Self::BlobNotIntroducible(blob) => return write!(f, "blob {blob} cannot be added to the metadata"),
             Self::BlobNotUsed(blob) => return write!(f, "no version or part uses blob {blob} any more"),
             Self::FormatNotReached(format) => {
                 return write!(f, "the command needs format {format}: run `cairn cluster upgrade finish` first");
@@ -194,11 +203,11 @@ impl fmt::Display for Refusal {
             Self::Locked => "retention or a legal hold protects the version",
             Self::ObjectLockOff => "the bucket has no object lock",
             Self::IsDeleteMarker => "the version is a delete marker",
-            Self::VersionedBucket => "the bucket has versioning",
+            Self::VersionedBucket => "appends need a bucket without versioning",
             Self::InvalidWriteOffset(size) => {
                 return write!(f, "the append does not begin at the object's end, which is at byte {size}");
             }
-            Self::TooManyAppends => "the object takes no more appends",
+            Self::TooManyAppends => "the object has reached the maximum number of appends",
             Self::NoSuchUpload => "no such upload",
             Self::InvalidPart(part) => {
                 return write!(f, "part {} does not exist or has another ETag or checksum", part.number);
@@ -221,14 +230,14 @@ impl fmt::Display for Refusal {
             }
             Self::LookupTooOld(_) => "the bucket may have been deleted since it was looked up",
             Self::OldReplicator(epoch) => return write!(f, "the replicator was replaced in epoch {epoch}"),
-            Self::ArrivalTooOld => "the arrival was sent too long ago, or the sender's clock is behind",
-            Self::ArrivalTooEarly => "the arrival lies in the future: the sender's clock is ahead",
-            Self::VersionConflict => "another version has this id",
+            Self::ArrivalTooOld => "the replicated change was sent too long ago, or the sender's clock is behind",
+            Self::ArrivalTooEarly => "the replicated change is dated in the future: the sender's clock is ahead",
+            Self::VersionConflict => "another version has this id, or the sender is not allowed to change the version",
             Self::VersioningOff => "versioning is not enabled for the bucket",
             Self::NoSuchReader => "the bucket's feed has no such reader",
             Self::UnknownFeedPosition => "the bucket's feed does not have this position",
             Self::ReaderInUse(_) => "a replication rule may still need the reader",
-            Self::GapChanged => "the reader's gap is newer than the comparison",
+            Self::GapChanged => "the comparison of the two buckets is outdated and must begin again",
             Self::TooManyReaders => "the bucket has the maximum number of replication destinations",
             Self::ClusterExists => "another cluster exists already",
             Self::ForeignCluster => "the node or disk does not belong to this cluster",
@@ -236,7 +245,7 @@ impl fmt::Display for Refusal {
             Self::NoSuchMember => "no such node or disk",
             Self::EpochChanged(epoch) => return write!(f, "the map changed and now has epoch {epoch}"),
             Self::GenerationSeen => {
-                "the member's generation was recorded before: it runs on an old copy of its directory"
+                "the node runs on an old copy of its directory: its start number (generation) was used before"
             }
             Self::TooManySessions => "too many sessions are open",
             Self::NoSuchSession => "no such session",

@@ -14,7 +14,8 @@ record_enum! {
 }
 
 record_enum! {
-    /// Versioning of a bucket: whether a write adds a version or replaces the null version.
+    /// Versioning of a bucket: whether a write adds a version or replaces the null version (the one with the id
+    /// `null`).
     pub enum VersioningMode {
         /// Versioning was never on. Every write replaces the null version.
         1 => Off,
@@ -22,14 +23,15 @@ record_enum! {
         2 => Enabled,
         /// Every write replaces the null version. Other existing versions are kept.
         3 => Suspended,
-        /// Only in commands: the bucket excludes this key from versioning. Like `Suspended`, but a delete writes a
-        /// marker only if there are other versions to hide.
+        /// Versioning is enabled, but the bucket's configuration excludes this key, for example by its prefix. This
+        /// mode appears only in commands, never in a bucket's settings. Like `Suspended`, but a delete writes a marker
+        /// only if there are other versions to hide.
         4 => Excluded,
     }
 }
 
 record! {
-    /// Settings that writes to the bucket depend on.
+    /// The settings that affect writes to the bucket.
     #[derive(Eq)]
     pub struct BucketSettings {
         1 => pub versioning: VersioningMode,
@@ -92,19 +94,19 @@ record! {
 }
 
 record! {
-    /// Says which deleted buckets a shard no longer remembers.
+    /// Records which deleted buckets a shard no longer remembers.
     #[derive(Copy, Eq)]
     pub struct ForgottenBucketsRow without unknown {
         /// An index in the root shard's log. The shard has removed the rows of buckets that were deleted up to this
         /// index, and cannot tell those buckets from new ones. So the shard accepts an unknown bucket only if the
-        /// command's `known_at` is at or above this index.
+        /// sender has seen the bucket in the root shard at this index or later (the command's `known_at`).
         1 => pub deleted: LogIndex,
     }
 }
 
 record! {
-    /// A bucket of this cluster or of a linked region. Like an ARN, the address names the bucket and not its id. So it
-    /// still applies after the bucket was deleted and created again.
+    /// A bucket of this cluster or of a linked region. The address has the bucket's name, not its id. So the address
+    /// stays valid after the bucket was deleted and created again.
     #[derive(Eq, PartialOrd, Ord, Hash)]
     pub struct BucketAddress without unknown {
         1 => pub cluster: ClusterId,

@@ -27,8 +27,8 @@ record! {
 }
 
 record! {
-    /// Checksums of an encrypted body. They would reveal something about the plaintext, so this record is only stored
-    /// encrypted.
+    /// Checksums of an encrypted body. They would reveal something about the plaintext, so this record is always
+    /// encrypted before it is stored.
     #[derive(Eq)]
     pub struct SecretChecksums {
         1 => pub checksums: Vec<Checksum>,

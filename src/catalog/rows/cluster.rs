@@ -83,14 +83,14 @@ record! {
         1 => pub claim: Bytes,
         2 => pub profile: NodeProfile,
         3 => pub state: NodeState,
-        /// Number of the node's last known start.
+        /// A number that grows with each start of the node. This is its last known value.
         4 => pub generation: Generation,
         /// When the node first registered.
         5 => pub registered: UnixMillis,
         /// When the planned maintenance ends; 0 if none is planned. Until then, the data of the node's missing disks is
         /// not rebuilt on other disks.
         6 => pub held_until: UnixMillis,
-        /// When the node last changed to a release with another format.
+        /// When the node last switched to a release with a different format number.
         10 => pub release_since: UnixMillis,
     }
 }
@@ -98,8 +98,8 @@ record! {
 record_enum! {
     pub enum DiskState {
         1 => Active,
-        /// A sync failed. The disk takes no writes and serves only reads that match their digests, until an
-        /// administrator admits it again.
+        /// A sync failed. The disk takes no writes until an administrator runs `cairn admin disk admit`. It still
+        /// serves data that matches its digest.
         2 => Fenced,
         /// The disk gets nothing new, and its fragments move elsewhere.
         3 => Draining,
@@ -129,8 +129,8 @@ record! {
         8 => pub directory: String,
         /// The time at which the disk went missing; 0 if it is present.
         9 => pub missing_since: UnixMillis,
-        /// Whether the directory was a mount point. After a disk at a mount point is removed, its directory stays
-        /// unused until a device is mounted there again.
+        /// Whether the directory was a mount point. This matters after the disk is removed: the node reuses a former
+        /// mount point only when a device is mounted there.
         10 => pub is_mount_point: bool,
     }
 }

@@ -1,5 +1,5 @@
-//! Encryption of a body, and the keys of the built-in key service. The keys are stored as identity documents of the
-//! kind `kms-key`.
+//! Encryption of a body, and the keys of the built-in key service. The root shard stores the service's keys in the same
+//! table as policies (`IdentityDocument`), with the kind `kms-key`.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
@@ -33,8 +33,8 @@ record! {
         4 => pub wrapped_data_key: Bytes,
         /// Random bytes chosen for the object. They are an input to the derivation of every key that encrypts its data.
         5 => pub encryption_id: Bytes,
-        /// A value derived from the customer's key (SSE-C). It shows whether a request sends the key that the object
-        /// was written with, and does not reveal that key.
+        /// A value derived from the customer's key (SSE-C). It is used to check that a request sends the right key. The
+        /// key itself cannot be computed from this value.
         6 => pub customer_verifier: Bytes,
         /// `x-amz-server-side-encryption-bucket-key-enabled`.
         7 => pub bucket_key: bool,
@@ -57,7 +57,7 @@ record_enum! {
 }
 
 record! {
-    /// One version of a key.
+    /// One version of a key of the built-in key service.
     #[derive(Eq)]
     pub struct KmsKeyVersion {
         /// Version number, starting at 1. Each encrypted object records the number of the version that it uses.
@@ -79,7 +79,8 @@ record! {
         3 => pub description: String,
         /// Other accounts that may use the key.
         4 => pub shared_with: Vec<AccountId>,
-        /// When the key will be deleted, if that is scheduled. Until then the key neither encrypts nor decrypts.
+        /// When the key will be deleted, if that is scheduled. While a deletion is scheduled, the key neither encrypts
+        /// nor decrypts.
         5 => pub delete_at: Option<UnixMillis>,
     }
 }

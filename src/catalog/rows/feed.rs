@@ -9,7 +9,7 @@ use super::reader::ReaderId;
 use crate::limits::LANES;
 
 /// Returns the lane of an object key, a number below [`LANES`]. A reader has one cursor for each lane, so several
-/// processes can share its work. All changes of one key are in one lane.
+/// replicators can share the reader's work. All changes of one key are in one lane.
 pub fn lane_of(key: &ObjectKey) -> u8 {
     (Digest128::of(0, key.as_bytes()).0 % u128::from(LANES)) as u8
 }
@@ -29,10 +29,11 @@ record! {
     /// Position of a change in a feed. The default value is the position before the first change.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct FeedPosition without unknown {
-        /// Number of the change. The changes of a share are numbered from 1, without holes.
+        /// Number of the change. The changes of one bucket in one shard are numbered from 1, without holes.
         1 => pub sequence: u64,
-        /// Time of the change. A recovery of the metadata can lose changes, and new changes then get the same numbers.
-        /// The time distinguishes a lost change from a new change with the same number.
+        /// Time of the change. A recovery of the metadata (`cairn admin metadata recover`) can lose the newest changes,
+        /// and new changes then get the same numbers. The time distinguishes a lost change from a new change with the
+        /// same number.
         2 => pub time: UnixMillis,
     }
 }
@@ -96,8 +97,8 @@ impl FeedTotals {
 }
 
 record! {
-    /// One change of a version. The row describes the change completely, because the version may be gone when a reader
-    /// gets to the row.
+    /// One change of a version. The row describes the change completely, because the version might be gone when a
+    /// reader gets to the row.
     #[derive(Eq)]
     pub struct FeedRow {
         1 => pub key: ObjectKey,
@@ -127,7 +128,7 @@ record! {
 }
 
 record! {
-    /// State of a bucket's feed in a shard. The feed is on, and records changes, while it has a reader.
+    /// State of a bucket's feed in a shard. The feed is *on* while it has a reader. Only then does it record changes.
     #[derive(Eq)]
     pub struct FeedState {
         /// The readers, in ascending order. Each has a `ReaderRow`.
@@ -142,13 +143,15 @@ record! {
         5 => pub written_bytes: u64,
         /// Size in bytes of the rows that were removed.
         6 => pub trimmed_bytes: u64,
-        /// Number of readers that have a gap.
+        /// Number of readers that have a *gap*. Such a reader might have missed changes, so the bucket must be compared
+        /// with the reader's destination.
         7 => pub gaps: u32,
         /// Number of set-aside rows of all readers.
         8 => pub set_aside: u64,
         /// Number of readers that want rows for changes that arrive from other buckets.
         9 => pub arrival_readers: u32,
-        /// A version that was written in this bucket before this time may have been removed without a removal row.
+        /// A version that was written in this bucket before this time might have been removed without leaving a removal
+        /// row.
         10 => pub removal_rows_since: UnixMillis,
     }
 }

@@ -26,7 +26,7 @@ record! {
         1 => pub bucket: BucketId,
         2 => pub key: ObjectKey,
         3 => pub upload: UploadId,
-        /// Numbers of the parts to keep, because a version uses them. Parts numbered above 10,000 are appends to that
+        /// Numbers of the parts to keep, because a version uses them. Parts numbered above 10,000 were appended to that
         /// version, and are kept too. If the set is empty, all parts are deleted, including appends.
         4 => pub named: NumberSet,
         /// Parts up to this number have already been processed.
@@ -44,14 +44,15 @@ record! {
         2 => pub before: LogIndex,
         /// Uploads up to this row key have already been processed.
         3 => pub done: Bytes,
-        /// If true, the row covers all arriving uploads of a deleted bucket, instead of the uploads of S3 clients.
-        /// `before` is then unused.
+        /// If true, the row covers a deleted bucket's unfinished transfers from other buckets ("arriving uploads"),
+        /// instead of the uploads of S3 clients. `before` is then unused.
         4 => pub arriving: bool,
     }
 }
 
 impl UploadGarbage {
-    /// Returns the highest part number that may be garbage.
+    /// Returns the highest part number that this row covers. Appends are covered only if no version uses the upload's
+    /// parts.
     pub fn last_number(&self) -> u16 {
         if self.named.is_empty() { PART_ROW_NUMBER_MAX } else { PART_NUMBER_MAX }
     }

@@ -30,7 +30,7 @@ record! {
     pub struct HeadRow {
         /// The latest version. Listings show `latest.time` as the last-modified time.
         1 => pub latest: VersionOrder,
-        /// The null version, if the key has one.
+        /// The null version (the one that a write without versioning replaces), if the key has one.
         2 => pub null: Option<VersionOrder>,
         /// Number of versions and delete markers.
         3 => pub versions: u64,

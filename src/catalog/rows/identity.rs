@@ -80,7 +80,7 @@ record! {
         1 => pub account: CanonicalId,
         /// User that the key belongs to; empty for a key of the account itself.
         2 => pub user: String,
-        /// The secret, encrypted with the cluster key.
+        /// The secret key, encrypted with the cluster key (the key that protects all stored secrets).
         3 => pub wrapped_secret: Bytes,
         4 => pub state: AccessKeyState,
         5 => pub created: UnixMillis,

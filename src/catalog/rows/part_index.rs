@@ -5,12 +5,13 @@ use cairn_types::record::{Field, FieldError, Reader, Writer};
 use super::number_set::{push_varint, take_varint};
 use crate::limits::PART_ROW_NUMBER_MAX;
 
-/// Numbers and stored lengths of a version's parts, ascending by number. The numbering may have gaps.
+/// Numbers and stored lengths of a version's parts, ascending by number. Numbers can be skipped.
 ///
-/// The index is run-length encoded in a single byte string. A "stretch" is a sequence of parts with consecutive numbers
-/// and equal lengths. Each stretch takes three varints: the gap, the number of parts, and the length of each part. The
-/// gap is the stretch's first part number minus the last part number of the previous stretch. A typical upload, in
-/// which only the last part is shorter, has two stretches.
+/// The index is encoded in a single byte string. A "stretch" is a sequence of parts with consecutive numbers and equal
+/// lengths. Each stretch takes three varints: the gap, the number of parts, and the length of each part. The gap is the
+/// stretch's first part number minus the last part number of the previous stretch. A typical upload, in which only the
+/// last part is shorter, has two stretches. For example, parts 1 to 9 with 100 bytes each and part 10 with 40 bytes are
+/// encoded as (1, 9, 100), (1, 1, 40).
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct PartIndex(Vec<Stretch>);
 
@@ -81,6 +82,7 @@ impl PartIndex {
 
     /// Returns the part at position `ordinal`, starting at 0.
     pub fn at(&self, ordinal: u32) -> Option<PartPlace> {
+        // The number of bytes and the number of parts in the earlier stretches.
         let mut before = (0u64, 0u32);
         for stretch in &self.0 {
             let within = ordinal - before.1;

@@ -1,4 +1,6 @@
-//! The readers of a feed. A reader delivers a bucket's changes to one destination.
+//! The readers of a feed. A reader delivers a bucket's changes to one destination. If the feed alone is not enough for
+//! that, the reader gets a *gap*. A comparison of both buckets then finds and sends the missing changes, and closes the
+//! gap.
 
 use std::fmt;
 
@@ -54,11 +56,11 @@ record! {
 }
 
 record_enum! {
-    /// Why a reader has a gap. If there are several causes, the gap keeps the one that is listed last.
+    /// Why a reader has a gap. If there are several causes, the gap keeps the one that comes last in this enum.
     pub enum GapCause {
-        /// The feed took too much space, and lost rows that the reader had not read.
+        /// The feed took too much space, so the shard deleted rows that the reader had not read.
         1 => Cut,
-        /// More changes were to be set aside than the limit allows.
+        /// The reader reached its limit on set-aside changes.
         2 => Overflow,
         /// An administrator asked for a comparison.
         3 => Resync,
@@ -76,9 +78,10 @@ record! {
         /// Log index of the command that opened or last widened the gap. Never 0.
         1 => pub id: u64,
         2 => pub cause: GapCause,
-        /// Only a comparison under a higher configuration version closes the gap.
+        /// To close the gap, a comparison must use the rules of a higher configuration version than this.
         3 => pub after_config: ConfigVersion,
-        /// Sequence number of the first change that may be undelivered. 0 includes the versions from before the feed.
+        /// Sequence number of the first change that might be undelivered. 0 means that the gap also covers versions
+        /// written before the feed began.
         4 => pub first: u64,
         /// Sequence number of the last such change.
         5 => pub last: u64,
@@ -96,14 +99,15 @@ record! {
 }
 
 record! {
-    /// What is known about a reader's destination, mostly from the last comparison.
+    /// Facts about a reader's destination, mostly from the last comparison.
     #[derive(Copy, Eq)]
     pub struct Findings without unknown {
-        /// The destination's id in its own cluster; 0 if it is not known yet. A bucket created again has another id.
+        /// The destination's id in its own cluster; 0 if it is not known yet. A re-created bucket gets a new id.
         1 => pub destination: BucketId,
-        /// Whether the buckets have differences that sending versions cannot repair.
+        /// Whether the buckets have differences that cannot be repaired by sending versions.
         2 => pub differs: bool,
-        /// Whether a recovery has lost versions in the source that still have to be fetched back from the destination.
+        /// Whether versions still have to be fetched back from the destination, because the source lost them in a
+        /// recovery of its metadata.
         3 => pub must_fetch_back: bool,
     }
 }
@@ -115,8 +119,8 @@ record! {
         1 => pub destination: BucketAddress,
         /// When the reader was first added.
         2 => pub added: UnixMillis,
-        /// The highest configuration version under which the reader was added. The rule that needs the reader is stored
-        /// afterwards, with the next version.
+        /// The bucket's configuration version when the reader was added; the highest one if it was added several times.
+        /// The rule that needs the reader is stored afterwards, with the next configuration version.
         3 => pub added_under: ConfigVersion,
         /// One cursor for each lane.
         4 => pub cursors: Vec<Cursor>,
@@ -130,8 +134,8 @@ record! {
         /// The position at which the running comparison continues, in the replicator's encoding; absent if no
         /// comparison is running.
         9 => pub resume: Option<Bytes>,
-        /// The recovery marks at the start of the last comparison that repaired the destination. Before the first such
-        /// comparison, the marks that `AddReader` gave.
+        /// The recovery marks at the start of the last comparison that repaired the destination. Until the first such
+        /// comparison, this field holds the marks from the command `AddReader`.
         10 => pub marks: RecoveryMarks,
         /// Whether the reader wants rows for changes that arrive from other buckets.
         11 => pub wants_arrivals: bool,
@@ -140,7 +144,7 @@ record! {
         /// Total size in bytes of the versions that are set aside.
         13 => pub set_aside_bytes: u64,
         /// Number of set-aside rows whose changes were refused. The other rows were set aside because their changes are
-        /// slow.
+        /// slow to send.
         14 => pub failed: u64,
         15 => pub findings: Findings,
     }
@@ -169,7 +173,8 @@ record_choice! {
     pub enum SetAsideReason {
         /// The change takes long, for example because its version is large.
         1 => Slow,
-        /// The destination refused the change. Holds S3's failure reason, a colon and an explanation.
+        /// The destination refused the change. Holds S3's name for the reason (such as `DstBucketNotFound`), a colon
+        /// and an explanation.
         2 => Failed(String),
     }
 }

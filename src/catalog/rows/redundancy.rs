@@ -1,4 +1,4 @@
-//! Rows that tell repair where to work: blobs with missing fragments, and counts of blobs per placement group.
+//! Rows that show which data needs healing: blobs with missing fragments, and counts of blobs per placement group.
 
 use cairn_types::record::record;
 use cairn_types::{BlobId, Epoch, FragmentSet, Geometry, GroupCount, GroupId};

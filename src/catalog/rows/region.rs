@@ -19,8 +19,8 @@ record! {
     /// The running replicators. Each one computes its part of the work from its place in this list.
     #[derive(Eq)]
     pub struct ReplicatorRoster {
-        /// Rises whenever a member comes or goes. It is at least the time of that change in milliseconds, so it also
-        /// rises above the epochs that a recovery of the metadata has lost.
+        /// Rises whenever a replicator joins or leaves. The new value is at least the current time in milliseconds. So
+        /// an epoch is not used twice, even if the metadata is restored to an older state.
         1 => pub epoch: u64,
         /// The members, in ascending order of their ids.
         2 => pub members: Vec<ReplicatorEntry>,
@@ -39,8 +39,8 @@ record! {
     #[derive(Eq)]
     pub struct RegionDocumentRow {
         1 => pub document: Bytes,
-        /// Log index of the command that wrote the row. So a document that is removed and written again never has its
-        /// old version.
+        /// Log index of the command that wrote the row. So a version number is never reused, even if the document is
+        /// removed and written again.
         2 => pub version: u64,
         /// When the row was written.
         3 => pub modified: UnixMillis,

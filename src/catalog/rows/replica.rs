@@ -10,7 +10,8 @@ use super::version::ObjectLock;
 
 record! {
     /// Says when each attribute of a version was last changed. When two regions change the same attribute, the change
-    /// with the higher stamp wins. An attribute that still has its first value has the default stamp, the lowest.
+    /// with the higher stamp wins. An attribute that was never changed has the default stamp, which is lower than all
+    /// others.
     #[derive(Eq)]
     pub struct Stamps {
         1 => pub tags: VersionOrder,
@@ -33,7 +34,7 @@ record! {
     pub struct OriginalOwner {
         1 => pub owner: CanonicalId,
         2 => pub uploader: Option<CanonicalId>,
-        /// The source's newest ACL. It grants nothing in this bucket.
+        /// The version's newest ACL in the source bucket. It grants nothing in this bucket.
         3 => pub acl: Option<Bytes>,
     }
 }
@@ -56,7 +57,7 @@ record! {
 }
 
 record! {
-    /// Remembers that a version was removed, so that a late or repeated arrival cannot bring the version back.
+    /// Remembers that a version was removed, so that a copy that arrives late or twice cannot bring the version back.
     #[derive(Eq)]
     pub struct RemovalRow {
         1 => pub removed: UnixMillis,
@@ -78,11 +79,11 @@ record! {
         8 => pub lock: Option<ObjectLock>,
         /// The stamps that the version had when it was removed. Absent if no attribute was ever changed.
         9 => pub stamps: Option<Stamps>,
-        /// When `ForgetRemoval` first named this row.
+        /// When a `ForgetRemoval` command first marked this row as no longer needed.
         10 => pub unneeded_since: Option<UnixMillis>,
         /// The bucket's configuration version at the time of the removal.
         11 => pub config_version: ConfigVersion,
-        /// The version's `first_tags`.
+        /// The tags that the version was written with, copied from `VersionRow::first_tags`.
         12 => pub first_tags: Option<Box<FirstTags>>,
     }
 }

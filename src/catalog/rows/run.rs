@@ -48,8 +48,8 @@ record_choice! {
 }
 
 record! {
-    /// A run. This row is the only reference that protects its blobs from deletion. If no run row lists a blob, the
-    /// blob's fragments are orphans, unless the session that wrote the blob can still add it.
+    /// A run. This row is the only reference that protects its blobs from deletion. A blob that is in no run row
+    /// can be deleted as soon as its session can no longer add it.
     pub struct RunRow {
         1 => pub holder: Holder,
         /// Total stored length of the blobs in bytes.
@@ -90,8 +90,8 @@ record! {
 }
 
 impl StagedRun {
-    /// Returns the total stored length of the blobs. The sum saturates on overflow; the shard refuses to add such a
-    /// run.
+    /// Returns the total stored length of the blobs. On overflow, the result is `u64::MAX`. The shard refuses a run
+    /// whose length overflows.
     pub fn length(&self) -> u64 {
         self.blobs.iter().fold(0, |sum, blob| blob.length.saturating_add(sum))
     }

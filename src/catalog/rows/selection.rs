@@ -1,5 +1,5 @@
-//! Decides which versions a bucket replicates to one destination. Shipping, the replication status and the comparison
-//! all use this module, so they cannot disagree.
+//! Decides which versions a bucket replicates to one destination. The code that sends versions, the code that reports
+//! their replication status, and the comparison of buckets all use this module. So they cannot disagree.
 
 use cairn_types::record::record;
 use cairn_types::{ConfigVersion, ObjectKey, VersionOrder};
@@ -20,7 +20,7 @@ record! {
         3 => pub excluded_prefixes: Vec<String>,
         /// The version must have none of these tags.
         4 => pub excluded_tags: Vec<(String, String)>,
-        /// The bucket's first configuration version that had the rule.
+        /// The configuration version of the bucket in which the rule first appeared.
         5 => pub since: ConfigVersion,
         /// Whether the rule also applies to versions that were written before `since`.
         6 => pub existing: bool,
@@ -30,7 +30,7 @@ record! {
         8 => pub kms_objects: bool,
         /// Whether a change to a replica's tags, ACL or lock goes back to the replica's source.
         9 => pub replica_modifications: bool,
-        /// Whether removals by version id are replicated (OSS's `ALL`).
+        /// Whether removals by version id are replicated (like the action `ALL` in Alibaba Cloud OSS).
         10 => pub removals: bool,
         /// The first configuration version in which `removals` applies. Earlier removals are not replicated.
         11 => pub removals_since: ConfigVersion,
@@ -38,7 +38,8 @@ record! {
 }
 
 record! {
-    /// The rules from one bucket to one destination. The first rule that applies to a version decides.
+    /// The rules from one bucket to one destination. The first rule that applies to a version decides whether the
+    /// version is replicated.
     #[derive(Eq)]
     pub struct Selection {
         /// The filters, highest priority first.
@@ -52,7 +53,8 @@ impl Selection {
         self.rule_of(key, version).is_some()
     }
 
-    /// Returns the position in `filters` of the rule that replicates this version; `None` if the version stays here.
+    /// Returns the position in `filters` of the rule that replicates this version; `None` if the version is not
+    /// replicated.
     pub fn rule_of(&self, key: &ObjectKey, version: &VersionRow) -> Option<usize> {
         if version.replica.is_some() || version.unversioned {
             return None;
@@ -62,8 +64,11 @@ impl Selection {
     }
 
     /// Returns whether a change to this replica is sent back to the replica's source. The caller must check that the
-    /// destination is that source. A replica does not record the tags that it was written with. So if its tags have
-    /// changed and now match no rule, the rules are matched by the object key alone.
+    /// destination is that source.
+    ///
+    /// Suppose that a rule requires a tag, and a client removes this tag from the replica. That change must be sent
+    /// back too. But a replica does not record its original tags. So if its tags have changed and now match no rule,
+    /// only the rules' conditions on the object key are checked.
     pub fn selects_replica_change(&self, key: &ObjectKey, replica: &VersionRow) -> bool {
         let is_retagged = replica.stamps.as_ref().is_some_and(|stamps| stamps.tags != VersionOrder::default());
         let goes_back = match self.first_match(key, &replica.meta.tags) {
@@ -110,6 +115,8 @@ impl RuleFilter {
             || (is_newer && version.first_tags.as_ref().is_some_and(|first| self.matches(key, &first.tags)))
     }
 
+    /// Returns whether the rule replicates this kind of version. A delete marker needs the option `markers`. A version
+    /// that is encrypted with a KMS key needs the option `kms_objects`.
     fn takes_kind_of(&self, version: &VersionRow) -> bool {
         match version.meta.encryption.as_ref().map(|encryption| encryption.mode) {
             _ if version.is_marker() => self.markers,

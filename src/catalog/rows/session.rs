@@ -10,8 +10,8 @@ use super::number_set::NumberSet;
 use super::shard::ReleaseInfo;
 
 record! {
-    /// A registered session. The root shard's leader tracks the expiry of the lease in memory. This row lets the
-    /// session survive a change of leader.
+    /// A registered session. Its *lease* is the time for which it stays alive without being renewed. The root shard's
+    /// leader tracks the expiry of the lease in memory. This row lets the session survive a change of leader.
     #[derive(Eq)]
     pub struct LeaseRow {
         /// Node that opened the session.
@@ -58,7 +58,7 @@ record! {
     /// fenced (permanently refused).
     #[derive(Copy, Eq)]
     pub struct HorizonRow without unknown {
-        /// The lowest id with which a session that is new to this shard is accepted.
+        /// The shard accepts an unknown session only if its id is at least this value.
         1 => pub horizon: SessionId,
     }
 }
@@ -68,8 +68,8 @@ record! {
     #[derive(Eq)]
     pub struct GenerationRow {
         1 => pub generation: Generation,
-        /// Random bytes chosen at each start. If the same generation is announced twice, equal bytes mean a retry.
-        /// Different bytes mean that the node was started from an old copy of its directory.
+        /// Random bytes chosen at each start. They matter if a node announces the same generation twice.
+        /// Equal bytes mean a retry. Different bytes mean that the node was started from an old copy of its directory.
         2 => pub start: Bytes,
     }
 }

@@ -10,12 +10,13 @@ record! {
     /// A shard's row about itself. Every command needs these facts, so they share one row.
     #[derive(Eq)]
     pub struct ShardRow {
-        /// The shard's object keys; absent in the root shard, and in a shard whose range is not set yet.
+        /// The range of the shard's object keys; absent in the root shard, and in a shard whose range is not set yet.
         1 => pub range: Option<RangeRow>,
-        /// The region number in the `VersionOrder` of new versions. The root shard has its number in `ClusterRow`.
+        /// The region number in the `VersionOrder` of new versions. The root shard keeps the region number in
+        /// `ClusterRow` instead.
         2 => pub region: RegionNumber,
-        /// Changes whenever the shard is recovered or restored, because commands may have been lost then. 0 if that has
-        /// never happened.
+        /// Changes whenever the shard is recovered after losing its majority, or restored from a backup. It is 0 until
+        /// then. A new value tells replication that commands might have been lost.
         3 => pub recovery_mark: u64,
     }
 }
@@ -78,8 +79,8 @@ record! {
     /// The format of a shard. A shard without this row has format 1.
     #[derive(Eq)]
     pub struct FormatRow {
-        /// The format that the shard writes. An upgrade raises the root shard's number last, so every shard has at
-        /// least the root shard's number.
+        /// The format that the shard writes. An upgrade raises the root shard's number last, so no other shard has a
+        /// lower number than the root shard.
         1 => pub format: FormatNumber,
         /// The release whose format every process must know. Set only in the root shard.
         2 => pub required: Option<ReleaseInfo>,

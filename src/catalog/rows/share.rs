@@ -24,7 +24,7 @@ record! {
     pub struct Usage {
         /// Object keys whose latest version is not a delete marker.
         1 => pub objects: u64,
-        /// Versions, without delete markers.
+        /// Number of versions. Delete markers are not counted.
         2 => pub versions: u64,
         3 => pub markers: u64,
         /// Total size of the versions by storage class, in bytes.
@@ -44,8 +44,8 @@ record! {
         1 => pub config_version: ConfigVersion,
         2 => pub state: ShareState,
         3 => pub usage: Usage,
-        /// Log index of the last command that sealed this share. Uploads that began before this index are closed and
-        /// wait to be deleted.
+        /// Log index of the last command that sealed this share (set it to `Sealed`). Uploads that began before this
+        /// index count as aborted and wait to be deleted, even if the share is open again.
         4 => pub uploads_cut: LogIndex,
         /// State of the change feed, if the bucket has ever had a reader.
         5 => pub feed: Option<FeedState>,

@@ -45,13 +45,15 @@ record! {
         8 => pub part_bytes: u64,
         /// The bucket's configuration version at the time the upload was authorised.
         9 => pub config_version: ConfigVersion,
-        /// The id of the future version. It stays unused if the upload becomes the null version.
+        /// The id of the future version. It stays unused if versioning is not enabled when the upload is completed,
+        /// because the version then gets the id `null`.
         10 => pub reserved_id: VersionOrder,
     }
 }
 
 record! {
-    /// Identifies one upload of a part by the command that published it. Clients may upload the same part number again.
+    /// Identifies one attempt to upload a part. A client can send the same part number several times. The id consists
+    /// of the session and the request number of the command that published the part.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct AttemptId without unknown {
         /// Session of the command.
@@ -66,7 +68,7 @@ record! {
     #[derive(Eq)]
     pub struct RunElsewhere {
         1 => pub run: RunId,
-        /// Object key in the run's label.
+        /// Object key under which the run is stored.
         2 => pub key: ObjectKey,
     }
 }
@@ -84,8 +86,8 @@ record_choice! {
 }
 
 impl PartBody {
-    /// Creates the body of a part whose bytes are in `run`. `label` is the object key in the run's label; `home` is the
-    /// object key under which the part's row is stored.
+    /// Creates the body of a part whose bytes are in `run`. The run is stored under the object key `label`, and the
+    /// part's row under the object key `home`.
     pub fn of_run(run: RunId, label: &ObjectKey, home: &ObjectKey) -> Self {
         match label == home {
             true => Self::Run(run),
@@ -93,8 +95,8 @@ impl PartBody {
         }
     }
 
-    /// Returns the run and the object key in its label, if the bytes are in a run. `home` is the object key under which
-    /// the part's row is stored.
+    /// Returns the run and the object key under which it is stored, if the bytes are in a run. `home` is the object key
+    /// under which the part's row is stored.
     pub fn run<'a>(&'a self, home: &'a ObjectKey) -> Option<(RunId, &'a ObjectKey)> {
         match self {
             Self::Inline(_) => None,

@@ -1,4 +1,7 @@
-//! Versions of objects.
+//! The rows that describe the versions of objects.
+//!
+//! The *null version* is the version with the id `null`. Without versioning, each write replaces it. If a body is
+//! encrypted, its *stored length* differs from the size that clients see.
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
@@ -15,7 +18,7 @@ record_enum! {
     pub enum VersionKind {
         1 => Object,
         2 => DeleteMarker,
-        /// A link to another key.
+        /// A link to another key. Cairn does not create such versions yet.
         3 => Symlink,
         /// An object that grows by appends.
         4 => Appendable,
@@ -23,7 +26,8 @@ record_enum! {
 }
 
 record! {
-    /// State of the temporary copy of an archived object.
+    /// State of the temporary copy that S3's RestoreObject makes of an archived object. Cairn does not support this
+    /// yet.
     #[derive(Eq)]
     pub struct RestoreState {
         /// Whether the copy is still being made.
@@ -86,7 +90,7 @@ record! {
         /// The run of the body. The list always has exactly one entry. A body with several runs is stored as parts
         /// instead.
         1 => pub runs: Vec<RunPlace>,
-        /// The object key in the run's label. Set only if a rename has made it differ from the version's key.
+        /// Object key under which the run is stored. Set only if it differs from the version's key, after a rename.
         2 => pub home: Option<ObjectKey>,
     }
 }
@@ -102,8 +106,8 @@ record! {
         /// Object key under which the part rows are stored. Set only if a rename has made it differ from the version's
         /// key.
         3 => pub home: Option<ObjectKey>,
-        /// Whether the parts are only the pieces in which a replica arrived. Clients then see one body without parts,
-        /// and an encrypted segment may span two pieces.
+        /// True if an object without parts was replicated to this bucket in several pieces. Each piece is stored as a
+        /// part, but clients see one body without parts, and an encrypted segment may span two pieces.
         4 => pub pieces: bool,
     }
 }
@@ -121,7 +125,7 @@ record_choice! {
     pub enum BodyPlace {
         /// A delete marker has no bytes.
         1 => Absent,
-        /// In a row of the table `Inline`.
+        /// In the metadata itself, in a row of the table `Inline`. Used for small bodies.
         2 => Inline(InlinePlace),
         /// In a run.
         3 => Runs(RunPlaces),
@@ -195,7 +199,7 @@ record! {
 }
 
 record! {
-    /// Points from the version id that a multipart upload reserved to the version that the upload became.
+    /// Points from a reserved version id to its version. A multipart upload reserves such an id when it begins.
     #[derive(Eq)]
     pub struct ReservedIdRow {
         1 => pub order: VersionOrder,
@@ -203,8 +207,8 @@ record! {
 }
 
 impl VersionRow {
-    /// Replaces the tags. Saves the original tags in `first_tags` if a replication rule may have selected the version
-    /// because of them.
+    /// Replaces the tags. If the version was written while the feed was on, saves the original tags in `first_tags`. A
+    /// replication rule might have selected the version because of those tags, and must keep selecting it.
     pub(crate) fn set_tags(&mut self, tags: Vec<(String, String)>) {
         let tags = std::mem::replace(&mut self.meta.tags, tags);
         let had_rules = self.feed.is_some_and(|mark| mark.written_under != ConfigVersion::default());

@@ -1,8 +1,9 @@
 //! The state of a version that one bucket sends to another, and the rule by which two states are merged.
 //!
 //! # Invariants
-//! Merging takes, for each attribute, the value with the higher rank. So the result depends neither on the order of the
-//! merges nor on repeats.
+//! Four attributes of a version can change: tags, ACL, retention and legal hold. For each of them, a merge takes the
+//! value with the higher stamp (when and where the value was set). Compliance retention has an extra rule: see
+//! `retention_rank`. The result is the same if merges are reordered or repeated.
 
 use cairn_types::planted::Bug;
 use cairn_types::record::{Field, Writer, record};
@@ -34,7 +35,8 @@ record! {
         4 => pub kind: VersionKind,
         5 => pub facts: BodyFacts,
         /// The metadata, with the owner, ACL and class that the version has in the bucket where it was written. The
-        /// field `encryption` is as the exporting bucket stores it, so that the data key can be unwrapped there.
+        /// field `encryption` is different: it comes from the bucket that sends this state, so that the sender can
+        /// decrypt the data key.
         6 => pub meta: ObjectMeta,
         7 => pub stamps: Stamps,
         /// Stored length of the body in bytes.
@@ -46,7 +48,7 @@ record! {
     }
 }
 
-/// The attributes in which one state is newer than another.
+/// For each attribute: whether one state's value would win against another state's value in a merge.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Newer {
     pub(crate) tags: bool,
@@ -92,8 +94,10 @@ impl VersionState {
 
     /// Returns a hash that is equal for a version and its up-to-date replica.
     ///
-    /// Three things are left out, because they may differ for good: the null flag (only one version of a key keeps it),
-    /// the key that wraps the data key, and the stamps (a client may set an attribute to the value that it has).
+    /// The hash leaves out three things that can differ permanently between the two:
+    /// - The field `null`. If both buckets wrote a version with the id `null`, only the newer version keeps that id.
+    /// - The key that encrypts the data key.
+    /// - The stamps. If a client sets an attribute to its current value, only the stamp changes.
     pub fn fingerprint(&self) -> Digest128 {
         let mut out = Writer::with_capacity(256);
         self.write_constant_fields(&mut out);
@@ -145,8 +149,8 @@ impl VersionState {
         (self.stamps.retention.time.max(until), self.stamps.retention)
     }
 
-    /// Writes the fields that are fixed when the version is created. Two releases compare their fingerprints, so this
-    /// encoding must never change.
+    /// Writes the fields that are fixed when the version is created. This encoding must never change, because regions
+    /// that run different releases compare their fingerprints.
     fn write_constant_fields(&self, out: &mut Writer) {
         let meta = &self.meta;
         out.bytes_field(1, &self.order.to_be_bytes());

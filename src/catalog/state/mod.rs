@@ -1,4 +1,4 @@
-//! The interface between the state machine and the engine that stores its rows.
+//! The interface between the catalog and the key-value engine that stores the catalog's rows.
 
 mod memory;
 mod overlay;

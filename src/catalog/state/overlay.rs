@@ -79,8 +79,8 @@ impl<S: CatalogRead> CatalogRead for Overlay<S> {
     }
 }
 
-/// Merges a scan of the stored rows (`below`) with a scan of the pending changes. `precedes` gives the order of both
-/// scans. If both have a row for a key, the pending row wins.
+/// Merges a scan of the stored rows (`below`) with a scan of the pending changes. `precedes(a, b)` says whether the key
+/// `a` comes before `b` in the direction of the scans. If both have a row for a key, the pending row wins.
 fn merge<'a, P>(
     below: impl Iterator<Item = <dyn RowScan as Iterator>::Item> + 'a,
     mut pending: Peekable<P>,
@@ -101,6 +101,7 @@ where
                 return below.next();
             }
             let (key, value) = pending.next()?;
+            // Skip the stored row with the same key: the pending change replaces or deletes it.
             below.next_if(|row| matches!(row, Ok((below, _)) if below == key));
             if let Some(value) = value {
                 return Some(Ok((key.clone(), value.clone())));

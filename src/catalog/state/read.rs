@@ -49,8 +49,8 @@ impl HasKind for ReadError {
 type ScannedRow = Result<(Bytes, Bytes), ReadError>;
 
 pub trait RowScan: Iterator<Item = ScannedRow> {
-    /// Advances the scan while the next row's key begins with `prefix`. The implementation on the key-value engine
-    /// reads a few rows and then seeks once, however many rows it skips.
+    /// Advances the scan while the next row's key begins with `prefix`. On the key-value engine, this costs at most a
+    /// few row reads and one seek, even if it skips many rows.
     fn skip_prefix(&mut self, prefix: &[u8]);
 }
 

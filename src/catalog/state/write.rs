@@ -21,14 +21,14 @@ pub enum Write {
 /// Result of a command. The caller must write all changes in order, in one batch together with the command's log index.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Applied {
-    /// The changes. If the reply is stored for retries, the write of the reply is one of them.
+    /// The changes. If the reply must be kept for retries, one of these writes stores it.
     pub writes: Vec<Write>,
     /// The answer for the sender of the command.
     pub reply: Reply,
 }
 
 /// Returns the digest after one more command. Members compare their digests to detect that their states have diverged
-/// (E7).
+/// (invariant E7 in `docs/architecture.md`).
 ///
 /// The digest covers the previous digest, the log index, and every change (including the lengths of keys and values).
 /// It is computed once per command, so it does not depend on how commands were batched. The caller writes the digest of

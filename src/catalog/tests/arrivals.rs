@@ -1,4 +1,5 @@
-//! Versions, changes and removals that come from another bucket.
+//! Tests of *arrivals*: versions, changes and removals that replication brings from another bucket. A `Site` is a shard
+//! that stands for the bucket of one region.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use bytes::Bytes;
@@ -364,7 +365,7 @@ fn an_upload_does_not_take_the_id_of_a_restored_version() {
     recount::everything(&east.shard);
 }
 
-/// A version of two parts on its way to a site. The second part is an append.
+/// A version of two parts on its way to a site. The second part is an append, so its number is above 10,000.
 struct Transfer {
     site: Site,
     command: Arrive,
@@ -407,8 +408,10 @@ impl Transfer {
         reply
     }
 
-    /// Unrolls all garbage, and returns how many part rows are left.
+    /// Splits the garbage rows of whole buckets and uploads into rows for single runs ("unrolls" them). Returns how
+    /// many part rows are left.
     fn parts_left(&mut self) -> usize {
+        // The first pass splits a bucket's row into rows for uploads. The second pass splits those rows.
         for _ in 0..2 {
             for (raw, _) in recount::table::<GarbageRow>(&self.site.shard, Table::Garbage) {
                 let index = LogIndex(u64::from_be_bytes(raw[5..13].try_into().expect("8 bytes")));
@@ -464,7 +467,7 @@ fn deleting_a_bucket_frees_its_removal_rows_and_arriving_uploads() {
     let removal = ArriveRemoval { terms: transfer.command.terms.clone(), ..ArriveRemoval::default() };
     transfer.site.send(CommandBody::ArriveRemoval(Box::new(removal)));
     let seal = |sealed| CommandBody::SealBucket(SealBucket { scope: BUCKET_SCOPE, sealed, ..SealBucket::default() });
-    // A deletion that is cancelled must keep both.
+    // Begin to delete the bucket, then cancel. The removal row and the upload's part must both survive.
     assert_eq!([true, false].map(|sealed| transfer.site.send(seal(sealed))), [Reply::Done, Reply::Done]);
     recount::everything(&transfer.site.shard);
     assert_eq!((transfer.parts_left(), transfer.site.shard.usage().removals), (1, 1));

@@ -1,4 +1,4 @@
-//! Runs and counts of blobs are listed page by page.
+//! Tests two paged listings: the runs of a shard, and the numbers of blobs in each placement group.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use bytes::Bytes;
@@ -55,7 +55,7 @@ fn every_run_that_an_object_holds_is_listed_once() {
     }
     let run = &listed(&shard, 1)[0][0];
     assert_eq!((run.blobs.len(), run.pages), (BLOBS_PER_PAGE, 0));
-    // Narrow the shard's key range, as a split would. The shard must list only the runs in that range.
+    // Narrow the shard's key range, as if the shard had been split. The shard must list only the runs in that range.
     let at = |key: &'static str| KeyPosition::new(BUCKET, Bytes::from_static(key.as_bytes()));
     shard.context.range = KeyRange { start: at("002"), end: Some(at("006")) };
     assert_eq!(names(&listed(&shard, 2)), ["002", "004", "005"]);

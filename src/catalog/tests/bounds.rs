@@ -1,4 +1,5 @@
-//! E10: tables are bounded. Commands that exceed a limit are refused.
+//! Tests that no table grows without bound (invariant E10 in `docs/architecture.md`). Commands that exceed a limit are
+//! refused.
 #![allow(clippy::wildcard_imports, reason = "commands and rows are used throughout these tests")]
 
 use bytes::Bytes;
@@ -98,7 +99,8 @@ fn bodies_and_runs_over_their_bounds_are_refused() {
     }
 }
 
-/// Builds a maximum-length run in which each blob changes a different row of placement group counts.
+/// Builds the worst case for the number of rows that a command writes. The run has the maximum number of blobs, and
+/// each blob is counted in a different `GroupCountsRow`.
 fn widest_run(first: u64) -> StagedRun {
     let mut staged = run(1, first, BLOBS_PER_RUN_MAX as u64, 10);
     for place in &mut staged.blobs {
@@ -116,8 +118,8 @@ fn one_command_can_replace_the_widest_run() {
     for number in 3..=full {
         shard.send(1, number, noop());
     }
-    // The next command replaces the run. It also raises the request floor, and so deletes all stored replies. An
-    // assertion in `apply` checks the limit on written rows.
+    // The next command replaces the run. It also says that the session needs no earlier reply (it raises the request
+    // floor), so the shard deletes all stored replies. An assertion in `apply` checks the limit on written rows.
     assert!(matches!(shard.send_with_floor(1, full + 1, full + 1, widest(10_000)), Reply::Published(_)));
     recount::everything(&shard);
 }

@@ -23,8 +23,8 @@ use proptest::prelude::*;
 use crate::support;
 use crate::support::cases;
 
-/// Generates valid object keys. Small alphabets make it likely that one key is a prefix of another. They include the
-/// lowest and highest allowed characters.
+/// Generates valid object keys. Small alphabets make it likely that one key is a prefix of another. The alphabets
+/// include the lowest and highest allowed characters.
 fn any_key() -> impl Strategy<Value = ObjectKey> {
     let text = prop_oneof!["[\u{1}-\u{3}a]{1,4}", "[^\u{0}]{1,12}", "[/a\u{ff}\u{10ffff}]{1,5}"];
     text.prop_filter_map("a key", |text| ObjectKey::parse(text).ok())

@@ -1,4 +1,4 @@
-//! Which versions a rule selects, and the queries that compare two buckets.
+//! Tests which versions a replication rule selects, and tests the queries that compare two buckets.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use cairn_catalog::keys::{KeyPosition, version_key};
@@ -117,7 +117,7 @@ fn every_field_that_clients_see_changes_the_fingerprint() {
         state.fingerprint()
     };
     assert_eq!(std::collections::BTreeSet::from(edits.map(fingerprint)).len(), edits.len());
-    // Two releases compare their fingerprints, so this value must never change.
+    // This value must never change, because regions that run different releases compare their fingerprints.
     assert_eq!(
         fingerprint(|state| state.facts = facts(3, "etag")),
         Digest128(0xa4c0_a1fe_6f04_e477_dac9_48ef_dd8d_dd41)
@@ -131,7 +131,8 @@ fn ask_digests(site: &Site, query: DigestVersions) -> Vec<RangeDigest> {
     }
 }
 
-/// Returns the digests of a source from `from` on.
+/// Cuts the versions that were written at this site (not the replicas) into ranges of `range_versions` versions,
+/// beginning at `from`. Returns a digest for each range. If `range_versions` is 0, there is only one range.
 fn chunks(site: &Site, from: VersionCursor, range_versions: u32) -> Vec<RangeDigest> {
     let ends = vec![VersionCursor::end()];
     ask_digests(site, DigestVersions { filter: all_own(), from, ends, range_versions, ..DigestVersions::default() })

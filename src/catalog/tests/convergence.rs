@@ -1,4 +1,5 @@
-//! Two buckets end with the same versions, in whatever order and however often their changes arrive.
+//! Tests that two replicated buckets end with the same versions, even if their changes arrive out of order or several
+//! times.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use cairn_catalog::command::*;
@@ -16,8 +17,9 @@ use proptest::test_runner::TestRunner;
 use crate::support::site::{Message, Site, acl, retention, tags};
 use crate::support::{cases, inline, put, recount};
 
-/// Versions of this key get locks. In the test with two writers they are never removed, because a lock on one side
-/// rightly keeps a version that the other side has removed.
+/// Only versions of this key get object locks. The test with two writers never removes these versions. The reason: if
+/// one site locks a version while the other site removes it, the buckets rightly stay different, and the test would
+/// fail.
 const LOCKED_KEY: &str = "locked";
 const KEYS: [&str; 3] = ["a", "b", LOCKED_KEY];
 
@@ -61,9 +63,9 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 struct World {
     sites: [Site; 2],
-    /// The messages to each site. They stay here, so they can arrive again.
+    /// The messages to each site. A delivered message stays in the list, so it can arrive again.
     inboxes: [Vec<Message>; 2],
-    /// Whether the second site writes too.
+    /// Whether clients write to both sites. If false, they write only to the first.
     is_two_way: bool,
 }
 
@@ -78,6 +80,7 @@ impl World {
     }
 
     fn take(&mut self, step: &Step) {
+        // With one-way replication, site 0 does all writing and site 1 does all receiving.
         let number = if self.is_two_way { step.site } else { usize::from(matches!(step.action, Action::Receive(_))) };
         let is_two_way = self.is_two_way;
         self.sites[step.site].shard.now += step.pause;
@@ -105,7 +108,7 @@ impl World {
         self.inboxes[1 - number].extend(changed.map(|name| site.export(&name)));
     }
 
-    /// Delivers every message, after both clocks have passed all retentions. `order` shuffles the messages.
+    /// Delivers every message, after all retentions have ended according to both clocks. `order` shuffles the messages.
     fn deliver_all(&mut self, order: &[Index]) {
         for (site, inbox) in self.sites.iter_mut().zip(&mut self.inboxes) {
             site.shard.now += 1_000;
@@ -138,7 +141,7 @@ impl World {
 }
 
 /// Receives a message while the clocks differ. If a retention has ended by the sender's clock but not by the
-/// receiver's, the message has to wait.
+/// receiver's, the site can refuse the message. `deliver_all` sends it again later.
 fn receive_early(site: &mut Site, message: &Message) {
     let compliance = |site: &Site| {
         let retention = site.row(&message.name)?.meta.lock?.retention?;

@@ -1,4 +1,4 @@
-//! Commands and queries read few rows, however many versions or appends a key has.
+//! Commands and queries read few rows, even if a key has many versions or appends.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use bytes::Bytes;
@@ -16,14 +16,14 @@ use cairn_types::{RegionNumber, RequestNumber, SessionId, UploadId, VersionOrder
 
 use crate::support::*;
 
-/// Returns the number of point reads, seeks and scanned rows of a query.
+/// Returns the cost of a query: (reads of single rows, scans, rows that the scans returned).
 fn cost(shard: &Shard, query: &Query) -> (usize, usize, usize) {
     let counting = Counting::new(&shard.state);
     answer(&counting, &shard.context, query).expect("readable");
     (counting.gets.get(), counting.seeks.get(), counting.rows.get())
 }
 
-/// Applies a command and returns its number of point reads and scans.
+/// Applies a command and returns its cost: (reads of single rows, scans).
 fn command_cost(shard: &mut Shard, number: u64, body: CommandBody) -> (usize, usize) {
     let command = Command { session: SessionId(1), number: RequestNumber(number), body, ..Default::default() };
     shard.index = shard.index.next();
@@ -39,12 +39,13 @@ fn command_cost(shard: &mut Shard, number: u64, body: CommandBody) -> (usize, us
 fn commands_of_the_hot_path_make_a_few_point_reads_and_never_scan() {
     let mut shard = Shard::with_bucket();
     let off = VersioningMode::Off;
-    // Reads three rows: the `SessionRow`, the bucket's `ShareRow` and the key's `HeadRow`.
+    // Reads three rows: the session's row, the bucket's *share* (its configuration number and usage in this shard), and
+    // the key's *head* (which points to the latest version).
     assert_eq!(command_cost(&mut shard, 2, publish(put("k", off, "e", inline("x")))), (3, 0));
     // Also reads the version that is replaced.
     assert_eq!(command_cost(&mut shard, 3, publish(put("k", off, "e", inline("y")))), (4, 0));
-    // The first PUT of a run also checks that the run is new, and reads the counts of its placement group. The second
-    // one also reads the run that it replaces.
+    // The next two PUTs have their bodies in runs. The first one also checks that the run is new, and reads the blob
+    // counts of the placement group. The second one also reads the run that it replaces.
     let staged = |first| Body::Run(run(1, first, 3, 10));
     assert_eq!(command_cost(&mut shard, 4, publish(put("k", off, "e", staged(1)))), (6, 0));
     assert_eq!(command_cost(&mut shard, 5, publish(put("k", off, "e", staged(4)))), (7, 0));
@@ -121,7 +122,8 @@ fn a_hundred_thousand_versions_of_one_key_cost_no_more_than_twenty() {
         let by_id = cost(&shard, &lookup("b", LookupTarget::Ordered(at(1)), BodyRange::default()));
         let write = command_cost(&mut shard, 2, publish(put("b", on, "e", inline("x"))));
         let mark = command_cost(&mut shard, 3, delete("b", on, VersionSelector::default()));
-        // The latest version is a delete marker now. Removing it finds the next older version with one seek.
+        // The latest version is a delete marker now. When it is removed, the shard finds the next older version with
+        // one scan.
         let seen = shard.ask(lookup("b", LookupTarget::default(), BodyRange::default()));
         let Answer::Version(found) = seen else { panic!("{seen:?}") };
         let unmark = command_cost(&mut shard, 4, delete("b", on, VersionSelector::Ordered(found.version.order)));

@@ -1,4 +1,5 @@
-//! E9: a reader of a feed gets every change, or learns that it has a gap.
+//! Tests that a reader of a feed gets every change, or learns that it has a *gap*: the feed dropped changes before the
+//! reader had read them. This is invariant E9 in `docs/architecture.md`.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,6 +91,16 @@ impl Feed {
     fn note(&mut self, name: &str, gap: u64, note: ComparisonNote) -> Reply {
         let note = NoteComparison { bucket: BUCKET, reader: id(name), gap, note, ..NoteComparison::default() };
         self.send(CommandBody::NoteComparison(note))
+    }
+
+    /// Sends `ForgetRemoval` twice, because the first command only marks the row. Returns whether the row is gone.
+    fn forget(&mut self, text: &str, order: VersionOrder) -> bool {
+        let forget = ForgetRemoval { scope: scope(text), order, ..ForgetRemoval::default() };
+        for _ in 0..2 {
+            self.0.now += REMOVAL_KEPT_MS;
+            self.send(CommandBody::ForgetRemoval(Box::new(forget.clone())));
+        }
+        self.0.usage().removals == 0
     }
 
     fn state(&self) -> FeedState {
@@ -277,23 +288,44 @@ fn a_later_reader_learns_of_a_removal_row_that_was_forgotten_while_the_feed_was_
     assert_eq!(feed.reader("west").removal_rows_since, UnixMillis(order.time + 1));
 }
 
+/// Writes a version, removes the reader "west", and then removes the version. Only the reader "north" is left, and it
+/// has `gap`. Returns the feed and the order of the removed version.
+fn removed_after_its_rule(gap: Option<GapCause>) -> (Feed, VersionOrder) {
+    let mut feed = Feed::with_readers(&["west"]);
+    feed.add(AddReader { gap, ..adding("north") });
+    let order = feed.put("k");
+    feed.remove("west", 2);
+    feed.send(delete("k", VersioningMode::Enabled, VersionSelector::Ordered(order)));
+    (feed, order)
+}
+
 #[test]
-fn a_forgotten_removal_row_is_noted_although_a_reader_stays_unless_that_reader_has_a_gap() {
-    for gap in [None, Some(GapCause::Backfill)] {
-        let mut feed = Feed::with_readers(&["west"]);
-        feed.add(AddReader { gap, ..adding("east") });
-        let order = feed.put("k");
-        feed.remove("west", 2);
-        feed.send(delete("k", VersioningMode::Enabled, VersionSelector::Ordered(order)));
-        let forget = ForgetRemoval { scope: scope("k"), order, ..ForgetRemoval::default() };
-        for _ in 0..2 {
-            assert_eq!(feed.state().removal_rows_since, UnixMillis(0));
-            feed.0.now += REMOVAL_KEPT_MS;
-            feed.send(CommandBody::ForgetRemoval(Box::new(forget.clone())));
-        }
+fn a_forgotten_removal_row_is_noted_although_another_reader_has_a_gap() {
+    for gap in [None, Some(GapCause::Cut), Some(GapCause::Overflow), Some(GapCause::Resync)] {
+        let (mut feed, order) = removed_after_its_rule(gap);
+        assert!(feed.forget("k", order), "{gap:?}");
         feed.add(adding("west"));
-        let since = if gap.is_some() { 0 } else { order.time + 1 };
-        assert_eq!(feed.reader("west").removal_rows_since, UnixMillis(since));
+        assert_eq!(feed.reader("west").removal_rows_since, UnixMillis(order.time + 1), "{gap:?}");
+    }
+}
+
+#[test]
+fn a_removal_row_stays_while_a_reader_may_have_to_fetch_versions_back() {
+    for cause in [GapCause::Backfill, GapCause::Recovery] {
+        let (mut feed, order) = removed_after_its_rule(Some(cause));
+        assert!(!feed.forget("k", order), "the row is gone during the gap: {cause:?}");
+
+        let found = |must_fetch_back| ComparisonNote::Found(Findings { must_fetch_back, ..Findings::default() });
+        let mended = Mended { config_version: ConfigVersion(2), marks: RecoveryMarks::default(), equal: false };
+        let gap = feed.reader("north").row.gap_id();
+        feed.note("north", gap, found(true));
+        assert_eq!(feed.note("north", gap, ComparisonNote::Mended(mended)), Reply::Done);
+        assert!(!feed.forget("k", order), "the row is gone before the last version is fetched back");
+        assert_eq!(feed.state().removal_rows_since, UnixMillis(0));
+
+        feed.note("north", 0, found(false));
+        assert!(feed.forget("k", order));
+        assert_eq!(feed.state().removal_rows_since, UnixMillis(order.time + 1));
     }
 }
 
@@ -436,7 +468,7 @@ fn a_bucket_has_a_limited_number_of_readers() {
 
 const NAMES: [&str; 3] = ["west", "north", "south"];
 
-/// A step of a random history. Numbers that stand for readers are indexes into `NAMES`.
+/// A step of a random test run. Each `usize` names a reader by its index in `NAMES`.
 #[derive(Clone, Debug)]
 enum Step {
     Put(u8),
@@ -449,7 +481,7 @@ enum Step {
         max: u32,
     },
     CatchUp(usize),
-    /// Cuts this many rows.
+    /// Drops this many of the feed's oldest rows, even if they are unread.
     Cut(u64),
     /// The reader closes its gap.
     Compare(usize),
@@ -467,10 +499,10 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// For each reader, the changes that it has not got yet: their times by their sequence numbers.
+/// For each reader, the changes that it has not read yet. The inner map gives the time for each sequence number.
 type Owed = BTreeMap<&'static str, BTreeMap<u64, UnixMillis>>;
 
-/// Plays a history. Returns an error if a reader can no longer get a change, and has no gap that includes the change.
+/// Runs the steps. Returns an error if the feed dropped an unread change without recording it in the reader's gap.
 fn play(steps: &[Step]) -> Result<(), String> {
     let mut feed = Feed::with_readers(&NAMES[..1]);
     let mut owed = Owed::from([(NAMES[0], BTreeMap::new())]);

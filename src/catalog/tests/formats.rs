@@ -1,8 +1,9 @@
-//! Checks E11: under a given format, every release writes the same bytes.
+//! Checks that every release writes the same bytes under a given format number (invariant E11 in
+//! `docs/architecture.md`). The *stand-in* is a test build that acts as the next release.
 //!
 //! `tests/golden/format-N` holds encoded commands. After each command comes a digest of its reply and of all writes so
 //! far. The commands are taken from the scripts in `testscripts`, but are stored as bytes, so that the file stays valid
-//! when the scripts change. `CAIRN_REWRITE_GOLDEN=1` writes only the files of formats that were never released.
+//! when the scripts change. `CAIRN_REWRITE_GOLDEN=1` rewrites a file only if its format was never released.
 #![allow(clippy::disallowed_methods, reason = "reads files of the repository; nothing is simulated here")]
 #![cfg(debug_assertions)]
 
@@ -32,7 +33,8 @@ fn stand_in_command() -> Command {
     internal(CommandBody::StandIn)
 }
 
-/// Returns the lines of a new golden file, without digests. A line `root NAME` or `data NAME` begins an empty shard.
+/// Returns the lines of a new golden file, without digests. After a line `root NAME` or `data NAME`, the commands go to
+/// a new, empty root shard or data shard.
 fn lines_from_scripts(format: FormatNumber) -> String {
     let mut lines = Vec::new();
     for path in scripts() {
@@ -50,7 +52,7 @@ fn lines_from_scripts(format: FormatNumber) -> String {
     lines.join("\n")
 }
 
-/// Returns the command in a line; `None` if the line begins a shard.
+/// Returns the command in a line; `None` for a line `root NAME` or `data NAME`.
 fn command_in(line: &str) -> Option<Command> {
     let digits = line.split(' ').next().filter(|word| !["root", "data"].contains(word))?;
     let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal digits");
@@ -103,7 +105,7 @@ fn assert_has_every_command(golden: &str) {
     let present: BTreeSet<u32> = golden.lines().filter_map(command_in).filter_map(tag_of).collect();
     let source = std::fs::read_to_string("command/body.rs").expect("the list of commands");
     let declared = source.lines().filter_map(|line| line.trim().split_once(" => ")?.0.parse().ok()).collect();
-    assert_eq!(present, declared, "every command needs a script, and then CAIRN_REWRITE_GOLDEN=1");
+    assert_eq!(present, declared, "use every command in a script, then run with CAIRN_REWRITE_GOLDEN=1");
 }
 
 #[test]

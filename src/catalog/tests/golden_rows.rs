@@ -594,7 +594,8 @@ fn readers(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
         failed: 16,
         ..ReaderRow::default()
     };
-    // The id is stored, so the way in which it is computed must never change. The same holds for a key's lane.
+    // Stored rows depend on the results of `ReaderId::of` and `lane_of`, so these functions must never change. To get a
+    // result of `lane_of` into the golden file, the `SetAsideRow` below uses it as its sequence number.
     let id = ReaderId::of(&other_bucket());
     golden.row("reader", reader_key(ShardId(3), bucket, id), row);
     let row = SetAsideRow {

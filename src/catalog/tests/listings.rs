@@ -32,7 +32,8 @@ fn versions(shard: &Shard, list: PagedList) -> VersionPage {
     }
 }
 
-/// Returns a shard with a head row for each key. The rows are written directly, because commands would take too long.
+/// Returns a shard with a `HeadRow` (the row that object listings read) for each key. The rows are written directly,
+/// because commands would take too long.
 fn with_heads(keys: impl IntoIterator<Item = String>) -> Shard {
     let mut shard = Shard::with_bucket();
     let row = HeadRow {
@@ -47,7 +48,7 @@ fn with_heads(keys: impl IntoIterator<Item = String>) -> Shard {
     shard
 }
 
-/// Returns the number of point reads, seeks and scanned rows of a query.
+/// Returns the cost of a query: (reads of single rows, scans, rows that the scans returned).
 fn cost(shard: &Shard, query: &Query) -> (usize, usize, usize) {
     let counting = Counting::new(&shard.state);
     answer(&counting, &shard.context, query).expect("readable");
@@ -212,9 +213,9 @@ fn a_version_listing_goes_on_after_the_null_version() {
         page.entries.iter().map(|entry| (entry.facts.etag.text.clone(), entry.latest)).collect::<Vec<_>>()
     };
     assert_eq!(after("k"), [("e1".to_owned(), false), ("e4".to_owned(), true)]);
-    // The listing resumes after the null version of `l`. But `l` has no null version, as if a client had just deleted
-    // that version. The listing restarts at the key's newest version, so that a client that deletes page by page sees
-    // every version.
+    // The query asks to resume after the null version (the one with the id `null`) of the key `l`. That version does
+    // not exist, as if a client had just deleted it. The listing then restarts at the key's newest version. So a
+    // client sees every version, even if it deletes each page before it asks for the next one.
     assert_eq!(after("l"), [("e4".to_owned(), true)]);
     assert_eq!(after("j"), after("").as_slice());
     assert_eq!(after("").len(), 4);

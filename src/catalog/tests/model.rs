@@ -99,7 +99,7 @@ fn bugs_that_are_planted_in_the_catalog_are_found() {
     let bugs = [Bug::LockIgnored, Bug::OrderByClock, Bug::MarkerLost, Bug::SecondHolder, Bug::SwappedIntoGarbage];
     for bug in bugs {
         let _planted = Planted::on_this_thread(bug);
-        // The first failing case is enough, so it is not shrunk.
+        // Any failing case is enough, so proptest need not search for a smaller one.
         let config = ProptestConfig { max_shrink_iters: 0, failure_persistence: None, ..cases(256) };
         let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
         let found = runner.run(&prop::collection::vec(op(), 1..60), |ops| {

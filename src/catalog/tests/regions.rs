@@ -1,4 +1,5 @@
-//! The roster of replicators and the region documents. The scripts show the ordinary cases.
+//! Tests edge cases of the roster (the root shard's list of running replicators) and of region documents. The scripts
+//! in `testscripts/` cover the ordinary cases.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use cairn_catalog::command::*;
@@ -8,7 +9,7 @@ use cairn_catalog::reply::{Refusal, Reply};
 
 use crate::support::*;
 
-/// Reports a replicator, and returns the roster's epoch and members.
+/// Tells the shard that the replicator `id` is running. Returns the roster's epoch and members.
 fn report(root: &mut Shard, id: u64) -> (u64, Vec<u64>) {
     match root.internal(CommandBody::ReportReplicator(ReportReplicator { id, leaving: false })) {
         Reply::Replicators(roster) => (roster.epoch, roster.members.iter().map(|member| member.id).collect()),

@@ -1,7 +1,7 @@
 //! Runs the golden scripts. A file `testscripts/<topic>/<case>` has commands and queries, then `---`, then every
 //! expected write and reply.
 //!
-//! `CAIRN_REWRITE_SCRIPTS=1` writes the actual results into the files. Read them before you commit them.
+//! `CAIRN_REWRITE_SCRIPTS=1` writes the actual results into the files. Read the diff before you commit it.
 #![allow(clippy::disallowed_methods, reason = "reads files of the repository; nothing is simulated here")]
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 

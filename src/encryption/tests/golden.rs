@@ -58,5 +58,5 @@ fn the_format_of_encrypted_checksums_never_changes() {
     assert_eq!(hex::encode(checksums.seal([9; 12], b"checksums")), golden);
     assert_eq!(checksums.open(&stored(golden)).map(|opened| opened.to_vec()), Ok(b"checksums".to_vec()));
     let of_the_whole = key(42, Layers::One).checksums(PartSalt::Whole);
-    assert_eq!(of_the_whole.open(&stored(golden)).err(), Some(Damaged), "another body's checksums");
+    assert_eq!(of_the_whole.open(&stored(golden)).err(), Some(Damaged), "the key of another body fails");
 }

@@ -5,8 +5,8 @@ use cairn_types::{FragmentIndex, Geometry};
 use super::{bytes, geometry};
 use crate::reed_solomon::codec;
 
-/// An odd length, between one and two SIMD register widths. This exercises both the SIMD kernels and the scalar code
-/// for the leftover bytes.
+/// An odd length: longer than one SIMD register, shorter than two. So the tests run both the SIMD kernels and the
+/// plain code that handles the leftover bytes.
 const CELL: usize = 37;
 
 fn stripe(geometry: Geometry) -> Vec<Vec<u8>> {

@@ -9,7 +9,8 @@ use crate::limits::{BLOB_BYTES_MAX, CELL_BYTES};
 const CELL: u64 = CELL_BYTES as u64;
 const SHAPES: [(u8, u8); 8] = [(1, 0), (1, 1), (1, 2), (2, 2), (3, 2), (4, 2), (8, 4), (32, 0)];
 
-/// Returns blob lengths at, just below and just above every boundary.
+/// Returns blob lengths that are edge cases: the minimum, the maximum, and the boundaries of cells and stripes. For
+/// each such length `n`, also returns `n - 1` and `n + 1` if they are valid.
 fn edge_lengths(data: u8) -> Vec<u64> {
     let stripe = u64::from(data) * CELL;
     let edges =

@@ -44,6 +44,7 @@ fn invert(mut matrix: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     for column in 0..size {
         let pivot = (column..size).find(|row| matrix[*row][column] != 0).expect("can be inverted");
         matrix.swap(column, pivot);
+        // In GF(2⁸), x²⁵⁵ = 1 for every x except 0. So x²⁵⁴ is the inverse of x.
         let inverse = power(matrix[column][column], 254);
         matrix[column].iter_mut().for_each(|value| *value = mul(*value, inverse));
         let head = matrix[column].clone();

@@ -46,7 +46,7 @@ fn place(file: u64, number: u64) -> RecordPlace {
     }
 }
 
-/// Records as a disk would have written them, and the result that is expected at the end.
+/// The records that a disk would have written, and the result that is expected at the end.
 #[derive(Default)]
 struct History {
     segments: BTreeMap<u64, Vec<Change>>,

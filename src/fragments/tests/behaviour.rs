@@ -336,7 +336,7 @@ fn a_disk_with_unreadable_sectors_opens_without_the_fragments_in_them() {
         assert!(recovered.damage.contains(&Damage::FileHeader(FileId(1))), "{:?}", recovered.damage);
         let names: Vec<_> = (1..=6).map(|sequence| fragment_id(1, sequence)).collect();
         assert_eq!(store.contains(&names).await.expect("looks"), [false, false, true, true, true, false]);
-        store.put(fragment(blob(1, 6), 70_000)).await.expect("written anew");
+        store.put(fragment(blob(1, 6), 70_000)).await.expect("written again");
         assert_reads(&store, &fragment(blob(1, 6), 70_000)).await;
     });
 }
@@ -431,7 +431,7 @@ fn scrub_names_a_rotten_fragment_and_compaction_keeps_it() {
             [false, true, false],
             "a damaged fragment counts as missing"
         );
-        let cells = store.get_cells(fragment_id(1, 2), StripeNumber(0), 2).await.expect("reads, unverified");
+        let cells = store.get_cells(fragment_id(1, 2), StripeNumber(0), 2).await.expect("does not verify");
         assert!(cells.payload != fragment(blob(1, 2), 70_000).payload.concat());
         // After the damaged fragment is deleted, the segment can be freed.
         store.delete(&[fragment_id(1, 2)]).await.expect("durable");

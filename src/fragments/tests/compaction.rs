@@ -88,7 +88,7 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
     sim(1, || async {
         let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
         let store = open(&disk, &kv).await;
-        // The first segment begins with the fragment of blob 1. The sector that is broken below lies in that fragment.
+        // The first segment begins with the fragment of blob 1. The test will break a sector of that fragment.
         store.put(fragment(blob(1, 1), 60_000)).await.expect("stored");
         store.put(fragment(blob(1, 2), 60_000)).await.expect("stored");
         store.put(fragment(blob(1, 3), 40_000)).await.expect("stored");
@@ -119,7 +119,7 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
         // After the unreadable fragment is deleted, the segment can be freed.
         store.delete(&[fragment_id(1, 1)]).await.expect("durable");
         assert_eq!(store.compaction_candidates().await.first(), Some(&FileId(1)));
-        store.compact(FileId(1), &clock()).await.expect("nothing in it counts");
+        store.compact(FileId(1), &clock()).await.expect("no live record is left");
         assert!(store.segments().iter().all(|segment| segment.segment != FileId(1)));
     });
 }

@@ -1,4 +1,4 @@
-//! Tests of the public interface. They are built as one program, because linking each further test program takes time.
+//! Tests of the public interface. They are built as one program, because each extra program would take time to link.
 
 mod behaviour;
 mod compaction;

@@ -1,8 +1,9 @@
-//! Crashes a store at every disk operation. Each crash is repeated several times. Each time, another subset of the
-//! unsynced disk writes survives, and so does a random prefix of the unflushed index writes.
+//! Crashes a store at every disk operation. Each crash is repeated several times. Each time, a different subset of the
+//! unsynced disk writes survives. The index keeps the first few of its unflushed writes; their number is random.
 //!
-//! S1: acknowledged fragments exist, and all others are either absent or complete. S2: the index after a crash equals
-//! an index rebuilt from the segments. S3: recovery can be repeated after a crash interrupts it.
+//! The tests check three invariants of `docs/architecture.md`. S1: acknowledged fragments exist, and all others are
+//! either absent or complete. S2: the index after a crash equals an index rebuilt from the segments. S3: recovery can
+//! be repeated after a crash interrupts it.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -15,7 +16,7 @@ use cairn_types::{BlobId, FragmentId, GroupId, SessionId};
 
 use crate::support::{assert_reads, blob, clock, fragment, index, open, sim, try_open};
 
-/// Up to this number of unsynced writes, every subset of them is tried.
+/// If there are at most this many unsynced writes, the test tries every subset of them.
 const SUBSETS_EXACT_MAX: usize = 10;
 /// Number of random subsets that are tried if there are more unsynced writes.
 const SUBSETS_SAMPLED: u64 = 64;
@@ -24,19 +25,19 @@ const SUBSETS_SAMPLED: u64 = 64;
 enum Op {
     /// Stores one fragment, given by its blob number and its payload length.
     Put(u64, u64),
-    /// Several puts at once, which share one flush.
+    /// Several puts at once, which share one write and one sync.
     PutAll(Vec<(u64, u64)>),
     Delete(Vec<u64>),
-    /// Compacts the oldest sealed segment, however much of it is live.
+    /// Compacts the oldest finished segment, even if all its records are still needed.
     Compact,
-    /// Compacts the oldest sealed segment while these blobs are deleted.
+    /// Deletes these blobs and compacts the oldest finished segment at the same time.
     CompactAndDelete(Vec<u64>),
-    /// Raises the swept floor: the disk then refuses new fragments of blobs with lower numbers.
+    /// Raises the *swept floor*, the lowest blob number for which the disk accepts new fragments.
     Floor(u64),
     FlushIndex,
 }
 
-/// The state that is allowed after a crash.
+/// Says which states of the store are correct after a crash.
 #[derive(Default)]
 struct Model {
     /// Payload length and expected presence of each blob.
@@ -81,7 +82,7 @@ async fn step(store: &FragmentStore, kv: &SimKv, op: &Op, model: &mut Model) -> 
             let (mut compact, mut delete) = (pin!(compact(store)), pin!(delete(store, sequences, model)));
             let (mut compacted, mut deleted) = (None, None);
             poll_fn(|context| {
-                // Poll the delete first, so that its tombstones are written before compaction's copies.
+                // Poll the delete first, so that its records (tombstones) are written before compaction's copies.
                 poll_into(&mut deleted, delete.as_mut(), context);
                 poll_into(&mut compacted, compact.as_mut(), context);
                 if compacted.is_some() && deleted.is_some() { Poll::Ready(()) } else { Poll::Pending }
@@ -153,7 +154,7 @@ async fn put_all(store: &FragmentStore, puts: &[(u64, u64)], model: &mut Model) 
         model.blobs.insert(*sequence, (*bytes, Presence::Unknown));
         pending.push((*sequence, Box::pin(store.put(fragment(id(*sequence), *bytes)))));
     }
-    // Poll each put once before awaiting any, so that they share one flush.
+    // Poll each put once before awaiting any, so that they share one write and one sync.
     for (_, put) in &mut pending {
         let mut put = std::pin::pin!(put);
         std::future::poll_fn(|context| {
@@ -197,7 +198,7 @@ async fn check(store: &FragmentStore, model: &Model) {
     for found in &shown.fragments {
         let sequence = found.id.blob.sequence.0;
         listed.push(sequence);
-        let (bytes, presence) = model.blobs.get(&sequence).expect("only what was put is listed");
+        let (bytes, presence) = model.blobs.get(&sequence).expect("every listed fragment was stored by the test");
         assert_ne!(*presence, Presence::Gone, "blob {sequence} was deleted");
         assert_reads(store, &fragment(id(sequence), *bytes)).await;
     }
@@ -257,7 +258,7 @@ async fn crash_everywhere(script: &[Op], seed: u64) -> u64 {
     let mut random = Random::new(seed);
     let (whole, kv) = (SimDisk::new("disk", seed), SimKv::new());
     let model = play(&whole, &kv, script).await;
-    assert!(model.blobs.values().all(|(_, presence)| *presence != Presence::Unknown), "the script runs through");
+    assert!(model.blobs.values().all(|(_, presence)| *presence != Presence::Unknown), "the script runs to its end");
     let mut crashes = 0;
     for step in 1..=whole.steps() {
         let (disk, kv) = (SimDisk::new("disk", seed), SimKv::new());

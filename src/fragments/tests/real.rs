@@ -84,8 +84,9 @@ fn a_real_directory_keeps_its_identity() {
     });
 }
 
-/// Overwrites the data blocks of the index in `root` but not the footers, so that the engine still opens.
-#[allow(clippy::disallowed_methods, reason = "damages files behind the back of their engine")]
+/// Damages the index in `root` by overwriting the start of each RocksDB table file. The footers stay intact, so RocksDB
+/// still opens.
+#[allow(clippy::disallowed_methods, reason = "damages the files directly, without the engine")]
 fn damage_index(root: &std::path::Path) {
     for entry in std::fs::read_dir(root.join("index")).expect("a folder") {
         let path = entry.expect("an entry").path();

@@ -1,10 +1,10 @@
-//! The values that policy conditions test, such as the source address or the new tags.
+//! The values that a policy's conditions can test, such as the source address or the new tags.
 //!
 //! A value is computed only when a policy asks for it, because most requests never evaluate a condition.
 
 use std::cell::{Cell, OnceCell};
 
-use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
+use cairn_policy::{Action, ConditionKey, Fact, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
 use cairn_s3::address::{CopySource, Namespace};
 use cairn_s3::auth::AuthScheme;
@@ -17,26 +17,38 @@ use crate::request::RequestFacts;
 
 const DAY_MS: u64 = 86_400_000;
 
-/// Everything that policy conditions can test in one access check: facts about the request, the caller, and the bucket
-/// or object.
-pub(super) struct Context<'a> {
+const LISTINGS: [Action; 4] =
+    [Action::ListBucket, Action::ListBucketVersions, Action::ListBucketMultipartUploads, Action::ListAllMyBuckets];
+const ACL_CHANGES: [Action; 3] = [Action::PutBucketAcl, Action::PutObjectAcl, Action::PutObjectVersionAcl];
+
+/// Headers that have an effect only on a new object or bucket.
+const CREATION_HEADERS: [&str; 4] =
+    ["x-amz-metadata-directive", "x-amz-object-ownership", "x-amz-storage-class", "x-amz-website-redirect-location"];
+
+/// Everything that a policy's conditions can test in one access check: facts about the request, the caller, and the
+/// bucket or object.
+pub(super) struct ConditionValues<'a> {
+    /// The action that the decision is about.
+    pub(super) action: Action,
+    /// Whether the action is part of creating an object or a bucket, such as `s3:PutObjectAcl` for a PUT with an ACL.
+    pub(super) is_creation: bool,
     pub(super) request: &'a RequestFacts,
     pub(super) user_tags: &'a [(String, String)],
     /// The caller's namespace. It applies to a copy source without a namespace.
-    pub(super) own_namespace: Namespace,
+    pub(super) caller_namespace: Namespace,
     /// The caller's account, used to resolve a KMS key name that is not an ARN. `None` for anonymous callers.
-    pub(super) own_account: Option<AccountId>,
+    pub(super) caller_account: Option<AccountId>,
     /// The region of the cluster, which is part of the ARN of each KMS key.
     pub(super) region: &'a str,
     /// The namespace of the bucket that the decision is about.
     pub(super) namespace: &'a str,
     pub(super) version: Option<VersionId>,
-    /// Whether a policy has asked for `version`. If not, another version id would have given the same decision.
-    pub(super) was_version_read: Cell<bool>,
+    /// Becomes true when a policy condition tests `version`.
+    pub(super) was_version_tested: Cell<bool>,
     /// Overrides the condition key `s3:prefix`. For example, a GET of a missing object checks whether the caller may
     /// list that key, and passes the key as the prefix.
     pub(super) prefix: Option<&'a str>,
-    /// The present tags of the object, if it was read.
+    /// The stored tags of the object, if it was read.
     pub(super) object_tags: &'a [(String, String)],
     /// The tags that the request sets. They are parsed only once, because a policy may ask for hundreds of tags by
     /// name.
@@ -44,7 +56,7 @@ pub(super) struct Context<'a> {
 }
 
 impl RequestFacts {
-    /// Returns a header as the operation reads it: for a posted form, from the form's fields.
+    /// Returns a header as policy conditions see it: with the overrides applied (see `ConditionOverrides`).
     fn header(&self, name: &'static str) -> Option<String> {
         if self.overrides.ignored_headers.iter().any(|start| name.starts_with(start)) {
             return None;
@@ -96,28 +108,48 @@ impl RequestFacts {
     }
 
     /// Returns the value of `x-amz-content-sha256` that was signed. For a presigned URL without this header, the value
-    /// is `UNSIGNED-PAYLOAD`.
+    /// is `UNSIGNED-PAYLOAD`. For an unsigned request, returns the header as it was sent.
     fn content_sha256(&self) -> Option<String> {
         let signed = self.signature.map(|signature| signature.payload.to_text());
         signed.or_else(|| self.header("x-amz-content-sha256"))
     }
 }
 
-impl Context<'_> {
-    /// Returns the copy source as `bucket/key`, however the request spells it. The prefix `namespace:` is added only if
-    /// the source's namespace differs from the namespace of the target bucket.
-    fn copy_source(&self) -> Option<String> {
-        let source = CopySource::parse(self.request.header("x-amz-copy-source")?.as_bytes()).ok()?;
-        let namespace = source.namespace.as_ref().unwrap_or(&self.own_namespace);
-        let before = if namespace.as_str() == self.namespace { String::new() } else { format!("{namespace}:") };
-        Some(format!("{before}{}/{}", source.bucket.as_str(), source.key))
+impl ConditionValues<'_> {
+    /// Returns whether a condition can see `fact`.
+    ///
+    /// A client can add parameters and headers that its operation ignores. Such a value must not satisfy a condition.
+    /// For example, `?prefix=home/ann/` on a GET of Bob's object must not match `s3:prefix`. The headers for copy
+    /// sources, locks and encryption need no rule here, because an operation either reads or refuses them.
+    fn can_see(&self, fact: Fact) -> bool {
+        match fact {
+            Fact::Prefix | Fact::Delimiter => LISTINGS.contains(&self.action),
+            Fact::MaxKeys => matches!(self.action, Action::ListBucket | Action::ListBucketVersions),
+            Fact::RequestObjectTag | Fact::RequestObjectTagKeys => {
+                self.is_creation || self.request.overrides.tags.is_some()
+            }
+            Fact::Header(name) if name == "x-amz-acl" || name.starts_with("x-amz-grant-") => {
+                self.is_creation || ACL_CHANGES.contains(&self.action)
+            }
+            Fact::Header(name) if CREATION_HEADERS.contains(&name) => self.is_creation,
+            _ => true,
+        }
     }
 
-    /// Returns the ARN of a KMS key, however the request names the key. Text that names no valid key is returned as it
-    /// is; the request is refused later.
+    /// Returns the copy source in the standard form `bucket/key`. The prefix `namespace:` is added only if the source's
+    /// namespace differs from the namespace of the target bucket.
+    fn copy_source(&self) -> Option<String> {
+        let source = CopySource::parse(self.request.header("x-amz-copy-source")?.as_bytes()).ok()?;
+        let namespace = source.namespace.as_ref().unwrap_or(&self.caller_namespace);
+        let prefix = if namespace.as_str() == self.namespace { String::new() } else { format!("{namespace}:") };
+        Some(format!("{prefix}{}/{}", source.bucket.as_str(), source.key))
+    }
+
+    /// Returns the ARN of the request's KMS key, even if the request uses another form, such as an alias. An invalid
+    /// key name is returned unchanged; the request is refused later.
     fn kms_key(&self) -> Option<String> {
         let text = self.request.header("x-amz-server-side-encryption-aws-kms-key-id")?;
-        let key = self.own_account.and_then(|account| KeyId::of_request(&text, account));
+        let key = self.caller_account.and_then(|account| KeyId::of_request(&text, account));
         Some(key.map_or(text, |key| key.arn(self.region)))
     }
 
@@ -131,9 +163,13 @@ impl Context<'_> {
     }
 }
 
-impl RequestContext for Context<'_> {
+impl RequestContext for ConditionValues<'_> {
     fn values(&self, key: &ConditionKey) -> Values<'_> {
-        let (request, tag) = (self.request, key.tag().unwrap_or_default());
+        if !self.can_see(key.fact()) {
+            return Values::Absent;
+        }
+        let request = self.request;
+        let tag = key.tag().unwrap_or_default();
         match key.fact() {
             Fact::PrincipalTag => Values::of(value_of(self.user_tags, tag)),
             Fact::ExistingObjectTag => Values::of(value_of(self.object_tags, tag)),
@@ -153,7 +189,7 @@ impl RequestContext for Context<'_> {
                 Values::of(count.map(Value::Number))
             }
             Fact::VersionId => {
-                self.was_version_read.set(true);
+                self.was_version_tested.set(true);
                 Values::of(self.version.map(|version| version.to_string()))
             }
             Fact::SignatureVersion => Values::of(request.signature_version()),

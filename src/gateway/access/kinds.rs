@@ -1,16 +1,16 @@
 //! The kinds of access that an operation can need, and how each kind is decided.
 
 use cairn_policy::{AccessedResource, Action};
+use cairn_s3::operation::{ObjectRead, ResponseOverrides};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketName};
 
-use super::admitted::AdmittedReply;
-use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, ObjectCheck};
-use super::other_buckets::require_of_new_bucket;
-use super::right::{Right, ServedIn};
+use super::authorised_bucket::{AdmittedReply, AuthorisedBucket, BucketRequirements, WhenFound};
+use super::other_buckets::require_on_new_bucket;
+use super::right::{READ, Right, ServedIn};
 use super::ruling::require_on_resource;
 use crate::buckets::{Freshness, QualifiedName};
-use crate::request::{Answer, Exchange, Reply};
+use crate::request::{Answer, Caller, Exchange, Reply};
 
 /// The access that an operation needs.
 pub(crate) trait Access: Clone + Send + Sync {
@@ -32,10 +32,10 @@ pub(crate) trait Access: Clone + Send + Sync {
 
 /// Rights on a bucket or on objects in it. All of them are decided before the operation is served.
 #[derive(Clone)]
-pub(crate) struct DecidedFirst {
+pub(crate) struct DecidedBeforeServing {
     pub(crate) bucket: BucketName,
-    /// The rights, in the order in which they are decided. An operation checks a right itself if the right depends on
-    /// data that is read later, such as the keys in the body of `DeleteObjects`.
+    /// The rights that are known from the request's URL and headers, in the order in which they are checked. An
+    /// operation can check more rights later. For example, `DeleteObjects` checks one for each key in its body.
     pub(crate) rights: Vec<Right>,
     pub(crate) served_in: ServedIn,
     /// `Cached` is enough for an operation that always calls a shard, because the shard refuses an outdated
@@ -43,7 +43,7 @@ pub(crate) struct DecidedFirst {
     pub(crate) freshness: Freshness,
 }
 
-impl Access for DecidedFirst {
+impl Access for DecidedBeforeServing {
     type Granted = AuthorisedBucket;
     type Reply<T> = Reply<T>;
 
@@ -53,9 +53,8 @@ impl Access for DecidedFirst {
         expected_owner: Option<AccountId>,
     ) -> impl Future<Output = Result<AuthorisedBucket, S3Error>> + Send {
         let Self { bucket, rights, served_in, freshness } = self;
-        let (name, object_check) = (qualify(exchange, bucket), ObjectCheck::BEFORE_SERVING);
-        let requirements = BucketRequirements { name, rights, served_in, object_check, expected_owner, freshness };
-        AuthorisedBucket::find(exchange, requirements)
+        let name = qualify(exchange, bucket);
+        AuthorisedBucket::find(exchange, BucketRequirements { name, rights, served_in, expected_owner, freshness })
     }
 
     fn is_charged(bucket: &AuthorisedBucket) -> bool {
@@ -63,8 +62,8 @@ impl Access for DecidedFirst {
     }
 }
 
-/// Rights on a version that the operation reads itself. The decision is postponed until
-/// [`AuthorisedBucket::find_object`] has found the version, so it is about exactly the version that is served.
+/// Rights on a version that the operation itself looks up. They are decided only when
+/// [`AuthorisedBucket::find_object`] has found the version. So the decision covers exactly the version that is served.
 #[derive(Clone)]
 pub(crate) struct DecidedWhenFound {
     pub(crate) bucket: BucketName,
@@ -78,26 +77,61 @@ impl DecidedWhenFound {
 }
 
 impl Access for DecidedWhenFound {
-    type Granted = AuthorisedBucket;
+    type Granted = AuthorisedBucket<WhenFound>;
     type Reply<T> = AdmittedReply<T>;
 
     fn authorise(
         self,
         exchange: &Exchange,
         expected_owner: Option<AccountId>,
-    ) -> impl Future<Output = Result<AuthorisedBucket, S3Error>> + Send {
+    ) -> impl Future<Output = Result<AuthorisedBucket<WhenFound>, S3Error>> + Send {
         let requirements = BucketRequirements {
             name: qualify(exchange, self.bucket),
             rights: self.rights,
             served_in: self.served_in,
-            object_check: ObjectCheck::WHEN_FOUND,
             expected_owner,
             freshness: Self::FRESHNESS,
         };
         AuthorisedBucket::find(exchange, requirements)
     }
 
-    fn is_charged(bucket: &AuthorisedBucket) -> bool {
+    fn is_charged(bucket: &AuthorisedBucket<WhenFound>) -> bool {
+        bucket.is_charged()
+    }
+}
+
+/// The right to read a version. A request that overrides headers of its answer, for example with
+/// `response-content-type`, must also be signed.
+#[derive(Clone)]
+pub(crate) struct OnDownload {
+    pub(crate) version: DecidedWhenFound,
+    has_overrides: bool,
+}
+
+impl OnDownload {
+    pub(crate) fn of(read: &ObjectRead) -> Self {
+        let rights = vec![Right::on_version(READ, &read.key, read.version_id)];
+        let version = DecidedWhenFound { bucket: read.bucket.clone(), rights, served_in: ServedIn::AnyRegion };
+        Self { version, has_overrides: !read.overrides.is_empty() }
+    }
+}
+
+impl Access for OnDownload {
+    type Granted = AuthorisedBucket<WhenFound>;
+    type Reply<T> = AdmittedReply<T>;
+
+    async fn authorise(
+        self,
+        exchange: &Exchange,
+        expected_owner: Option<AccountId>,
+    ) -> Result<AuthorisedBucket<WhenFound>, S3Error> {
+        if self.has_overrides && matches!(exchange.caller, Caller::Anonymous) {
+            return Err(ResponseOverrides::anonymous_refusal());
+        }
+        self.version.authorise(exchange, expected_owner).await
+    }
+
+    fn is_charged(bucket: &AuthorisedBucket<WhenFound>) -> bool {
         bucket.is_charged()
     }
 }
@@ -133,7 +167,7 @@ impl Access for OnNewBucket {
     type Reply<T> = Reply<T>;
 
     async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<(), S3Error> {
-        self.actions.into_iter().try_for_each(|action| require_of_new_bucket(exchange, action, &self.bucket))
+        self.actions.into_iter().try_for_each(|action| require_on_new_bucket(exchange, action, &self.bucket))
     }
 
     fn is_charged((): &()) -> bool {
@@ -141,8 +175,8 @@ impl Access for OnNewBucket {
     }
 }
 
-/// A right on the resource that an ARN names, in the S3 Control API. If the resource is not a bucket, the right is
-/// decided for the caller's own account.
+/// A right in the S3 Control API, where an ARN names the resource. Only buckets are supported. For any other ARN, the
+/// right is checked on the caller's own account. If that check passes, [`OnArn::bucket`] returns `InvalidRequest`.
 #[derive(Clone)]
 pub(crate) struct OnArn {
     /// `None` if the ARN names something other than a bucket.
@@ -151,7 +185,7 @@ pub(crate) struct OnArn {
 }
 
 impl OnArn {
-    /// Returns the bucket that the ARN names.
+    /// Returns the bucket of the ARN.
     ///
     /// # Errors
     /// `InvalidRequest` for the ARN of any other resource.
@@ -167,10 +201,12 @@ impl Access for OnArn {
 
     async fn authorise(self, exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<Self::Granted, S3Error> {
         let Some(bucket) = self.bucket else {
-            return require_on_resource(exchange, self.action, AccessedResource::OwnAccount).map(|()| None);
+            require_on_resource(exchange, self.action, AccessedResource::OwnAccount)?;
+            return Ok(None);
         };
         let rights = vec![Right::on_bucket(self.action)];
-        let access = DecidedFirst { bucket, rights, served_in: ServedIn::AnyRegion, freshness: Freshness::Current };
+        let access =
+            DecidedBeforeServing { bucket, rights, served_in: ServedIn::AnyRegion, freshness: Freshness::Current };
         access.authorise(exchange, expected_owner).await.map(Some)
     }
 

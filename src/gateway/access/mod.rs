@@ -1,24 +1,34 @@
 //! Decides what a request may do.
 //!
-//! An operation states the access that it needs as one of the types in `kinds`, such as [`DecidedFirst`]. The pipeline
-//! decides about that access and gives the operation an [`AuthorisedBucket`]. `ruling` asks the policy engine about one
-//! [`Right`], with the values from `conditions`.
+//! An operation states the access that it needs as one of the types in `kinds`. The pipeline starts the access check
+//! before it calls the operation, and usually finishes it too. For a read of an object, the check ends only when the
+//! operation has found the version. `ruling` asks the policy engine about one [`Right`], with the values from
+//! `conditions`.
+//!
+//! | Kind of access | The operation gets | Example |
+//! |---|---|---|
+//! | [`DecidedBeforeServing`] | an [`AuthorisedBucket`], with all rights decided | PutObject |
+//! | [`DecidedWhenFound`] | an `AuthorisedBucket<WhenFound>`, whose `find_object` decides | GetObjectAcl |
+//! | [`OnDownload`] | the same, after one more check of the request | GetObject |
+//! | [`OnArn`] | an `AuthorisedBucket`, if the ARN names a bucket | TagResource |
+//! | [`OnAccount`], [`OnNewBucket`] | nothing | ListBuckets, CreateBucket |
 //!
 //! # Invariants
 //! An object is shown only after access to its version was decided. The types enforce this: an operation with
 //! [`DecidedWhenFound`] access must return an [`AdmittedReply`], and only an [`Admitted`] version can make one.
 
-mod admitted;
 mod authorised_bucket;
 mod conditions;
 mod kinds;
+mod missing_object;
 mod other_buckets;
 mod right;
 mod ruling;
 
-pub(crate) use admitted::{Admitted, AdmittedReply, name_missing_key};
-pub(crate) use authorised_bucket::{AuthorisedBucket, retry_on_bucket_change};
-pub(crate) use kinds::{Access, DecidedFirst, DecidedWhenFound, OnAccount, OnArn, OnNewBucket};
-pub(crate) use other_buckets::{authorise_copy_source, require_of_all_keys, require_of_new_bucket};
+pub(crate) use authorised_bucket::{
+    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, WhenFound, retry_on_change,
+};
+pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
+pub(crate) use missing_object::name_missing_key;
+pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
 pub(crate) use right::{DELETE, READ, READ_TAGS, Right, ServedIn, VersionActions};
-pub(crate) use ruling::no_version;

@@ -1,12 +1,12 @@
-//! Access to other buckets, which an operation asks for while it is served: a copy source, a new bucket, or a
-//! replication destination.
+//! Access checks on a bucket that the pipeline has not looked up: a copy source, a new bucket, or a replication
+//! destination.
 
 use cairn_policy::{AccessedResource, Action, BucketAccess, BucketRef};
 use cairn_s3::S3Error;
 use cairn_s3::address::CopySource;
 use cairn_types::{AccountId, BucketName};
 
-use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, ObjectCheck};
+use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, WhenFound};
 use super::kinds::DecidedWhenFound;
 use super::right::{READ, Right, ServedIn};
 use super::ruling::require_on_resource;
@@ -17,7 +17,7 @@ use crate::request::Exchange;
 ///
 /// # Errors
 /// `AccessDenied`
-pub(crate) fn require_of_new_bucket(exchange: &Exchange, action: Action, name: &BucketName) -> Result<(), S3Error> {
+pub(crate) fn require_on_new_bucket(exchange: &Exchange, action: Action, name: &BucketName) -> Result<(), S3Error> {
     let bucket = BucketRef { namespace: exchange.namespace.as_str(), name };
     require_on_resource(exchange, action, AccessedResource::NewBucket(bucket))
 }
@@ -26,7 +26,7 @@ pub(crate) fn require_of_new_bucket(exchange: &Exchange, action: Action, name: &
 ///
 /// # Errors
 /// `AccessDenied`
-pub(crate) fn require_of_all_keys(exchange: &Exchange, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
+pub(crate) fn require_on_all_keys(exchange: &Exchange, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
     require_on_resource(exchange, action, AccessedResource::AllKeys(bucket))
 }
 
@@ -36,7 +36,7 @@ pub(crate) async fn authorise_copy_source(
     exchange: &Exchange,
     source: &CopySource,
     expected_owner: Option<AccountId>,
-) -> Result<AuthorisedBucket, S3Error> {
+) -> Result<AuthorisedBucket<WhenFound>, S3Error> {
     let requirements = BucketRequirements {
         name: QualifiedName {
             namespace: source.namespace.clone().unwrap_or_else(|| exchange.caller.namespace()),
@@ -44,7 +44,6 @@ pub(crate) async fn authorise_copy_source(
         },
         rights: vec![Right::on_version(READ, &source.key, source.version_id)],
         served_in: ServedIn::AnyRegion,
-        object_check: ObjectCheck::WHEN_FOUND,
         expected_owner,
         freshness: DecidedWhenFound::FRESHNESS,
     };

@@ -34,7 +34,7 @@ pub(crate) enum RightTarget {
     Upload(ObjectKey, Option<UploadId>),
 }
 
-/// The two names that policies have for one action on an object, such as `s3:GetObject` and `s3:GetObjectVersion`.
+/// In policies, an action on an object has two names, such as `s3:GetObject` and `s3:GetObjectVersion`.
 #[derive(Clone, Copy)]
 pub(crate) struct VersionActions {
     /// The action of a request without a version id.
@@ -43,11 +43,12 @@ pub(crate) struct VersionActions {
     pub(crate) by_id: Action,
 }
 
-/// The regions that may serve a request. Only one region at a time, the writing region, may change the objects of a
-/// replicated bucket.
+/// The regions that may serve a request to a replicated bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ServedIn {
+    /// Only the region that may change the bucket's objects at present.
     WritingRegion,
+    /// No check here. A change of configuration checks its region later, in `Change::apply`.
     AnyRegion,
 }
 

@@ -9,15 +9,10 @@ use cairn_types::record::Record;
 use cairn_types::s3::{Grant, Group, Permission};
 use cairn_types::{CanonicalId, VersionOrder};
 
-use super::conditions::Context;
+use super::conditions::ConditionValues;
 use super::right::{Right, RightTarget};
 use crate::buckets::Bucket;
 use crate::request::Exchange;
-
-/// Stands for the version of a missing object. It matches no real version.
-pub(crate) fn no_version() -> VersionOrder {
-    VersionOrder::default()
-}
 
 /// The facts known so far about the object or upload that a right applies to.
 #[derive(Clone, Debug)]
@@ -26,6 +21,9 @@ pub(super) enum TargetState {
     /// The object or upload does not exist.
     Absent,
     Object(ObjectAccess),
+    /// An object whose ACL cannot be decoded. Every right that the first stage of the access check left undecided is
+    /// denied on it.
+    Damaged,
     /// A multipart upload, with the id of the account that started it.
     Upload(CanonicalId),
 }
@@ -41,49 +39,55 @@ pub(super) struct ObjectAccess {
 
 impl TargetState {
     /// Returns the state of a version that was read. A delete marker counts as a missing object.
-    ///
-    /// # Errors
-    /// `AccessDenied` if the ACL cannot be decoded: ignoring the ACL could grant too much access.
-    pub(super) fn of(version: &VersionRow) -> Result<Self, S3Error> {
+    pub(super) fn of(version: &VersionRow) -> Self {
         if version.is_marker() {
-            return Ok(Self::Absent);
+            return Self::Absent;
         }
         let meta = &version.meta;
-        let acl = meta.acl.clone().map(Acl::decode).transpose().map_err(|error| {
-            tracing::error!(%error, "the ACL of an object cannot be read");
-            S3Error::new(S3ErrorCode::AccessDenied)
-        })?;
-        Ok(Self::Object(ObjectAccess { order: version.order, owner: meta.owner.clone(), acl, tags: meta.tags.clone() }))
+        match meta.acl.clone().map(Acl::decode).transpose() {
+            Ok(acl) => Self::Object(ObjectAccess {
+                order: version.order,
+                owner: meta.owner.clone(),
+                acl,
+                tags: meta.tags.clone(),
+            }),
+            Err(error) => {
+                tracing::error!(%error, "the ACL of an object cannot be read");
+                Self::Damaged
+            }
+        }
     }
 
-    /// Returns an imaginary object whose ACL gives everybody full control. It is used to ask whether any ACL could have
-    /// allowed access to an object that does not exist.
+    /// Returns an imaginary object whose ACL gives everybody full control. It stands in for a missing object.
     pub(super) fn open_to_all(owner: &CanonicalId) -> Self {
         let grant = Grant::to_group(Group::AllUsers, Permission::FullControl);
         let acl = Acl::new(vec![grant]).expect("one grant is not too many");
-        let (order, owner) = (no_version(), owner.clone());
-        Self::Object(ObjectAccess { order, owner, acl: Some(acl), tags: Vec::new() })
+        Self::Object(ObjectAccess {
+            order: VersionOrder::default(),
+            owner: owner.clone(),
+            acl: Some(acl),
+            tags: Vec::new(),
+        })
     }
 
-    /// Returns the `VersionOrder` that identifies the object's version. For any state other than `Object`, returns
-    /// [`no_version`].
-    pub(super) fn order(&self) -> VersionOrder {
+    /// Returns the version that was read, if the target is an existing object.
+    pub(super) fn version(&self) -> Option<VersionOrder> {
         match self {
-            Self::Object(object) => object.order,
-            Self::Unread | Self::Absent | Self::Upload(_) => no_version(),
+            Self::Object(object) => Some(object.order),
+            Self::Unread | Self::Absent | Self::Damaged | Self::Upload(_) => None,
         }
     }
 
     fn tags(&self) -> &[(String, String)] {
         match self {
             Self::Object(object) => &object.tags,
-            Self::Unread | Self::Absent | Self::Upload(_) => &[],
+            Self::Unread | Self::Absent | Self::Damaged | Self::Upload(_) => &[],
         }
     }
 
     fn for_policy(&self) -> ObjectState<'_> {
         match self {
-            Self::Unread => ObjectState::Unread,
+            Self::Unread | Self::Damaged => ObjectState::Unread,
             Self::Absent => ObjectState::Absent,
             Self::Object(object) => ObjectState::Present { owner: &object.owner, acl: object.acl.as_ref() },
             Self::Upload(initiator) => ObjectState::Upload { initiator: Some(initiator) },
@@ -98,28 +102,33 @@ pub(super) fn decide_right(
     right: &Right,
     target_state: &TargetState,
 ) -> Decision {
-    decide_in_context(exchange, bucket, right, target_state, &context_of(exchange, bucket, right, target_state))
+    decide_with_values(exchange, bucket, right, target_state, &values_for_right(exchange, bucket, right, target_state))
 }
 
 /// Returns whether `right` is denied for every version of its object, whatever the version's id, ACL and tags.
 pub(super) fn is_always_denied(exchange: &Exchange, bucket: &Bucket, right: &Right) -> bool {
     let unread = TargetState::Unread;
-    let context = context_of(exchange, bucket, right, &unread);
-    let decision = decide_in_context(exchange, bucket, right, &unread, &context);
-    matches!(decision, Decision::Deny(_)) && !context.was_version_read.get()
+    let values = values_for_right(exchange, bucket, right, &unread);
+    let decision = decide_with_values(exchange, bucket, right, &unread, &values);
+    // If a condition tested the version id, another id could give another decision.
+    matches!(decision, Decision::Deny(_)) && !values.was_version_tested.get()
 }
 
-/// Decides like `decide_right`, with the condition values in `context`. If a part of the bucket's configuration cannot
-/// be read (`bucket.fault`), denies everything except the owner's attempt to replace such a part (see `is_repair`).
-fn decide_in_context(
+/// Decides like `decide_right`, with the condition values in `values`.
+fn decide_with_values(
     exchange: &Exchange,
     bucket: &Bucket,
     right: &Right,
     target_state: &TargetState,
-    context: &Context<'_>,
+    values: &ConditionValues<'_>,
 ) -> Decision {
     let access = &bucket.access;
+    // A stored policy or ACL that cannot be decoded could contain a restriction. So deny everything until the owner
+    // has replaced that policy or ACL.
     if bucket.fault.is_some() && !is_repair(exchange, bucket, right.action) {
+        return Decision::Deny(Denied::NoGrant);
+    }
+    if matches!(target_state, TargetState::Damaged) {
         return Decision::Deny(Denied::NoGrant);
     }
     let resource = match &right.target {
@@ -129,41 +138,53 @@ fn decide_in_context(
         }
         RightTarget::NewObject(key) => AccessedResource::Object { bucket: access, key, state: ObjectState::Absent },
         RightTarget::Upload(key, _) => {
-            let state = match target_state {
-                TargetState::Upload(_) => target_state.for_policy(),
-                TargetState::Unread | TargetState::Absent | TargetState::Object(_) => {
-                    ObjectState::Upload { initiator: None }
-                }
+            // An unread or missing upload has no known initiator. If the initiator matters, `check_bucket_rights`
+            // leaves the right to the second stage, which reads the upload.
+            let initiator = match target_state {
+                TargetState::Upload(initiator) => Some(initiator),
+                TargetState::Unread | TargetState::Absent | TargetState::Object(_) | TargetState::Damaged => None,
             };
-            AccessedResource::Object { bucket: access, key, state }
+            AccessedResource::Object { bucket: access, key, state: ObjectState::Upload { initiator } }
         }
     };
-    ask(exchange, right.action, resource, context)
+    ask(exchange, resource, values)
 }
 
-fn context_of<'a>(
+fn values_for_right<'a>(
     exchange: &'a Exchange,
     bucket: &'a Bucket,
     right: &'a Right,
     target_state: &'a TargetState,
-) -> Context<'a> {
-    Context {
+) -> ConditionValues<'a> {
+    let (version, prefix) = match &right.target {
+        RightTarget::Object(_, version) => (*version, None),
+        RightTarget::Listing(key) => (None, Some(key.as_str())),
+        RightTarget::Bucket | RightTarget::NewObject(_) | RightTarget::Upload(..) => (None, None),
+    };
+    ConditionValues {
+        is_creation: right.action == Action::PutObject || matches!(right.target, RightTarget::NewObject(_)),
+        version,
+        prefix,
+        object_tags: target_state.tags(),
+        ..values_of_request(exchange, right.action, &bucket.access.namespace)
+    }
+}
+
+/// Returns the values for policy conditions that come from the request and its caller.
+fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a str) -> ConditionValues<'a> {
+    ConditionValues {
+        action,
+        is_creation: false,
         request: &exchange.facts,
         user_tags: exchange.caller.tags(),
-        own_namespace: exchange.caller.namespace(),
-        own_account: exchange.caller.principal().account().map(|(_, number)| number),
+        caller_namespace: exchange.caller.namespace(),
+        caller_account: exchange.caller.principal().account().map(|(_, number)| number),
         region: exchange.gateway.settings().region(),
-        namespace: &bucket.access.namespace,
-        version: match &right.target {
-            RightTarget::Object(_, version) => *version,
-            _ => None,
-        },
-        was_version_read: Cell::new(false),
-        prefix: match &right.target {
-            RightTarget::Listing(key) => Some(key.as_str()),
-            _ => None,
-        },
-        object_tags: target_state.tags(),
+        namespace,
+        version: None,
+        was_version_tested: Cell::new(false),
+        prefix: None,
+        object_tags: &[],
         new_tags: OnceCell::new(),
     }
 }
@@ -178,34 +199,25 @@ pub(super) fn require_on_resource(
     action: Action,
     resource: AccessedResource<'_>,
 ) -> Result<(), S3Error> {
-    let context = Context {
-        request: &exchange.facts,
-        user_tags: exchange.caller.tags(),
-        own_namespace: exchange.caller.namespace(),
-        own_account: exchange.caller.principal().account().map(|(_, number)| number),
-        region: exchange.gateway.settings().region(),
-        namespace: exchange.namespace.as_str(),
-        version: None,
-        was_version_read: Cell::new(false),
-        prefix: None,
-        object_tags: &[],
-        new_tags: OnceCell::new(),
-    };
-    require_allowed(ask(exchange, action, resource, &context))
+    let is_creation = matches!(resource, AccessedResource::NewBucket(_));
+    let values = ConditionValues { is_creation, ..values_of_request(exchange, action, exchange.namespace.as_str()) };
+    require_allowed(ask(exchange, resource, &values))
 }
 
-fn ask(exchange: &Exchange, action: Action, resource: AccessedResource<'_>, context: &Context<'_>) -> Decision {
+fn ask(exchange: &Exchange, resource: AccessedResource<'_>, values: &ConditionValues<'_>) -> Decision {
+    let action = values.action;
     let caller = &exchange.caller;
-    let (principal, identity_policies) = (caller.principal(), caller.policies());
-    let decision = decide(&Question { principal, identity_policies, action, resource, context });
+    let principal = caller.principal();
+    let identity_policies = caller.policies();
+    let decision = decide(&Question { principal, identity_policies, action, resource, context: values });
     if let Decision::Deny(why) = decision {
         tracing::debug!(action = action.as_str(), ?why, "access denied");
     }
     decision
 }
 
-/// Returns whether the action repairs a bucket whose configuration cannot be read. Until the repair, all other actions
-/// are refused. Only the owning account itself may repair the bucket, not its users.
+/// Returns whether the bucket's owner is replacing an access setting, such as the policy or the ACL. Only the owning
+/// account itself counts as the owner here, not its users.
 fn is_repair(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
     let is_owner = match exchange.caller.principal() {
         Principal::Account { id, .. } => *id == bucket.access.owner,
@@ -226,6 +238,8 @@ fn is_repair(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
 pub(super) fn require_allowed(decision: Decision) -> Result<(), S3Error> {
     match decision {
         Decision::Allow(_) => Ok(()),
+        // Only the bucket's own account may read or change the bucket policy. If a policy grants this to anybody else,
+        // S3 still refuses, but with 405.
         Decision::Deny(Denied::OtherAccount) => Err(S3ErrorCode::MethodNotAllowed.into()),
         Decision::Deny(_) | Decision::NeedsObject => Err(S3ErrorCode::AccessDenied.into()),
     }

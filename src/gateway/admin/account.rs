@@ -15,7 +15,7 @@ use super::operation::{AdminOperation, Done, EnabledState, Perform};
 use crate::failover::note_deletion;
 
 /// Maximum number of attempts to pick an unused 12-digit id at random. Even with a million accounts, only about one
-/// attempt in a million collides.
+/// attempt in a million picks an id that is taken.
 const NUMBER_DRAWS_MAX: usize = 8;
 
 /// Creates an account and its first access key. If the account is created but the access key is not, the account stays
@@ -48,6 +48,7 @@ pub struct AccountCreated {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListAccounts {
+    /// The list begins after this account name. Empty for the first page.
     pub after: String,
 }
 
@@ -245,6 +246,8 @@ impl Perform for DeleteAccount {
             return Err(AdminError::Protected("the administrator's account cannot be deleted"));
         }
         let entity = Entity::Account(self.account.to_string());
+        // First record the account's ids as deleted. A linked region can copy its accounts to this cluster, and must
+        // not be able to create one with these ids.
         note_deletion(&by.gateway, &found.id, found.row.account).await.map_err(AdminError::Catalog)?;
         let delete = command::DeleteAccount { id: found.id, ..command::DeleteAccount::default() };
         let deleted = by.submit(delete).await;

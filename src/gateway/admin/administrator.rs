@@ -1,4 +1,4 @@
-//! The type `Administrator`. Every operation receives a value of this type, and uses it to read and change the catalog.
+//! Lets the operations of the admin API read and change the catalog (the cluster's metadata).
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,8 +16,8 @@ use crate::gateway::Gateway;
 use crate::kms::KeyCatalog;
 use crate::limits::CATALOG_WAIT_MAX;
 
-/// An authenticated administrator. Every operation takes this value as an argument, so no operation can run without
-/// authentication.
+/// An authenticated administrator. Every operation takes this value as an argument, so no operation can run
+/// without authentication.
 pub(super) struct Administrator {
     pub(super) gateway: Gateway,
     pub(super) disks: Arc<dyn DiskControl>,
@@ -60,7 +60,9 @@ impl Administrator {
         Ok(*found)
     }
 
-    /// As [`Administrator::account`], for an operation that changes the account, or its users, keys or policies.
+    /// Like [`Administrator::account`], but for an operation that changes the account, or its users, keys or policies.
+    /// An account that exists in two regions can be changed only in its *home* region, so this function fails in the
+    /// other one.
     pub(super) async fn account_to_change(
         &self,
         reference: Option<&AccountReference>,

@@ -59,8 +59,7 @@ impl AdminApi {
         Self { gateway, disks }
     }
 
-    /// Checks that an administrator sent the request. Used for requests that only read, such as a request for the
-    /// status.
+    /// Checks that an administrator sent the request. Used for pages that change nothing, such as the status page.
     ///
     /// # Errors
     /// Returns the answer to send if the request is refused.
@@ -175,7 +174,8 @@ impl AdminApi {
     }
 
     /// Logs a request that was refused before its operation began. Anybody can send such requests, so logging is
-    /// rate-limited. Text from the request goes only into log fields, where it is escaped.
+    /// rate-limited, and `left_out` counts the lines that were skipped. Text from the request goes only into log
+    /// fields, where it is escaped.
     fn refused(&self, parts: &Parts, error: AdminError) -> AdminError {
         if let Some(left_out) = self.gateway.refusal_log().take_administrative_line(self.gateway.context().clock.now())
         {
@@ -188,7 +188,7 @@ impl AdminApi {
 }
 
 /// Checks that a request came with an operator's certificate. Metadata and storage nodes accept no other proof, because
-/// checking a signature needs the cluster key, which they do not have.
+/// they cannot check signatures: they lack the cluster key, which decrypts the secrets of access keys.
 ///
 /// # Errors
 /// Returns the answer to send if the request is refused.
@@ -215,6 +215,9 @@ async fn perform<O: Perform>(by: &Administrator, body: &[u8]) -> Result<Vec<u8>,
         Ok(operation) => operation.perform(by).await,
         Err(error) => Err(error),
     };
+    // An account that exists in two regions can be changed only in one of them, its *home*. A failover moves the home
+    // to the other region. If a failover began during this operation, the change could be lost. `confirm_home` then
+    // returns an error.
     let done = match done {
         Ok(answer) => by.confirm_home().await.map(|()| answer),
         Err(error) => Err(error),

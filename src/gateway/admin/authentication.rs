@@ -1,4 +1,5 @@
-//! Checks that a request comes from an administrator. The proof is an operator's certificate or a signature.
+//! Checks that a request comes from an administrator. The proof is a TLS client certificate with the role `operator`,
+//! or a signature made with an administrator's access key.
 
 use cairn_policy::Principal;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
@@ -25,10 +26,10 @@ pub(super) enum ShownCertificate {
 
 impl ShownCertificate {
     pub(super) fn check(certificate: &ClientCertificate, headers: &HeaderMap) -> Self {
-        // Refuse requests of web pages, which have an `Origin` header. A browser that holds the certificate would
-        // present it for any page, even a malicious one.
+        // Refuse requests from web pages, which have an `Origin` header. A browser that holds the certificate would
+        // present the certificate for any page, even a malicious one.
         if headers.contains_key(ORIGIN) {
-            return Self::Refused { reason: "a certificate does not count for requests of web pages".to_owned() };
+            return Self::Refused { reason: "a certificate is not accepted from web pages".to_owned() };
         }
         match certificate.verify_operator() {
             Ok(identity) => Self::Operator { name: identity.to_string() },
@@ -37,7 +38,7 @@ impl ShownCertificate {
     }
 }
 
-/// The proven sender of a request.
+/// The authenticated sender of a request.
 pub(super) struct ProvenSender {
     pub(super) account: AccountReference,
     /// Names the access key or the certificate that came with the request, for the log.
@@ -62,8 +63,8 @@ pub(super) async fn authenticate(gateway: &Gateway, parts: &Parts, body: &[u8]) 
     }
 }
 
-/// Verifies that a request, including its body, is signed with an access key of an account that may administer the
-/// cluster.
+/// Verifies the signature of a request. The signature must cover the body, and the access key must belong to an
+/// administrator's account.
 async fn verify_signature(gateway: &Gateway, parts: &Parts, body: &[u8]) -> Result<ProvenSender, AdminError> {
     let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
     let body_sha256: [u8; 32] = Sha256::digest(body).into();
@@ -76,7 +77,7 @@ async fn verify_signature(gateway: &Gateway, parts: &Parts, body: &[u8]) -> Resu
         Err(error) => return Err(refused(error)),
     };
     if claim.scheme() != AuthScheme::HeaderV4 {
-        return Err(denied("only signatures of version 4 in the Authorization header are taken"));
+        return Err(denied("only Signature Version 4 in the Authorization header is accepted"));
     }
     let identity = gateway.identities().find(claim.access_key()).await.map_err(refused)?;
     identity.check_usable(claim.session_token(), now).map_err(refused)?;

@@ -1,5 +1,5 @@
-//! Operations on disks. Each one checks everything before its first change, and can be repeated. If a later
-//! step fails nevertheless, the error says what was changed.
+//! The operations of the admin API on disks. Each operation makes all its checks before its first change, and can
+//! safely be repeated. If a step after the first change fails, the error says what has already been changed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,7 +23,8 @@ use super::redundancy::Loss;
 pub struct AddDisk {
     pub node: u64,
     pub directory: String,
-    /// Whether to accept a directory that is not a mount point, even if all other disks of the node are mount points.
+    /// Whether to accept a directory that is not a mount point. By default such a directory is refused if all other
+    /// disks of the node are mount points, because the mount was probably forgotten.
     #[serde(default)]
     pub unmounted: bool,
 }
@@ -33,10 +34,11 @@ pub struct AddDisk {
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDisk {
     pub disk: u64,
-    /// Whether to accept a directory that is not a mount point, even if the old disk was one.
+    /// Whether to accept a directory that is not a mount point. By default such a directory is refused if the old
+    /// disk's directory was a mount point.
     #[serde(default)]
     pub unmounted: bool,
-    /// Maximum number of blobs that the administrator accepts losing with the old disk.
+    /// Removing the old disk can lose blobs. The administrator accepts the loss of at most this many.
     #[serde(default)]
     pub lose: u64,
 }
@@ -46,7 +48,7 @@ pub struct ReplaceDisk {
 #[serde(deny_unknown_fields)]
 pub struct RemoveDisk {
     pub disk: u64,
-    /// Maximum number of blobs that the administrator accepts losing with the disk.
+    /// Removing the disk can lose blobs. The administrator accepts the loss of at most this many.
     #[serde(default)]
     pub lose: u64,
 }
@@ -56,12 +58,13 @@ pub struct RemoveDisk {
 #[serde(deny_unknown_fields)]
 pub struct DrainDisk {
     pub disk: u64,
-    /// Whether the cluster may change to a geometry with fewer fragments.
+    /// Whether the cluster may change to a geometry with fewer fragments, such as from 4 + 2 to 2 + 2.
     #[serde(default)]
     pub narrower: bool,
 }
 
-/// Tests a disk that is fenced, removed or being drained, and puts it back into service.
+/// Tests a disk and puts it back into service. This works for a removed, draining or *fenced* disk. A fenced disk
+/// takes no writes because a write has failed.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdmitDisk {
@@ -123,7 +126,7 @@ impl Perform for AddDisk {
             }
             return site.add().await;
         };
-        // The catalog already lists a disk in this directory. If that disk is present, this command is a repetition and
+        // The catalog already lists a disk in this directory. If that disk is present, this command has run before and
         // has nothing left to do.
         match site.order(DiskAction::CheckPresent(known.0)).await {
             Ok(_) => Ok(site.added(known)),
@@ -144,6 +147,7 @@ impl Perform for ReplaceDisk {
         let members = by.members().await?;
         let old = find(&members, self.disk)?;
         let site = Site::of(by, &members, old)?;
+        // If the old disk is already removed and its directory has a new disk, this command has run before.
         if let (DiskState::Removed, Some(new)) = (old.row.state, site.disk_in(&members)) {
             return Ok(DiskReplaced { new: site.added(new), left_bytes: by.left_to_rebuild(old.disk).await });
         }
@@ -167,6 +171,7 @@ impl Perform for RemoveDisk {
             return Ok(Done {});
         }
         let (_, line) = health_of(by, disk).await?;
+        // A disk whose device has only just begun to hang is reported as missing, but still counts as present here.
         let is_there = line.missing_since.is_none() || line.hangs_briefly;
         if is_there && is_in_use(&line) {
             let advice = match disk.row.state {
@@ -251,7 +256,7 @@ impl<'a> Site<'a> {
         Ok(Self { by, node, directory })
     }
 
-    /// Returns the node and the directory where a disk was mounted last.
+    /// Returns the node and the directory where a disk was last mounted.
     fn of(by: &'a Administrator, members: &'a Members, disk: &'a MemberDisk) -> Result<Self, AdminError> {
         Self::new(by, members, disk.row.node.0, &disk.row.directory)
     }
@@ -290,7 +295,7 @@ pub(super) async fn accept_loss(by: &Administrator, disks: &BTreeSet<DiskId>, ac
     if blobs > accepted {
         let hope = match recoverable {
             0 => String::new(),
-            _ => format!(" (the return of other missing disks would save {recoverable})"),
+            _ => format!(" ({recoverable} would be saved if other missing disks came back)"),
         };
         return Err(AdminError::Refused(format!(
             "{blobs} blobs would be lost for good{hope}: to accept that, pass --lose {blobs}"

@@ -1,4 +1,4 @@
-//! The steps of disk commands that a gateway cannot take by itself.
+//! The steps of `cairn admin disk` commands that a gateway cannot do by itself, such as creating a disk.
 
 use std::collections::BTreeSet;
 
@@ -9,17 +9,18 @@ use cairn_runtime::Instant;
 use cairn_types::DiskId;
 use serde::{Deserialize, Serialize};
 
-/// Gives access to the data directories of storage nodes and to the placement map. The `cairn` binary implements this
+/// Gives access to the data directories of storage nodes and to the cluster map. The `cairn` binary implements this
 /// trait.
 #[async_trait]
 pub trait DiskControl: Send + Sync + 'static {
-    /// Tells a node to perform an order. Returns the disk that is open in the directory afterwards.
+    /// Tells a storage node to perform `order` on one of its directories. Returns the disk that is open in the
+    /// directory afterwards.
     ///
     /// # Errors
     /// A sentence that tells the operator what to do.
     async fn order(&self, node: &MemberNode, order: DiskOrder) -> Result<Option<DiskId>, String>;
 
-    /// Asks all storage nodes which disks can be read right now.
+    /// Asks all storage nodes, and returns the disks that can be read right now.
     async fn working_disks(&self) -> BTreeSet<DiskId>;
 
     /// Lowers the target geometry to the best one that the active disks allow.
@@ -36,16 +37,17 @@ pub struct DiskOrder {
 #[derive(Serialize, Deserialize, Clone, Copy, Debug)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskAction {
-    /// Checks everything that `Add` needs: the directory is empty and can be written, and the node can store its name.
+    /// Checks everything that `Add` needs: the directory is empty and writable, and the node can update its stored
+    /// list of data directories. With `needs_mount`, the directory must also be a mount point.
     CheckEmpty { needs_mount: bool },
     /// Makes the empty directory a new disk.
     Add,
-    /// Checks that this disk is there and can be written.
+    /// Checks that the disk with this id is in the directory and can be written.
     CheckPresent(u64),
-    /// Checks everything that `Admit` needs: the disk is there and can be written, and the node can store the name of
-    /// the directory.
+    /// Checks everything that `Admit` needs: the disk is present and writable, and the node can add the directory to
+    /// its stored list of data directories.
     Test(u64),
-    /// Opens this disk. If the disk was fenced after a failed write, it takes writes again.
+    /// Opens this disk. If the disk had stopped taking writes after a failed write, it takes them again.
     Admit(u64),
     /// Closes the files of this disk, so that it can be unmounted.
     Close(u64),

@@ -47,7 +47,7 @@ pub(crate) enum AdminError {
     Malformed(#[source] serde_json::Error),
     #[error("there is no {}{}", .0, .0.where_to_look())]
     NotFound(Entity),
-    /// `linked` holds the names of the regions that exist.
+    /// `linked` holds the names of the regions that this cluster is linked with.
     #[error("there is no region '{name}': {}", linked_regions(.linked))]
     NoSuchRegion { name: String, linked: Vec<String> },
     #[error("{0} exists already")]
@@ -171,7 +171,7 @@ impl AdminError {
         }
     }
 
-    /// As [`AdminError::of`], for a command that creates `entity`.
+    /// Like [`AdminError::of`], but for a command that creates `entity`.
     pub(super) fn of_new(error: MetadataError, entity: Entity) -> Self {
         match error {
             MetadataError::Refused(Refusal::VersionDiffers(_)) => Self::Exists(entity),
@@ -179,7 +179,8 @@ impl AdminError {
         }
     }
 
-    /// As [`AdminError::of`], for a removal. `rest` completes the error message "… still has {rest}".
+    /// Like [`AdminError::of`], but for a removal. `rest` names the things that prevent the removal, as in the message
+    /// "user 'ann' still has {rest}".
     pub(super) fn of_removal(error: MetadataError, entity: Entity, rest: &'static str) -> Self {
         match error {
             MetadataError::Refused(Refusal::EntityInUse) => Self::InUse { entity, rest },

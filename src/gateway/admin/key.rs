@@ -228,8 +228,8 @@ impl Perform for DeleteKey {
     }
 }
 
-/// Refuses to disable or delete the last active access key of an account that may administer the cluster. No key would
-/// be left to sign the request for a new one. The check is not atomic: two administrators could still remove the last
+/// Refuses to disable or delete the last active access key of an administrator's account. Otherwise no key would be
+/// left to sign the request for a new one. The check is not atomic: two administrators could still remove the last
 /// two keys at the same moment.
 async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyFound) -> Result<(), AdminError> {
     if !found.account.administrator || found.user.is_some() {
@@ -258,7 +258,7 @@ pub struct KeyPair {
 pub struct ShownSecret(SecretKey);
 
 impl KeyPair {
-    /// Generates a random pair. Leaves out letters that look like digits, since people also copy secrets by hand.
+    /// Generates a random pair. Leaves out letters that look like digits, because people may copy secrets by hand.
     pub fn generate(entropy: &Entropy) -> Self {
         const CAPITALS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
         const LETTERS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789";

@@ -1,4 +1,5 @@
-//! Operations on KMS keys. The answers never contain key material.
+//! The operations of the admin API on KMS keys (the keys of the key management service). No answer contains a key's
+//! secret bytes. In a request, `account: None` means the administrator's own account.
 
 use std::time::Duration;
 
@@ -28,6 +29,7 @@ pub struct CreateKmsKey {
 #[serde(deny_unknown_fields)]
 pub struct ListKmsKeys {
     pub account: Option<AccountReference>,
+    /// The list begins after this key name. Empty for the first page.
     pub after: String,
 }
 
@@ -46,7 +48,7 @@ pub struct SetKmsKeyState {
     pub state: EnabledState,
 }
 
-/// Adds a version with new key material to a KMS key. Data that was encrypted with older versions stays readable.
+/// Adds a version with new secret bytes to a KMS key. Data that was encrypted with older versions stays readable.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotateKmsKey {
@@ -104,9 +106,9 @@ pub enum KmsState {
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct KmsKeyInfo {
-    /// The key's short name, which only the owning account can use in requests.
+    /// The key's short name. Only the owning account can use this name in requests.
     pub key_name: String,
-    /// The ARN, which requests of other accounts must use.
+    /// The key's ARN. Other accounts must name the key by its ARN.
     pub arn: String,
     pub state: KmsState,
     /// The newest version, which encrypts new data.
@@ -211,6 +213,7 @@ async fn key_id(
     Ok(KeyId { account: by.account(account).await?.row.account, name })
 }
 
+/// Like `key_id`, but fails if the account can be changed only in another region.
 async fn key_to_change(
     by: &Administrator,
     account: Option<&AccountReference>,
@@ -337,9 +340,9 @@ impl Perform for DeleteKmsKey {
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_id(by, self.account.as_ref(), &self.name).await?;
-        // When the home region of a carried account deletes a KMS key immediately, the other region only disables its
-        // copy of the key. So allow deleting a disabled key immediately, even in the region where the account is
-        // read-only.
+        // An account that exists in two regions can normally be changed only in one of them, its home. The exception: a
+        // disabled key may be deleted immediately in either region. The reason: after an immediate deletion in the home
+        // region, the other region's copy of the key is disabled, but not deleted.
         let is_left_over = matches!(self.when, KmsKeyDeletion::Now(_))
             && by.keys().find(&id).await.is_ok_and(|found| found.key.state == KmsKeyState::Disabled);
         if !is_left_over {
@@ -353,7 +356,7 @@ impl Perform for DeleteKmsKey {
                 shown(by, &id).await
             }
             KmsKeyDeletion::AfterDays(_) => {
-                Err(AdminError::Protected("a key is deleted after 7 to 30 days, or at once"))
+                Err(AdminError::Protected("choose a wait of 7 to 30 days, or delete the key at once"))
             }
             KmsKeyDeletion::Now(repeated) if repeated == self.name.as_str() => {
                 let info = shown(by, &id).await?;
@@ -361,7 +364,7 @@ impl Perform for DeleteKmsKey {
                 Ok(KmsKeyInfo { state: KmsState::Deleted, delete_at: None, ..info })
             }
             KmsKeyDeletion::Now(_) => Err(AdminError::Protected(
-                "a key is deleted at once only if its name is repeated: what it encrypted is lost for good",
+                "to delete a key at once, repeat its name. All data encrypted with the key is then lost for good",
             )),
         }
     }

@@ -1,4 +1,4 @@
-//! The admin API: accounts, users, keys, policies, disks and nodes, changed over HTTP by an administrator.
+//! The admin API, with which an administrator changes accounts, users, keys, policies, disks and nodes over HTTP.
 //!
 //! An operation is `POST /admin/v1/NOUN/VERB` with its parameters as a JSON document. The command `cairn admin NOUN
 //! VERB` uses the same nouns and verbs, and the same types for requests and answers. The binary takes requests from
@@ -85,8 +85,8 @@ pub use replication::{
 };
 pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 
-/// The service name in the credential scope of a signature. It differs from `s3`, so an S3 signature is not valid for
-/// the admin API.
+/// The service name with which requests to the admin API are signed (in the SigV4 credential scope). It differs from
+/// `s3`, so an S3 signature is not valid for the admin API.
 pub const SERVICE: &str = "cairn-admin";
 
 /// Maximum size of a request body. Leaves room for a 64 KiB policy after JSON escaping.

@@ -10,13 +10,13 @@ use crate::kms::KeyName;
 
 /// Longest name of an account. A canonical id has 64 characters, so a name cannot be mistaken for one.
 const ACCOUNT_NAME_MAX: usize = 63;
-/// Longest name of a user (IAM).
+/// Longest name of a user, as in AWS IAM.
 const USER_NAME_MAX: usize = 64;
-/// Longest name of a policy (IAM).
+/// Longest name of a policy, as in AWS IAM.
 const POLICY_NAME_MAX: usize = 128;
 /// Longest e-mail address (RFC 5321).
 const EMAIL_MAX: usize = 254;
-/// Longest path of a user (IAM).
+/// Longest path of a user, as in AWS IAM.
 const PATH_MAX: usize = 512;
 
 /// The text is not a valid name.

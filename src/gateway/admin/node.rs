@@ -32,7 +32,7 @@ pub struct HoldNode {
 #[serde(deny_unknown_fields)]
 pub struct DrainNode {
     pub node: u64,
-    /// Whether the cluster may change to a geometry with fewer fragments.
+    /// Whether the cluster may change to a geometry with fewer fragments, such as from 4 + 2 to 2 + 2.
     #[serde(default)]
     pub narrower: bool,
 }
@@ -49,7 +49,7 @@ pub struct AdmitNode {
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
     pub node: u64,
-    /// Maximum number of blobs that the administrator accepts losing with the node's disks.
+    /// Removing the node's disks can lose blobs. The administrator accepts the loss of at most this many.
     pub lose: u64,
 }
 
@@ -81,7 +81,7 @@ impl Perform for HoldNode {
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         if self.seconds > HOLD_MAX.as_secs() {
             return Err(AdminError::Refused(format!(
-                "planned work lasts at most {} days: drain the node instead",
+                "planned work can be announced for at most {} days: drain the node instead",
                 HOLD_MAX.as_secs() / 86_400
             )));
         }
@@ -131,7 +131,7 @@ impl Perform for AdmitNode {
             NodeState::Active => Ok(Done {}),
             NodeState::Draining => set_state(by, member.node, NodeState::Active).await,
             NodeState::Removed => Err(AdminError::Refused(format!(
-                "node {} was removed for good: empty its directories, and it becomes a new node",
+                "node {} was removed for good: to use it again as a new node, empty its directories",
                 self.node
             ))),
         }
@@ -168,13 +168,13 @@ fn disks_of(health: &Health, node: NodeId) -> Vec<&DiskHealth> {
     health.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed).collect()
 }
 
-/// Returns the cluster's health summary and the node's row. If the node has disks, first waits for the summary to know
-/// whether they are up.
+/// Returns the cluster's health summary (the last reported state of all nodes and disks) and the node's row. If the
+/// node has disks, first waits until the summary shows whether they are up.
 async fn find(by: &Administrator, node: u64) -> Result<(Health, MemberNode), AdminError> {
     let health = by.health(&BTreeSet::new()).await?;
     let has_disks = !disks_of(&health, NodeId(node)).is_empty();
     let health = if has_disks { by.health(&BTreeSet::from([NodeId(node)])).await? } else { health };
-    // The health summary may be older than the last command, so read the node's state from its row in the catalog.
+    // The health summary may be older than the last command, so read the node's state from its row in the root shard.
     let row = by.members().await?.nodes.into_iter().find(|row| row.node == NodeId(node));
     Ok((health, row.ok_or_else(|| AdminError::NotFound(entity(node)))?))
 }

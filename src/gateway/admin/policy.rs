@@ -16,10 +16,11 @@ use super::names::{AccountReference, PolicyName, UserName};
 use super::operation::{AdminOperation, Done, Perform};
 use crate::limits::POLICIES_PER_USER_MAX;
 
-/// The value of `kind` that marks an identity document in the catalog as a policy.
+/// The `kind` under which policies are stored. The root shard keeps several kinds of named documents for an account,
+/// and calls them *identity documents*.
 const KIND: &str = "policy";
 
-/// Creates or replaces a policy. A change reaches the policy's users within 5 seconds.
+/// Creates or replaces a policy. For the users that have the policy attached, a change takes effect within 5 seconds.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreatePolicy {
@@ -36,6 +37,7 @@ pub struct CreatePolicy {
 #[serde(deny_unknown_fields)]
 pub struct ListPolicies {
     pub account: Option<AccountReference>,
+    /// The list begins after this policy name. Empty for the first page.
     pub after: String,
 }
 
@@ -299,7 +301,7 @@ impl Perform for DetachPolicy {
     }
 }
 
-/// Stores the modified user row. Fails if the stored row has changed since it was read.
+/// Stores the modified user row. Fails if somebody else changed the stored row after the caller read it.
 async fn change_user(
     by: &Administrator,
     account: CanonicalId,

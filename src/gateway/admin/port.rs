@@ -1,9 +1,10 @@
 //! Serves the connections of the admin port. Every process has this port. Each connection is used for one request.
 //!
 //! # Invariants
-//! An admin port serves plain HTTP only on a loopback address, unless it was made with `for_public_page`. L2: at most
-//! [`ADMIN_CONNECTIONS_MAX`] connections are open. At the limit, a new connection closes the one that has been idle
-//! longest. So stalled clients cannot block health checks.
+//! An admin port refuses plain HTTP unless it listens on a loopback address or was made with `for_public_page`.
+//!
+//! At most [`ADMIN_CONNECTIONS_MAX`] connections are open (invariant L2 in `docs/architecture.md`). At the limit, the
+//! port makes room by closing the connection that has been idle longest. So stalled clients cannot block health checks.
 
 use std::convert::Infallible;
 use std::io;
@@ -58,7 +59,7 @@ impl AdminPort {
     /// Answers requests with `handler`, for ever.
     ///
     /// # Cancel safety
-    /// If the call is dropped, accepted connections go on in their own tasks. The port can then be served again.
+    /// If the call is dropped, accepted connections go on in their own tasks. `serve` can then be called again.
     pub async fn serve<F>(
         self: &Arc<Self>,
         tasks: &Tasks,
@@ -107,7 +108,7 @@ impl AdminPort {
             Ok(response.map(Full::new))
         });
         // The client has a time limit for sending the request, and another for reading the answer. The handler has no
-        // time limit, because some jobs take an hour.
+        // time limit, because some requests, such as a check of all blobs, can take an hour.
         let client_is_too_slow = async {
             if self.clock.within(REQUEST_WAIT_MAX, arrived.notified()).await.is_ok() {
                 answered.notified().await;

@@ -1,4 +1,7 @@
 //! Checks whether disks can be drained or removed without endangering data.
+//!
+//! The *health summary* describes all nodes and disks. The leader of the root shard builds it from the reports of the
+//! nodes. A *fenced* disk takes no more writes, because a write has failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,10 +25,10 @@ const REPORT_WAIT_MAX: Duration = Duration::from_secs(20);
 /// Pause between two reads of the cluster's health summary.
 const SUMMARY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Longest wait for the healer to plan the rebuilding of a replaced disk. It usually takes 4 s at most.
+/// Longest wait for the healer to plan the rebuilding of a replaced disk. Planning usually takes 4 s at most.
 const PLAN_WAIT_MAX: Duration = Duration::from_secs(8);
 
-/// The blobs that the removal of some disks would lose.
+/// The blobs that would be lost if some disks were removed.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub(super) struct Loss {
     /// Blobs that have a fragment on these disks, and too few fragments on the other working disks.
@@ -59,8 +62,8 @@ impl Administrator {
         }
     }
 
-    /// Waits until other disks have been assigned the places that a removed disk had in placement groups. Returns how
-    /// many bytes the cluster then has to rebuild, or `None` if that is not known in time.
+    /// Waits until the healer has given all places of a removed disk to other disks. Returns how many bytes the cluster
+    /// then has to rebuild, or `None` if that is not known in time.
     pub(super) async fn left_to_rebuild(&self, removed: DiskId) -> Option<u64> {
         let clock = &self.gateway.context().clock;
         let deadline = clock.now() + PLAN_WAIT_MAX;
@@ -78,9 +81,10 @@ impl Administrator {
     /// Counts the blobs that would be lost if `disks` were removed. Other missing disks may never come back, so their
     /// fragments count as lost too.
     ///
-    /// The nodes are asked directly which disks work, because the health summary is some seconds old. Asking directly
-    /// also makes parallel removals safe. Each command removes only disks that are empty or missing. So the command
-    /// that asks last sees the disks of the other commands as missing, and counts all losses.
+    /// This function asks the nodes directly which disks work, because the health summary is some seconds old. Asking
+    /// directly also makes it safe to remove disks A and B at the same time. A disk with data can be removed only while
+    /// it is missing. So the later of the two calls sees both A and B as missing. It counts the blobs that are lost if
+    /// both disks are gone.
     pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
         let mut missing = missing_disks(&self.health(&BTreeSet::new()).await?);
         let map = self.present_map().await?;
@@ -91,9 +95,9 @@ impl Administrator {
         loss(&map, disks, &counts, &missing).ok_or(outdated_map)
     }
 
-    /// Refuses to drain the disks in `leaving` if the other disks have too little free space or too few failure
-    /// domains. Missing and fenced disks do not count. With `narrower`, the failure domains only need to be enough for
-    /// some geometry, not for the present one. `owner` is the disk or node that the error message names.
+    /// Refuses to drain the disks in `leaving` if the other working disks have too little free space or too few failure
+    /// domains. Missing and fenced disks do not count as working. With `narrower`, it is enough if the remaining
+    /// failure domains allow a geometry with fewer fragments. `owner` names the disk or node in the error message.
     pub(super) async fn check_drain(
         &self,
         owner: &Entity,
@@ -114,8 +118,8 @@ impl Administrator {
         if let Some(reason) = reason {
             return Err(AdminError::Refused(reason));
         }
-        // If a shard does not answer, go on without the blob counts, so that a failing disk can still be drained. The
-        // check for free space then ignores failure domains.
+        // If a shard does not answer, go on without the blob counts, so that a failing disk can still be drained.
+        // `missing_room` then only adds up the free space, and ignores which failure domain it is in.
         let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.unwrap_or_default();
         let reason = missing_room(owner, leaving, &health.disks, &map, &counts);
         reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
@@ -125,9 +129,9 @@ impl Administrator {
         self.disks.narrow_target(self.deadline()).await.map_err(AdminError::Catalog)
     }
 
-    /// Returns the metadata node that `cairn server` runs on `disk`, if any. Nodes and disks register with a unique
-    /// token, their `claim`. The claim of a metadata node of `cairn server` starts with the claim of the disk that it
-    /// runs on.
+    /// Returns the metadata node that keeps its files on `disk`, if any. Only `cairn server` puts metadata nodes on its
+    /// data disks. Every node and every disk has a unique token, its `claim`. The claim of such a metadata node starts
+    /// with the claim of its disk.
     pub(super) async fn metadata_member_on(&self, disk: DiskId) -> Result<Option<NodeId>, AdminError> {
         let members = self.members().await?;
         let hosts = self.metadata_nodes().await?;
@@ -137,7 +141,7 @@ impl Administrator {
         Ok(member.map(|node| node.node))
     }
 
-    /// Returns the nodes that may hold members of shards.
+    /// Returns the nodes that are members of shards, or can become members.
     pub(super) async fn metadata_nodes(&self) -> Result<BTreeSet<NodeId>, AdminError> {
         let map = self.gateway.metadata().refresh_shard_map(self.deadline()).await.map_err(AdminError::Catalog)?;
         let shards = map.shards.iter().flat_map(|shard| &shard.members);
@@ -152,7 +156,7 @@ impl Administrator {
         self.gateway.context().clock.now() + CATALOG_WAIT_MAX
     }
 
-    /// Returns the placement map with the present states of disks and nodes. The stored map lags a few seconds behind,
+    /// Returns the cluster map with the present states of disks and nodes. The stored map lags a few seconds behind,
     /// which matters when an operator removes several disks in quick succession.
     async fn present_map(&self) -> Result<ClusterMap, AdminError> {
         let found = self.gateway.metadata().cluster_map(self.deadline()).await.map_err(AdminError::Catalog)?;
@@ -176,8 +180,8 @@ fn missing_disks(health: &Health) -> BTreeSet<DiskId> {
     health.disks.iter().filter(|disk| disk.missing_since.is_some()).map(|disk| disk.disk).collect()
 }
 
-/// Counts the blobs that are lost with the disks in `leaving`. Returns `None` if `counts` names a placement group that
-/// is not in `map`.
+/// Counts the blobs that are lost if the disks in `leaving` go. `counts` has the number of blobs in each placement
+/// group. Returns `None` if one of these groups is not in `map`.
 fn loss(
     map: &ClusterMap,
     leaving: &BTreeSet<DiskId>,
@@ -202,15 +206,16 @@ fn loss(
     Some(loss)
 }
 
-/// Explains why a drain could only finish with a missing or fenced disk; `None` if the working disks are enough.
+/// Returns an error message if the drain would have to move data to a missing or fenced disk. Returns `None` if the
+/// working disks are enough.
 fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
     let has_failed = |disk: &&DiskHealth| disk.missing_since.is_some() || disk.state == DiskState::Fenced;
     let failed: Vec<&DiskHealth> = all.iter().filter(has_failed).collect();
     let first = failed.iter().find(|disk| map.takes_writes(disk.disk))?;
     let mut working = map.clone();
     if missing_domains(map).is_some() {
-        // The present target no longer fits. `check_drain` gets this far only if the operator has accepted a narrower
-        // geometry, so check against that geometry.
+        // The target geometry needs more failure domains than will be left. `check_drain` gets this far only if the
+        // operator has accepted a narrower geometry, so check against that geometry.
         working.target = fitting_target(map)?;
     }
     working.disks.retain(|disk| failed.iter().all(|line| line.disk != disk.id));
@@ -222,7 +227,7 @@ fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
         .map(|_| format!("too few working disks would be left, because disk {} is {problem}", first.disk.0))
 }
 
-/// Explains why the active disks of `map` have no room for the data of `leaving`; `None` if they have.
+/// Returns an error message if the active disks of `map` have too little free space for the data of `leaving`.
 fn missing_room(
     owner: &Entity,
     leaving: &[&DiskHealth],
@@ -234,8 +239,8 @@ fn missing_room(
     let others = || loads.iter().filter(|(disk, load)| load.takes_writes && map.takes_writes(**disk));
     let held: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
     let mut room: u64 = others().map(|(_, load)| load.room_bytes()).sum();
-    // Failure domains may rule out most of these disks. So plan the drain as the healer would, and count the bytes for
-    // which no disk has room.
+    // A fragment cannot use free space in a failure domain that already holds another fragment of the same blob. So
+    // plan the drain as the healer would, and count the bytes for which no disk has room.
     let is_ours = |stuck: &&StuckPlace| {
         let disk = map.group(stuck.group).map(|group| group.disks[usize::from(stuck.index.get())]);
         stuck.reason == StuckReason::NeedsRoom && leaving.iter().any(|line| Some(line.disk) == disk)
@@ -257,8 +262,8 @@ fn missing_room(
     })
 }
 
-/// Returns the loads of the disks that are neither missing nor removed. The capacity is the used plus the free bytes,
-/// so it leaves out the space that files of other programs take.
+/// Returns the loads of the disks that are neither missing nor removed. The capacity is the used plus the free bytes.
+/// It does not include the space that other programs use.
 fn loads(all: &[DiskHealth]) -> BTreeMap<DiskId, DiskLoad> {
     let load = |disk: &DiskHealth| DiskLoad {
         capacity_bytes: disk.used_bytes + disk.free_bytes,
@@ -269,7 +274,7 @@ fn loads(all: &[DiskHealth]) -> BTreeMap<DiskId, DiskLoad> {
     here.map(|disk| (disk.disk, load(disk))).collect()
 }
 
-/// Explains why the active disks of `map` are too few for its target; `None` if they are enough.
+/// Returns an error message if the active disks of `map` are in too few failure domains for the target geometry.
 fn missing_domains(map: &ClusterMap) -> Option<String> {
     let (geometry, domain) = (map.target.geometry, map.target.domain);
     let domains: BTreeSet<String> = map

@@ -32,16 +32,16 @@ pub struct Endpoints {
 pub struct InviteRegion {
     /// The name that the joining region will have here. The default is its S3 region name.
     pub name: Option<String>,
-    /// Where the joining region reaches this cluster. The default is the addresses of this gateway.
+    /// The addresses at which the joining region will reach this cluster. The default is the addresses of this gateway.
     pub endpoints: Endpoints,
     pub valid_for_seconds: u64,
 }
 
-/// Has no `Debug`, because the token holds a secret.
+/// The answer to `InviteRegion`. Has no `Debug`, because the token holds a secret.
 #[derive(Serialize, Deserialize)]
 pub struct RegionInvited {
     pub token: String,
-    /// In ISO 8601.
+    /// When the token expires, in ISO 8601.
     pub expires: String,
     pub endpoints: Vec<String>,
 }
@@ -53,9 +53,11 @@ pub struct JoinRegion {
     pub token: String,
     /// The name that the inviting region will have here.
     pub name: String,
-    /// Where the inviting region reaches this cluster. The default is the addresses of this gateway.
+    /// The addresses at which the inviting region will reach this cluster. The default is the addresses of this
+    /// gateway.
     pub endpoints: Endpoints,
-    /// Accounts of this cluster that are to be carried to the inviting region.
+    /// Accounts of this cluster to *carry* to the inviting region. They then exist in both regions, with their users,
+    /// keys and policies.
     pub accounts: Vec<AccountReference>,
 }
 
@@ -67,12 +69,13 @@ pub struct RegionJoined {
     pub endpoints: Vec<String>,
     /// The name that the other region uses for this cluster.
     pub known_there_as: String,
-    /// Whether this cluster has got a new region number, because both clusters had the same number.
+    /// Whether this cluster has got a new region number, because both clusters had the same number. The region number
+    /// is part of every version id, and tells which cluster wrote the version.
     pub renumbered: bool,
     pub accounts: Vec<String>,
 }
 
-/// Lists the linked regions, and calls each of them once.
+/// Lists the linked regions, and calls each of them once to test the link.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListRegions {}
@@ -92,7 +95,7 @@ pub struct RegionInfo {
     pub cluster: String,
     pub s3_region: String,
     pub endpoints: Vec<String>,
-    /// In ISO 8601.
+    /// When the region was linked, in ISO 8601.
     pub linked: String,
     pub bytes_per_second: Option<u64>,
     pub requests_per_second: Option<u64>,
@@ -110,15 +113,15 @@ pub struct RegionInfo {
 pub struct SetRegion {
     pub name: String,
     pub new_name: Option<String>,
-    /// Where this cluster reaches the region.
+    /// The addresses at which this cluster reaches the region.
     pub endpoints: Option<Endpoints>,
-    /// 0 removes the limit.
+    /// Limit on the bytes that are sent to the region. 0 removes the limit.
     pub bytes_per_second: Option<u64>,
-    /// 0 removes the limit.
+    /// Limit on the requests that are sent to the region. 0 removes the limit.
     pub requests_per_second: Option<u64>,
 }
 
-/// Forgets a region and revokes its link key.
+/// Removes the link with a region. Calls from that region are refused from then on.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveRegion {
@@ -175,10 +178,10 @@ impl Perform for JoinRegion {
 
     async fn perform(self, by: &Administrator) -> Result<RegionJoined, AdminError> {
         check_name(&self.name)?;
-        let damaged = "this is not a whole token of `cairn admin region invite`: copy it again";
+        let damaged = "this is not a whole token: copy it again from the output of `cairn admin region invite`";
         let token = Token::parse(&self.token).ok_or_else(|| AdminError::Refused(damaged.to_owned()))?;
         let own = own_contact(&by.gateway, self.endpoints)?;
-        // Notice a mistyped account before anything is changed.
+        // Look up the accounts first, so that a mistyped name fails before anything is changed.
         for account in &self.accounts {
             by.account(Some(account)).await?;
         }

@@ -1,7 +1,8 @@
 //! Operations on the replication of buckets: their parameters and answers.
 //!
-//! A *route* leads from one bucket to one destination. A bucket is written `NAME`, or `NAMESPACE:NAME` if it belongs to
-//! an account with its own namespace.
+//! A *route* is the replication from one bucket to one destination bucket. A bucket is named as `NAME`, or as
+//! `NAMESPACE:NAME` if it belongs to an account with its own namespace. A *carried account* is an account that exists
+//! in two linked regions, with its users, keys and policies.
 
 mod consent;
 pub(super) mod coverage;
@@ -47,7 +48,8 @@ pub struct Direction {
     pub destination: BucketReference,
 }
 
-/// Chooses routes of a bucket of this cluster. Without `region` and `other_bucket`, it chooses all of them.
+/// Selects some of the routes of `bucket`, which is in this cluster. Without `region` and `other_bucket`, all its
+/// routes are selected.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct RouteChoice {
@@ -64,8 +66,8 @@ pub enum ReplicationMode {
     OneWay,
     /// Both buckets take writes and replicate them.
     TwoWay,
-    /// Both buckets have replication rules, but only the bucket in this cluster accepts writes. A failover swaps the
-    /// roles.
+    /// Both buckets have replication rules, but only the bucket in this cluster accepts writes. After a failover, only
+    /// the other bucket does.
     OneWriter,
 }
 
@@ -80,7 +82,8 @@ pub struct RuleOptions {
     pub deletes: bool,
 }
 
-/// Turns versioning on, creates the other bucket if it is missing, and writes the rules. It can be repeated.
+/// Sets up replication between two buckets: turns versioning on, creates the other bucket if it is missing, and writes
+/// the rules. The operation can safely be repeated.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EnableReplication {
@@ -100,13 +103,13 @@ pub struct ReplicationEnabled {
     pub two_way: bool,
     pub one_writer: bool,
     pub existing: bool,
-    /// Set if the source's owner is a carried account that could not use the destination after a failover. Explains
-    /// why.
+    /// A warning that the source's owner would be unable to use the destination after a failover. This is checked only
+    /// if the owner is a carried account.
     pub owner_problem: Option<String>,
 }
 
-/// Allows a bucket of another region to be paired with an existing bucket of this cluster, or revokes this consent.
-/// With this consent, the other administrator's [`EnableReplication`] can set up both directions.
+/// Allows another region to set up replication with an existing bucket of this cluster. The administrator there can
+/// then use [`EnableReplication`] for both directions. `allow: false` revokes this permission.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AcceptReplication {
@@ -149,7 +152,7 @@ pub enum RouteAction {
     Disable,
 }
 
-/// Changes routes that start at a bucket of this cluster. The answer shows the bucket's routes afterwards.
+/// Changes routes whose source is a bucket of this cluster. The answer shows the bucket's routes afterwards.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeReplication {
@@ -157,7 +160,7 @@ pub struct ChangeReplication {
     pub action: RouteAction,
 }
 
-/// Lists the changes that the replicator has set aside to retry them later, because they were refused or slow.
+/// Lists the changes that were refused or slow. The replicator has set them aside and will retry them later.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListReplicationFailures {
@@ -199,8 +202,9 @@ pub struct ReplicationFailureList {
     pub next: Option<FailurePosition>,
 }
 
-/// Lists the directions (pairs of source and destination) to verify: those in which the bucket is the source, and those
-/// in which it may be the destination.
+/// Lists the directions (pairs of source and destination) that `cairn admin replication verify` checks for a bucket.
+/// The list has each direction in which the bucket is the source. It also has each direction in which the bucket might
+/// be the destination; only the other bucket's rules can tell for sure.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListDirections {
@@ -214,9 +218,9 @@ pub struct ListedDirection {
     pub left_out: Vec<String>,
 }
 
-/// Does one step of a comparison, which takes a few seconds. The answer is the progress for the next step, or `None` if
-/// the source has no rule for the destination. The caller should empty the answer's list of differences before it sends
-/// the progress back for the next step.
+/// Does one step of comparing a source bucket with its destination. A step takes a few seconds. The answer is the new
+/// progress, or `None` if the source has no rule for the destination. For the next step, the caller sends this progress
+/// back, after emptying its list of differences.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerifyReplication {
@@ -226,8 +230,8 @@ pub struct VerifyReplication {
 }
 
 /// If the bucket's owner is a carried account, compares the account and its users, keys and policies with their copies
-/// in the linked regions. The answer describes each difference that remains, and each paired bucket that has another
-/// owner.
+/// in the linked regions. The answer describes each difference that remains. It also names each destination bucket
+/// that belongs to another account.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerifyIdentities {

@@ -29,6 +29,7 @@ pub struct CreateUser {
 #[serde(deny_unknown_fields)]
 pub struct ListUsers {
     pub account: Option<AccountReference>,
+    /// The list begins after this user name. Empty for the first page.
     pub after: String,
 }
 

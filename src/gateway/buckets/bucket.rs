@@ -82,7 +82,7 @@ impl Bucket {
         }
     }
 
-    /// Returns the attributes of the bucket that calls to shards and to the data path need.
+    /// Returns the attributes of the bucket that are needed to call shards and `cairn-objects`.
     pub(crate) fn view(&self) -> BucketView {
         BucketView {
             id: self.id,
@@ -94,7 +94,7 @@ impl Bucket {
         }
     }
 
-    /// Returns the version id for an answer; `None` if the bucket never had versioning.
+    /// Returns the version id to show to the client; `None` if the bucket never had versioning.
     pub(crate) fn shown_id(&self, id: VersionId) -> Option<VersionId> {
         match self.settings.versioning {
             VersioningMode::Off => None,
@@ -102,9 +102,9 @@ impl Bucket {
         }
     }
 
-    /// Returns the version id for the answer to an upload. Returns `None` if versioning is off or suspended, or if the
-    /// bucket excludes the object's key from versioning.
-    pub(crate) fn new_id(&self, id: VersionId) -> Option<VersionId> {
+    /// Returns the version id to show to the client after an upload. Returns `None` if versioning is off or suspended,
+    /// or if the bucket excludes the object's key from versioning.
+    pub(crate) fn shown_new_id(&self, id: VersionId) -> Option<VersionId> {
         match self.settings.versioning {
             VersioningMode::Off | VersioningMode::Suspended | VersioningMode::Excluded => None,
             VersioningMode::Enabled => Some(id).filter(|id| *id != VersionId::Null),
@@ -132,13 +132,14 @@ impl Bucket {
         self.document(rules::DOCUMENT).is_some()
     }
 
-    /// Returns the enabled replication rules by destination. Rules that cannot be read count as absent, so that objects
-    /// stay readable. They then show no replication status.
+    /// Returns the enabled replication rules by destination. Unreadable rules count as absent, so that objects stay
+    /// readable. The objects then show no replication status.
     pub(crate) fn routes(&self) -> &[ReplicationRoute] {
         self.routes.get_or_init(|| match Rules::of_documents(&self.documents) {
             Ok(rules) => rules.routes(),
             Err(error) => {
-                tracing::error!(%error, bucket = self.access.names().name.as_str(), "a bucket is not replicated");
+                let bucket = self.access.names().name.as_str();
+                tracing::error!(%error, bucket, "a bucket is not replicated, because its rules cannot be read");
                 Vec::new()
             }
         })

@@ -52,7 +52,7 @@ pub(crate) struct Buckets {
 
 struct Kept {
     bucket: Arc<Bucket>,
-    /// The number of the last lookup that returned this configuration.
+    /// The sequence number of the last lookup that returned this configuration. It is compared with a `Moment`.
     lookup: AtomicU64,
 }
 
@@ -65,8 +65,8 @@ impl Buckets {
         Moment(self.lookups.load(Ordering::SeqCst))
     }
 
-    /// Returns the bucket as it was at `since` or later; `None` if it does not exist. Uses the cached entry if it is
-    /// recent enough, and otherwise asks the root shard.
+    /// Returns the bucket as it was at the moment `since` or later; `None` if it does not exist. Uses the cached entry
+    /// if that is recent enough, and otherwise asks the root shard.
     pub(crate) async fn find(
         &self,
         name: &QualifiedName,
@@ -110,6 +110,8 @@ impl Buckets {
         if let Some(known) = known_in(&self.kept.read()) {
             return known;
         }
+        // Decode the configuration without holding the lock. Then check again, because another lookup might have stored
+        // it meanwhile.
         let found = Bucket::of(found);
         let mut kept = self.kept.write();
         if let Some(known) = known_in(&kept) {
@@ -125,8 +127,9 @@ impl Buckets {
     }
 }
 
-/// Returns the bucket to cache, which is normally `found`. If a test has planted [`Bug::ConfigurationNeverRefreshed`],
-/// returns the old configuration instead.
+/// Returns the bucket to cache, which is normally `found`. A test can switch on the deliberate bug
+/// [`Bug::ConfigurationNeverRefreshed`], to show that the simulator notices it. This function then returns the old
+/// configuration with the new version number.
 fn refreshed(known: Option<&Arc<Bucket>>, found: Bucket) -> Bucket {
     let is_planted = Bug::ConfigurationNeverRefreshed.is_planted();
     match known.filter(|known| is_planted && known.id == found.id) {

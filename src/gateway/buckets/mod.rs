@@ -1,9 +1,10 @@
 //! A cache of buckets and their configuration.
 //!
 //! # Invariants
-//! C7, E5: a cached configuration is used only if a shard checks its version. The shard refuses the request if the
-//! version is outdated, or if the bucket is being deleted. A missing bucket is not cached. Policies are compiled once
-//! for each version of a bucket's configuration.
+//! A request uses a cached configuration only if the request calls a shard. The shard checks the configuration's
+//! version (invariants C7 and E5 in `docs/architecture.md`). The shard refuses the request if the version is outdated,
+//! or if the bucket is being deleted. A missing bucket is not cached. Policies are compiled once for each version of a
+//! bucket's configuration.
 
 mod access;
 mod bucket;

@@ -1,5 +1,5 @@
-//! Checks the encryption headers of a request against the object or upload that the request names. The most important
-//! of these headers carries the client's own key (SSE-C).
+//! Checks that the encryption headers of a request match the stored object or upload. The most important of these
+//! headers carries the client's own key (SSE-C).
 
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{DerivedCustomerKey, EncryptionId};
@@ -12,7 +12,7 @@ use crate::settings::InsecureSseC;
 
 const DIFFERS_FROM_UPLOAD: &str = "The provided encryption parameters did not match the ones used originally.";
 
-/// Refuses a client that has sent an SSE-C key without TLS, unless `setting` allows that.
+/// Refuses a client that uses plain HTTP, unless `setting` allows that. Call this for requests that carry an SSE-C key.
 pub(crate) fn refuse_insecure(client: Client, setting: InsecureSseC) -> Result<(), S3Error> {
     let allows_plain_http = match setting {
         InsecureSseC::Always => true,
@@ -48,7 +48,7 @@ pub(crate) fn check_customer_key(row: Option<&Encryption>, key: Option<&Customer
     }
 }
 
-/// Checks that a part comes with the SSE-C key that its upload was created with.
+/// Checks that a part has the same SSE-C key as the request that created the upload.
 ///
 /// # Errors
 /// `InvalidRequest` for a missing, superfluous or wrong key.
@@ -74,7 +74,10 @@ pub(crate) fn check_part_key(upload: Option<&Encryption>, key: Option<&CustomerK
 ///
 /// # Errors
 /// `InvalidRequest` if the encryption differs or the SSE-C key is missing. For malformed headers, their parse error.
-pub(crate) fn check_repeated(upload: Option<&Encryption>, repeated: &RequestedEncryption) -> Result<(), S3Error> {
+pub(crate) fn check_same_encryption(
+    upload: Option<&Encryption>,
+    repeated: &RequestedEncryption,
+) -> Result<(), S3Error> {
     let is_same = match (&repeated.method, upload) {
         (Some(EncryptionMethod::Unusable(error)), _) => return Err(error.clone()),
         (None | Some(EncryptionMethod::Customer(_)), _) => {
@@ -112,7 +115,8 @@ fn invalid(message: &str) -> S3Error {
 #[cfg(test)]
 mod tests {
     use super::{
-        Encryption, EncryptionMethod, EncryptionMode, KmsLayers, RequestedEncryption, S3ErrorCode, check_repeated,
+        Encryption, EncryptionMethod, EncryptionMode, KmsLayers, RequestedEncryption, S3ErrorCode,
+        check_same_encryption,
     };
 
     fn kms(layers: KmsLayers, key_id: Option<&str>) -> EncryptionMethod {
@@ -142,7 +146,7 @@ mod tests {
             (Some(&customer), Some(EncryptionMethod::Managed), false),
         ] {
             let repeated = RequestedEncryption { method: method.clone(), bucket_key: None };
-            let answer = check_repeated(upload, &repeated).map_err(|error| error.code);
+            let answer = check_same_encryption(upload, &repeated).map_err(|error| error.code);
             let expected = if is_accepted { Ok(()) } else { Err(S3ErrorCode::InvalidRequest) };
             assert_eq!(answer, expected, "{upload:?} {method:?}");
         }

@@ -19,15 +19,18 @@ pub(crate) enum ChosenEncryption {
     Kms {
         layers: KmsLayers,
         key: KeyId,
-        /// The encryption context, a JSON text that is authenticated with the data key. Empty if the request has none.
+        /// The encryption context, a JSON text from the client. The object's data key can be decrypted only together
+        /// with this text. Empty if the request has none.
         context: String,
+        /// The value of `x-amz-server-side-encryption-bucket-key-enabled`, from the request or the bucket's default.
         bucket_key: bool,
     },
     /// SSE-C: with a key that the client sends.
     Customer(CustomerKey),
 }
 
-/// The accounts in which a KMS key is looked up if it is given by a bare name, such as `photos`, and not by an ARN.
+/// The ARN of a KMS key names the key's account. A bare name, such as `photos`, does not: it means a key of one of
+/// these accounts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct KeyOwners {
     /// The writer's account, used if the key name comes from the request. `None` for anonymous callers.
@@ -62,8 +65,8 @@ pub(crate) fn choose(
             Ok(Some(ChosenEncryption::Managed))
         }
         (Some(EncryptionMethod::Kms { layers, key_id, context }), default) => {
-            // If the request names no key and asks for the same kind of encryption as the bucket's default, use the
-            // bucket's key.
+            // If the request names no key and asks for the same method as the bucket's default (SSE-KMS or DSSE-KMS),
+            // use the bucket's key.
             let key = match (key_id, default) {
                 (None, Some(DefaultEncryption::Kms { layers: own, key_id })) if own == layers => {
                     key_of(key_id.as_deref(), owners.bucket)?
@@ -80,8 +83,8 @@ pub(crate) fn choose(
     }
 }
 
-/// Returns the KMS key that `text` names. `text` is an ARN, or the bare name of a key of `account`. If `text` is
-/// `None`, returns the account's default key.
+/// Parses `text` as a KMS key: an ARN, or the bare name of a key of `account`. If `text` is `None`, returns the
+/// account's default key.
 fn key_of(text: Option<&str>, account: Option<AccountId>) -> Result<KeyId, S3Error> {
     let account = account.ok_or(S3ErrorCode::AccessDenied)?;
     let Some(text) = text else { return Ok(KeyId { account, name: KeyName::default_key() }) };

@@ -1,4 +1,8 @@
 //! Creates the data keys of new objects, and decrypts those of existing ones.
+//!
+//! A *data key* is the random key that encrypts one object. The object's row stores it *wrapped*: encrypted with
+//! another key. With SSE-S3, that other key is derived from the cluster key. With SSE-KMS, it is a KMS key. With SSE-C,
+//! it is derived from the client's own key.
 
 use std::sync::Arc;
 
@@ -37,7 +41,7 @@ pub(crate) struct Vault {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("unwrap a data key")]
+#[error("cannot decrypt a data key")]
 struct DataKeyError(#[source] UnwrapError);
 
 impl HasKind for DataKeyError {
@@ -117,7 +121,8 @@ impl Vault {
         Ok(Some(key))
     }
 
-    /// Returns the data key of a body under SSE-S3 or KMS. `by` is the account that uses the KMS key.
+    /// Returns the data key of a body that is encrypted with SSE-S3 or with a KMS key. `by` is the account that uses
+    /// the KMS key.
     pub(crate) async fn data_key(&self, row: &Encryption, by: AccountId) -> Result<Zeroizing<Vec<u8>>, KeyError> {
         if row.mode == EncryptionMode::Managed {
             return self.managed.unwrap(&about(row), &row.wrapped_data_key).map_err(KeyError::Unwrap);

@@ -1,12 +1,16 @@
-//! The steps between accepting a connection and reading its first request: the PROXY header, then the TLS handshake.
+//! The steps between accepting a connection and reading its first request: first the PROXY header, with which a load
+//! balancer names its client, then the TLS handshake.
 //!
-//! A client that asks for the link's server name gets TLS on every port, even on one that otherwise speaks plain HTTP.
-//! Its connection then serves only the link between regions.
+//! Other regions connect to the S3 port too. They ask for a special server name in their TLS handshake. Such a client
+//! gets TLS even if the port otherwise speaks plain HTTP. Its connection then serves only the link between regions.
 //!
 //! # Invariants
-//! Only a trusted proxy can change what policies and logs see of a client's address and its use of TLS. X2: the steps
-//! end within [`HANDSHAKE_MAX`]. Meanwhile the connection counts as idle, so a new connection may close it when the
-//! limit on connections is reached.
+//! Policies and logs see a client's address, and whether it uses TLS. Only a trusted proxy can override these two
+//! facts.
+//!
+//! The steps end within [`HANDSHAKE_MAX`] (X2 in `docs/architecture.md`). A plain HTTP port is the exception: it waits
+//! up to the idle timeout for the client's first byte, and a TLS handshake then gets a new [`HANDSHAKE_MAX`]. During
+//! all steps the connection counts as idle. So it can be closed to make room for a new connection.
 
 mod client;
 mod proxies;
@@ -48,9 +52,10 @@ pub(crate) struct Entered {
 /// The requests that a connection may carry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Traffic {
-    /// S3 requests. Calls from other regions also arrive on such a connection if a load balancer terminates their TLS.
+    /// S3 requests. Calls from other regions also arrive on such a connection if they pass through a load balancer that
+    /// terminates TLS.
     S3,
-    /// Only the calls of regions.
+    /// Only calls from other regions.
     Link,
 }
 
@@ -63,8 +68,8 @@ pub(crate) struct Accepted {
 }
 
 impl Entrance {
-    /// Reads the PROXY header and makes the TLS handshake, each only if it is needed. `link` is awaited only if the
-    /// client asks for the link.
+    /// Reads the PROXY header and makes the TLS handshake, each only if it is needed. `link` provides the certificate
+    /// for connections from other regions. It is not awaited for other connections.
     pub(crate) async fn enter(
         &self,
         clock: &Clock,
@@ -149,7 +154,8 @@ pub(crate) async fn refuse_plain_http<T>(mut stream: BufReader<BoxStream>) -> io
     Err(io::Error::new(io::ErrorKind::InvalidData, "the port needs TLS, but the client sent something else"))
 }
 
-/// Answers a TLS client in plain HTTP. TLS libraries recognise that mistake and name it. Always returns an error.
+/// Answers a TLS client in plain HTTP. The client's TLS library can then report that this port does not speak TLS.
+/// Always returns an error.
 async fn refuse_tls<T>(mut stream: BoxStream) -> io::Result<T> {
     stream.write_all(b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n").await?;
     stream.shutdown().await?;

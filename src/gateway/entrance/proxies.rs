@@ -7,8 +7,8 @@ use ipnet::IpNet;
 
 use super::client::{Client, Transport};
 
-/// Stands for a client whose address the proxy has not given in a readable form. The proxy's own address would be a
-/// dangerous substitute, because policies often allow the proxy's network.
+/// Used as the client's address if the proxy's report cannot be parsed. The proxy's own address would be a dangerous
+/// substitute, because policies often allow the proxy's network.
 const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// The proxies whose reports about clients are believed.
@@ -18,9 +18,9 @@ pub struct TrustedProxies {
     pub report: ProxyReport,
 }
 
-/// The way in which proxies describe their clients. The gateway believes only the configured way. For example, a proxy
-/// that sends PROXY headers may pass on an `X-Forwarded-For` header that the client has forged
-/// (`docs/decisions/920-trusted-proxies.md`).
+/// The way in which proxies describe their clients. The gateway believes only the configured way, because the other one
+/// can be forged. For example, a proxy that sends PROXY headers might pass on an `X-Forwarded-For` header that the
+/// client has forged (`docs/decisions/920-trusted-proxies.md`).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum ProxyReport {
     /// `X-Forwarded-For` and `X-Forwarded-Proto` in each request.
@@ -53,7 +53,7 @@ impl TrustedProxies {
 
     /// Returns the last address in `X-Forwarded-For` that is not a trusted proxy. If all are trusted proxies, returns
     /// the first. Each proxy appends the address of its peer, so a client can forge only the addresses before the
-    /// returned one.
+    /// returned one. For example, if 10.0.0.2 is trusted, `6.6.6.6, 192.0.2.1, 10.0.0.2` gives 192.0.2.1.
     fn forwarded_address(&self, headers: &HeaderMap) -> Option<IpAddr> {
         let mut earliest = None;
         for item in items_from_last(headers, "x-forwarded-for") {

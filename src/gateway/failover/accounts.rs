@@ -1,7 +1,8 @@
 //! Carried accounts: accounts that exist in two regions, and can be changed only in one of them, their home.
 //!
-//! The region that has the copy pulls the changes. It asks the home for a digest of each account, and for the whole
-//! image of an account whose digest differs from that of its own copy.
+//! The other region has a copy, and pulls the changes. That region asks the home for a digest of each account. If the
+//! copy has another digest, the region asks for the account's *image*: all users, keys, policies and bucket
+//! configurations.
 
 use std::collections::BTreeMap;
 
@@ -9,28 +10,20 @@ use bytes::Bytes;
 use cairn_catalog::command::{PutAccount, VersionCheck};
 use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AccountRow, BucketAddress, VersioningMode};
+use cairn_catalog::rows::{BucketAddress, VersioningMode};
 use cairn_metadata::{MetadataError, Route};
 use cairn_replication::homes::{self, CarriedAccount, Homes};
 use cairn_types::record::record;
 use cairn_types::{CanonicalId, ClusterId};
 
-use super::calls::HomeCall;
+use super::calls::{HomeCall, NewAccount};
 use super::deleted::{FormerHolder, former_holder};
 use super::image::{Image, Side, StoredAccount};
 use super::mirror::{Mirror, check_account, wanted_copy};
 use super::{HomeError, PeerRegion, run_all, run_each};
 use crate::gateway::Gateway;
 use crate::kms::KeySettings;
-use crate::limits::{CARRIED_ACCOUNTS_MAX, CATALOG_WAIT_MAX};
-
-record! {
-    /// An account whose home is the caller.
-    pub struct NewAccount {
-        1 => pub id: CanonicalId,
-        2 => pub row: AccountRow,
-    }
-}
+use crate::limits::CARRIED_ACCOUNTS_MAX;
 
 record! {
     pub struct AccountDigests {
@@ -48,42 +41,6 @@ record! {
         /// Only an administrator can remove these differences.
         2 => pub lasting: Vec<String>,
     }
-}
-
-/// Says whether an account can be changed in this region. `region` is the name of the other region.
-pub(crate) enum Standing {
-    /// This region is the account's home, or the account is not carried.
-    AtHome,
-    /// This region is the home, but is handing the account over.
-    Leaving { region: String },
-    /// The other region is the home.
-    Copy { region: String },
-}
-
-/// Returns whether an account can be changed here. Call this only right before changing the account, because it has a
-/// side effect. After `region remove`, the copy of an account can be changed too, and this call then marks the copy as
-/// no longer carried.
-pub(crate) async fn standing(gateway: &Gateway, account: &CanonicalId) -> Result<Standing, MetadataError> {
-    let deadline = gateway.context().clock.now() + CATALOG_WAIT_MAX;
-    for (peer, homes) in homes::read_all(gateway.metadata(), deadline).await? {
-        let Some(home) = homes.home_of(account) else { continue };
-        let linked = gateway.replication().regions.all_now().await?;
-        match linked.iter().find(|region| region.cluster == peer).map(|region| region.name.clone()) {
-            Some(region) if home == peer => return Ok(Standing::Copy { region }),
-            Some(region) if homes.handover.is_some() => return Ok(Standing::Leaving { region }),
-            None if home == peer => {
-                let detach = |homes: &mut Homes| {
-                    for carried in homes.accounts.iter_mut().filter(|carried| carried.id == *account) {
-                        carried.is_detached = true;
-                    }
-                    Ok::<_, MetadataError>(())
-                };
-                homes::change(gateway.objects().session(), peer, deadline, detach).await?;
-            }
-            Some(_) | None => {}
-        }
-    }
-    Ok(Standing::AtHome)
 }
 
 /// Names each part of an account that differs between this region and `region`. Empty if the account is not carried.
@@ -114,7 +71,7 @@ impl PeerRegion {
         let NamedAccount { id, row, .. } = account;
         if row.administrator {
             return Err(HomeError::Refused(format!(
-                "account '{}' is an administrator, and is never carried",
+                "account '{}' is an administrator, and is never carried to another region",
                 row.name
             )));
         }
@@ -154,6 +111,7 @@ impl PeerRegion {
         if self.account_exists(&id).await? {
             return if self.homes().await?.home_of(&id) == Some(self.cluster) { Ok(()) } else { Err(clash()) };
         }
+        // Policies and keys may still name a deleted account. A new account with the same ids would gain those rights.
         let is_free = match former_holder(&self.gateway, &id, row.account).await? {
             // Older releases did not record the ids of deleted accounts. But the KMS keys of such an account remain, so
             // look for keys under this id.
@@ -179,7 +137,7 @@ impl PeerRegion {
         }
     }
 
-    /// Changes the copies of all accounts whose home is the other region, until they equal the originals.
+    /// Brings this region's copies up to date, for all accounts whose home is the other region.
     pub(super) async fn pull_accounts(&self) -> Result<(), HomeError> {
         let homes = self.homes().await?;
         if homes.accounts.iter().all(|carried| carried.is_detached) {
@@ -194,9 +152,8 @@ impl PeerRegion {
         run_each(pulls).await
     }
 
-    /// Stops carrying an account, because the other region has stopped carrying it. The account and its keys go on
-    /// working here. So the account stays on the list of carried accounts, and still counts towards
-    /// [`CARRIED_ACCOUNTS_MAX`].
+    /// Marks an account as detached, because the other region has stopped carrying it. The account and its keys go on
+    /// working here. The marked entry stays in the list of accounts, and still counts towards [`CARRIED_ACCOUNTS_MAX`].
     async fn note_detached(&self, id: &CanonicalId) -> Result<(), HomeError> {
         let account = self.account_name(id).await?.unwrap_or_else(|| id.to_string());
         let detach = |homes: &mut Homes| {
@@ -227,8 +184,8 @@ impl PeerRegion {
         if self.homes().await?.home_of(id) == Some(self.cluster) { mirror.apply().await } else { Ok(()) }
     }
 
-    /// Works out the image that `copy` must get. A bucket's configuration is left out if the bucket of that name here
-    /// has another owner.
+    /// Computes the image that `copy` must get. A bucket's configuration is left out unless this region has a bucket
+    /// with the same name and owner, and with versioning enabled.
     async fn mirror<'a>(
         &'a self,
         id: &'a CanonicalId,
@@ -236,8 +193,8 @@ impl PeerRegion {
         copy: StoredAccount,
     ) -> Result<Mirror<'a>, HomeError> {
         let mut wanted = wanted_copy(id, original, &copy.image)?;
-        // This region may postpone the deletion of a KMS key to keep the waiting period. The later date must not count
-        // as a difference.
+        // This region waits about a week before it deletes a KMS key, even if the home asks for an earlier date. Put
+        // that later date into `wanted`, so that it does not count as a difference.
         let now = self.gateway.context().clock.wall();
         for (name, key) in &mut wanted.kms_keys {
             key.keep_waiting_period(copy.image.kms_keys.get(name).and_then(|own| own.delete_at), now);
@@ -314,10 +271,14 @@ impl PeerRegion {
             )
         }));
         let items = self.mirror(id, original, copy).await?.items();
-        differences.pending.extend(items.iter().map(|item| format!("{item} differs (account '{account}')")));
+        differences
+            .pending
+            .extend(items.iter().map(|item| format!("{item} differs between the regions (account '{account}')")));
         Ok(differences)
     }
 
+    /// Records that an account is carried and that `home` is its home. If the list of carried accounts is full, first
+    /// drops the deleted accounts from it.
     async fn note_home(&self, id: &CanonicalId, home: ClusterId) -> Result<(), HomeError> {
         let known = self.homes().await?.accounts;
         if known.len() >= CARRIED_ACCOUNTS_MAX {

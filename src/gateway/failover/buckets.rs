@@ -1,11 +1,12 @@
-//! Paired buckets: two buckets, one in each region. A handover or a takeover changes which of the two takes the writes.
-//! To *settle* a bucket means to update its writer according to the link's last move and any running handover.
+//! Paired buckets: two buckets, one in each region. A *move* (a planned handover, or a takeover after a loss) changes
+//! which of the two is the *writer*, the one that takes client writes. To *settle* a bucket means to write the last
+//! move and any running handover into the bucket's configuration.
 //!
-//! Each bucket of a pair names the other in its [`WriterDocument`]. An index of region documents lists the pairs of a
+//! Each bucket of a pair names the other in its [`WriterDocument`]. An index in the root shard lists the pairs of a
 //! link. An index entry is written before the bucket's document and removed after it, so the index misses no pair.
 //!
-//! A bucket has at most one partner in a linked region. With two partners, each could take over and become the writer,
-//! because the two have no link to each other on which to agree.
+//! A bucket has at most one partner in a linked region. Two partners would have no link to each other. So they could
+//! not agree, and both could take over and become writers.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use cairn_replication::homes::{Homes, Partner, WRITER_DOCUMENT, WriterDocument};
 use cairn_replication::site::LocalBucket;
 use cairn_types::record::{Record, record};
 
-use super::calls::HomeCall;
+use super::calls::{HomeCall, NewPair, PairAddress};
 use super::configuration::BucketImage;
 use super::{HomeError, PeerRegion, run_all, run_each};
 use crate::admin::replication::{add_return_rule, may_pair};
@@ -45,26 +46,6 @@ enum AskedBy {
 }
 
 record! {
-    /// The two buckets of a pair, as the region of `here` sees them.
-    pub struct PairAddress {
-        1 => pub here: BucketAddress,
-        2 => pub there: BucketAddress,
-    }
-}
-
-record! {
-    pub struct NewPair {
-        /// The pair as the called region sees it.
-        1 => pub address: PairAddress,
-        /// The partner entry for the called region's bucket to store. It names the caller's bucket. Absent to end the
-        /// pair.
-        2 => pub partner: Option<Partner>,
-        /// The configuration of the caller's bucket, if the called region is the home of the bucket's owner.
-        3 => pub configuration: Option<BucketImage>,
-    }
-}
-
-record! {
     pub struct Paired {
         1 => pub is_paired: bool,
     }
@@ -82,7 +63,7 @@ pub(crate) struct PairedBucket {
     pub(crate) partner: Partner,
 }
 
-/// Records in both regions which of them takes the writes to a bucket. A pair that has one writer keeps that writer, so
+/// Records the writer of a bucket in both regions. If the pair already has a single writer, that writer stays. So
 /// repeating `replication enable` after a failover moves nothing. With one-way replication, the two buckets stay
 /// unpaired if either already has another partner.
 pub(crate) async fn pair_bucket(
@@ -192,8 +173,8 @@ impl PeerRegion {
         Ok(self.call::<Settled>(HomeCall::Settle).await?.is_settled)
     }
 
-    /// Settles as many buckets as fit into one call. The replicator also settles buckets in the background, and has no
-    /// time limit.
+    /// Settles buckets, and stops after the time `SETTLE_CALL_MAX`. The replicator also settles buckets in the
+    /// background, and has no time limit.
     pub(super) async fn settle_for_a_while(&self) -> Result<Settled, HomeError> {
         self.gateway.context().clock.within(SETTLE_CALL_MAX, self.settle_buckets()).await.unwrap_or(Ok(()))?;
         Ok(Settled { is_settled: !self.homes().await?.is_unsettled, ..Settled::default() })
@@ -208,7 +189,9 @@ impl PeerRegion {
             partner.bucket != address.there || !ends.contains(writer.region) || writer.term > homes.last_move.term
         });
         if address.here.cluster != ends.here || address.there.cluster != ends.peer || names_others {
-            return Err(HomeError::Refused("the pair does not belong to this link".to_owned()));
+            return Err(HomeError::Refused(
+                "the pair of buckets does not belong to this link between regions".to_owned(),
+            ));
         }
         let Some(bucket) = self.gateway.replication().bucket(&address.here).await? else {
             return Ok(Paired::default());
@@ -229,8 +212,8 @@ impl PeerRegion {
         Ok(Paired { is_paired, ..Paired::default() })
     }
 
-    /// Returns `partner` if `bucket` has no other partner. Otherwise fails if `partner` is exclusive (one writer), and
-    /// returns `None` if it is not.
+    /// Returns `partner` if `bucket` has no other partner. Otherwise fails if `partner` is exclusive (the pair would
+    /// have only one writer), and returns `None` if it is not.
     async fn as_only_partner(
         &self,
         bucket: &LocalBucket,
@@ -290,8 +273,8 @@ impl PeerRegion {
         }
         loop {
             let bucket = self.existing_bucket(&address.here).await?;
-            // `disable` may have removed the rule since the caller's check, and found no pair to end. So check again,
-            // on the same configuration version that the change is based on.
+            // `replication disable` may have run after the caller's check. It then removed the rule, but found no pair
+            // to end. So check again, with the configuration version that the change is based on.
             if is_paired && asked_by == AskedBy::OtherRegion && !may_pair(&bucket, &address.there) {
                 return Err(not_accepted(&bucket));
             }
@@ -300,7 +283,7 @@ impl PeerRegion {
             }
         }
         if is_paired {
-            // A move may have happened since the caller built `partner`. The settling after that move may have missed
+            // A move may have happened after the caller built `partner`. The settling for that move may have missed
             // this new pair, so settle it now.
             return self.settle_bucket(address).await;
         }
@@ -331,18 +314,25 @@ impl PeerRegion {
                     add_return_rule(&self.gateway, &address.here, &address.there, settled.returns_removals).await;
                 let name = &address.here.name;
                 let has_rule = added.map_err(|error| {
-                    HomeError::Refused(format!("bucket '{name}' gets no rule for the way back: {error}"))
+                    HomeError::Refused(format!(
+                        "cannot add a replication rule for the way back to bucket '{name}': {error}"
+                    ))
                 })?;
                 if !has_rule {
-                    // Keep the buckets paired: the other region still treats them as a pair, and may have versions to
-                    // deliver.
+                    // Keep the buckets paired even without a rule: the other region still treats them as a pair, and
+                    // may have versions to deliver.
                     let (bucket, region) = (name.as_str(), self.cluster.to_string());
-                    tracing::warn!(bucket, region, "the bucket takes the writes now, but has no rule to the region");
+                    tracing::warn!(
+                        bucket,
+                        region,
+                        "the bucket takes the writes now, but has no rule that replicates them to the other region"
+                    );
                 }
             }
-            // Read the state again after storing. We may have just stopped the bucket's writes for a handover that has
-            // ended meanwhile. The end of that handover changed nothing in this bucket, so our outdated change was
-            // accepted. In that case, the next pass of the loop allows writes again.
+            // Read the link's state again after storing. Example: we see a handover and decide to stop the bucket's
+            // writes. The handover ends before we store that change. Nobody has changed the bucket, so its
+            // configuration version is the same, and our outdated change is accepted.
+            // The next pass of the loop allows writes again.
             if self.store_partner(&bucket, &address.there, Some(settled.clone())).await?
                 && settled.settled(&self.homes().await?, here) == settled
             {
@@ -362,7 +352,7 @@ impl PeerRegion {
         let before = writer_of(bucket)?;
         let mut writer = before.clone();
         if partner.is_some() && before.partner(there).is_none() {
-            // An administrator may have revoked the source since the caller checked it. A revocation first removes the
+            // An administrator may have revoked the source after the caller checked it. A revocation first removes the
             // accepted source and then ends the pair, so check the source again here.
             if bucket.sources().find(there).is_none() {
                 return Err(HomeError::Refused(format!("bucket '{}' no longer accepts this source", bucket.row.name)));

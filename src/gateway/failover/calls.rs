@@ -1,27 +1,27 @@
-//! The link's service `home`. The head of a call is a [`HomeCall`], and the body of its answer is one record.
+//! The calls that two linked regions make to each other about failover, through the link's service `home`. A call is a
+//! [`HomeCall`], and the body of its answer is one record.
+//!
+//! A *carried* account exists in both of two linked regions, and can be changed only in one of them, its *home*. A
+//! *paired* bucket has a copy in the other region, and a failover changes which of the two takes the writes.
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use cairn_replication::homes::Move;
-use cairn_replication::link::{LinkBody, LinkError, LinkService, empty_body, whole_body};
-use cairn_replication::regions::Region;
+use cairn_catalog::query::ListPosition;
+use cairn_catalog::rows::{AccountRow, BucketAddress};
+use cairn_replication::homes::{Move, Partner};
+use cairn_replication::link::empty_body;
 use cairn_types::CanonicalId;
-use cairn_types::record::{Record, record_choice};
+use cairn_types::record::{Record, record, record_choice};
 use futures::TryStreamExt;
 
-use super::accounts::NewAccount;
-use super::buckets::NewPair;
-use super::stranded::StrandedPosition;
+use super::configuration::BucketImage;
 use super::{HomeError, PeerRegion};
-use crate::gateway::Gateway;
 use crate::limits::HOME_ANSWER_BYTES_MAX;
 
 pub(crate) const SERVICE: &str = "home";
 
 record_choice! {
     pub enum HomeCall {
-        /// The regions compare the last move (handover or takeover) that each knows of. The caller sends its own, and
-        /// gets back the newer one.
+        /// The caller sends the last move (handover or takeover) that it knows. The called region compares that move
+        /// with its own, and answers with the newer one.
         1 => ExchangeMoves(Move),
         /// Asks the region to bring its buckets in line with the last move. The answer is a `Settled`.
         2 => Settle,
@@ -37,26 +37,45 @@ record_choice! {
         7 => Differences(CanonicalId),
         /// Pairs or unpairs two buckets. The answer is a `Paired`.
         8 => Pair(NewPair),
-        /// Requests a `StrandedPage` from the region that took over.
+        /// Requests a `StrandedPage`: versions that reached the called region only after its takeover.
         9 => Stranded(StrandedPosition),
     }
 }
 
-/// Answers the calls of linked regions.
-pub(crate) struct HomeService(Gateway);
-
-impl HomeService {
-    pub(crate) fn new(gateway: Gateway) -> Self {
-        Self(gateway)
+record! {
+    /// An account whose home is the caller.
+    pub struct NewAccount {
+        1 => pub id: CanonicalId,
+        2 => pub row: AccountRow,
     }
 }
 
-#[async_trait]
-impl LinkService for HomeService {
-    async fn serve(&self, from: &Region, head: Bytes, _: LinkBody) -> Result<(Bytes, LinkBody), LinkError> {
-        let unknown = |_| LinkError::Service("the region does not understand the call: upgrade it".to_owned());
-        let answer = PeerRegion::new(&self.0, from.cluster).answer(HomeCall::decode(head).map_err(unknown)?).await;
-        Ok((Bytes::new(), whole_body(answer.map_err(|error| LinkError::Service(error.to_string()))?)))
+record! {
+    /// The two buckets of a pair, as the region of `here` sees them.
+    pub struct PairAddress {
+        1 => pub here: BucketAddress,
+        2 => pub there: BucketAddress,
+    }
+}
+
+record! {
+    pub struct NewPair {
+        /// The pair as the called region sees it.
+        1 => pub address: PairAddress,
+        /// The entry that the called region stores with its bucket. The entry names the caller's bucket. Absent to end
+        /// the pair.
+        2 => pub partner: Option<Partner>,
+        /// The configuration of the caller's bucket, if the called region is the home of the bucket's owner.
+        3 => pub configuration: Option<BucketImage>,
+    }
+}
+
+record! {
+    /// The position at which a scan for `Stranded` continues. The default is the start.
+    pub struct StrandedPosition {
+        /// The sort key of a pair of buckets.
+        1 => pub pair: String,
+        2 => pub after: ListPosition,
     }
 }
 
@@ -73,70 +92,5 @@ impl PeerRegion {
             answer.extend_from_slice(&piece);
         }
         A::decode(answer).map_err(|_| HomeError::Unreadable("the other region's answer".to_owned()))
-    }
-
-    async fn answer(&self, call: HomeCall) -> Result<Bytes, HomeError> {
-        Ok(match call {
-            HomeCall::ExchangeMoves(theirs) => self.adopt(&theirs).await?.last_move.encode(),
-            HomeCall::Settle => self.settle_for_a_while().await?.encode(),
-            HomeCall::Carry(account) => self.receive_account(account).await.map(|()| Bytes::new())?,
-            HomeCall::Digests => self.account_digests().await?.encode(),
-            HomeCall::Image(account) => self.original_image(&account).await?.encode(),
-            HomeCall::Pull => self.pull_accounts().await.map(|()| Bytes::new())?,
-            HomeCall::Differences(account) => self.differences_of_copy(&account).await?.encode(),
-            HomeCall::Pair(pair) => self.receive_pair(pair).await?.encode(),
-            HomeCall::Stranded(after) => self.scan_for_stranded(after).await?.encode(),
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use cairn_catalog::query::{Answer, NamedAccount, Query};
-    use cairn_catalog::rows::{AccountRow, BucketAddress};
-    use cairn_runtime::sim;
-    use cairn_types::{AccountId, ClusterId};
-
-    use super::super::buckets::PairAddress;
-    use super::{
-        CanonicalId, HomeCall, HomeService, LinkService, Move, NewAccount, NewPair, Record, Region, StrandedPosition,
-        empty_body,
-    };
-    use crate::fake_root::FakeRoot;
-
-    #[test]
-    fn a_region_reaches_nothing_that_is_not_carried_over_its_link() {
-        sim::run(1, |context| async move {
-            let id = CanonicalId { digits: "ab".repeat(32) };
-            let (name, email) = ("shop".to_owned(), "shop@example.org".to_owned());
-            let row = AccountRow { account: AccountId { number: 7 }, name, email, ..AccountRow::default() };
-            let local = NamedAccount { id: id.clone(), row: row.clone(), ..NamedAccount::default() };
-            let root = FakeRoot::new(move |query| match query {
-                Query::FindAccount(_) => Ok(Answer::Account(Box::new(local.clone()))),
-                Query::FindRegionDocument(_) => Ok(Answer::RegionDocument(Default::default())),
-                other => panic!("the call has come as far as {other:?}"),
-            });
-            let service = HomeService::new(root.gateway(&context).await);
-            let (peer, third) = (Region { cluster: ClusterId([8; 16]), ..Region::default() }, ClusterId([9; 16]));
-            let carry = |row| HomeCall::Carry(NewAccount { id: id.clone(), row, ..NewAccount::default() });
-            let there = BucketAddress { cluster: third, ..BucketAddress::default() };
-            let address = PairAddress { there, ..PairAddress::default() };
-            for (call, refusal) in [
-                (HomeCall::Image(id.clone()), "not the home"),
-                (HomeCall::Differences(id.clone()), "disagree about the home"),
-                (carry(row.clone()), "an account of its own"),
-                (carry(AccountRow { administrator: true, ..row.clone() }), "never carried"),
-                (HomeCall::ExchangeMoves(Move { term: 1, to: third, ..Move::default() }), "outside the link"),
-                (
-                    HomeCall::ExchangeMoves(Move { term: u64::MAX, to: peer.cluster, ..Move::default() }),
-                    "in the future",
-                ),
-                (HomeCall::Pair(NewPair { address, ..NewPair::default() }), "does not belong to this link"),
-                (HomeCall::Stranded(StrandedPosition::default()), "no takeover"),
-            ] {
-                let error = service.serve(&peer, call.encode(), empty_body()).await.err().expect("a refusal");
-                assert!(error.to_string().contains(refusal), "{call:?}: {error}");
-            }
-        });
     }
 }

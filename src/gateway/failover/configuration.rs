@@ -1,5 +1,7 @@
 //! Copies the configuration of a carried account's replicated buckets: policy, ACL, CORS rules and so on.
 //!
+//! A *carried* account exists in both of two linked regions, and can be changed only in one of them, its *home*.
+//!
 //! The configuration is copied from the account's home to the bucket of the same name and owner in the other region.
 //! Versioning and the rules of replication are set in each region separately, and are not copied.
 
@@ -40,7 +42,7 @@ const CARRIED: [BucketConfiguration; 8] = [
 record! {
     /// The part of a bucket's configuration that is copied to the other region.
     pub struct BucketImage {
-        /// Its field `versioning` has no meaning.
+        /// The value of `settings.versioning` is ignored.
         1 => pub settings: BucketSettings,
         2 => pub documents: BTreeMap<String, Bytes>,
     }
@@ -56,7 +58,7 @@ impl BucketImage {
         }
     }
 
-    /// Returns the configuration that `copy` must get. If `copy` has object lock, it keeps it, because object lock can
+    /// Returns the configuration that `copy` must get. Object lock stays on if `copy` has it, because object lock can
     /// never be turned off.
     pub(super) fn wanted_for(mut self, copy: &Self) -> Self {
         self.settings.object_lock |= copy.settings.object_lock;
@@ -69,16 +71,16 @@ pub(super) fn is_copy(bucket: &Bucket) -> bool {
     bucket.document(COPY_DOCUMENT).is_some()
 }
 
-/// Returns whether a bucket replicates to `twin`, or is paired with it.
+/// Returns whether a bucket replicates to `twin`, or is paired with it for failover.
 pub(super) fn is_tied_to(bucket: &Bucket, twin: &BucketAddress) -> bool {
     bucket.writer.as_ref().is_ok_and(|writer| writer.partner(twin).is_some())
         || Rules::of_documents(&bucket.documents).is_ok_and(|rules| rules.has_destination(twin))
 }
 
-/// Checks that clients may change the configuration of `bucket` in this region.
+/// Checks that clients are allowed to change the configuration of `bucket` in this region.
 ///
 /// # Errors
-/// `AccessDenied` if the configuration is a copy; `ServiceUnavailable` during a handover.
+/// `AccessDenied` if the configuration is a copy; `ServiceUnavailable` during a handover (a planned failover).
 pub(crate) async fn require_configurable(gateway: &Gateway, bucket: &Bucket) -> Result<(), S3Error> {
     if [COPY_DOCUMENT, WRITER_DOCUMENT, rules::DOCUMENT].iter().all(|name| bucket.document(name).is_none()) {
         return Ok(());
@@ -109,9 +111,9 @@ impl PeerRegion {
         self.apply_in_order(bucket, changes).await
     }
 
-    /// Copies the configuration of a source bucket to its new destination, when the destination is in the account's
-    /// home region. Configurations are normally copied from the home, so the new bucket's empty configuration would
-    /// otherwise replace the source's.
+    /// Copies the configuration of a source bucket to its new destination, if the destination is in the account's home
+    /// region. All later copying goes from the home to the other region. So without this step, the new bucket's empty
+    /// configuration would replace the source's.
     pub(super) async fn fill_blank_configuration(
         &self,
         bucket: &LocalBucket,

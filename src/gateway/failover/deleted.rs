@@ -1,8 +1,8 @@
 //! Remembers the two ids of every deleted account: its canonical id and its 12-digit id.
 //!
-//! ACLs, policies, objects and KMS keys go on naming a deleted account. When another region carries an account here,
-//! that region chooses the account's ids. By choosing the ids of a deleted account, it could gain that account's
-//! rights. So such ids are refused.
+//! ACLs, policies, objects and KMS keys go on naming a deleted account. When another region *carries* an account here
+//! (creates a copy of it), that region chooses the account's ids. By choosing the ids of a deleted account, it could
+//! gain that account's rights. So such ids are refused.
 
 use cairn_catalog::command::VersionCheck;
 use cairn_metadata::MetadataError;
@@ -13,14 +13,14 @@ use crate::gateway::Gateway;
 use crate::limits::CATALOG_WAIT_MAX;
 
 record! {
-    /// Stored twice, as a region document under each of the two ids.
+    /// Stored twice, as a document in the root shard under each of the two ids.
     pub struct DeletedAccount {
         1 => pub id: CanonicalId,
         2 => pub number: AccountId,
     }
 }
 
-/// Says who had the two ids of an account that does not exist.
+/// Says whether the ids of a new account once belonged to a deleted account.
 pub(super) enum FormerHolder {
     Nobody,
     /// One deleted account had both ids.

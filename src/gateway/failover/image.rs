@@ -1,7 +1,7 @@
 //! The image of an account: everything about the account that is copied to the other region, in a form that is the same
 //! in both regions.
 //!
-//! An image holds the secrets of access keys in the clear. It must never be logged or stored.
+//! An image holds the secrets of access keys unencrypted. It must never be logged or stored.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub(super) struct StoredAccount {
     pub(super) versions: RowVersions,
 }
 
-/// Says whether this region is the account's home.
+/// Says whether this region has the original of the account (it is the account's home) or the copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
     Original,
@@ -78,8 +78,8 @@ impl Image {
 }
 
 impl PeerRegion {
-    /// Reads an account. The rows are read one after the other, so the result may contain only a part of a concurrent
-    /// change.
+    /// Reads an account. The rows are read one after the other, so the result might include one part of a concurrent
+    /// change and miss the rest.
     pub(super) async fn read_account(&self, id: &CanonicalId, side: Side) -> Result<StoredAccount, HomeError> {
         let mut stored = StoredAccount::default();
         let Some(found) = self.find_account(FindAccount { id: id.clone(), ..FindAccount::default() }).await? else {
@@ -88,7 +88,7 @@ impl PeerRegion {
         let row = found.row;
         if row.administrator {
             return Err(HomeError::Refused(format!(
-                "account '{}' is an administrator, and is never carried",
+                "account '{}' is an administrator, and is never carried to another region",
                 row.name
             )));
         }
@@ -140,6 +140,7 @@ impl PeerRegion {
 
     /// Reads the access keys of the account itself and of the users in `stored`.
     async fn read_keys(&self, id: &CanonicalId, stored: &mut StoredAccount) -> Result<(), HomeError> {
+        // The empty user name stands for the account itself.
         let holders = std::iter::once(String::new()).chain(stored.image.users.keys().cloned());
         let reads = holders.map(|user| self.keys_of(id, user)).collect();
         for (key, row) in run_all(reads).await?.into_iter().flatten() {

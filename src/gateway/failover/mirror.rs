@@ -1,7 +1,7 @@
 //! Changes this region's copy of an account until it equals the original.
 //!
-//! The pure functions [`wanted_copy`] and [`differing`] decide what to change. The original comes from another region,
-//! so it is checked first.
+//! An `Image` holds everything about the account that is copied. The pure functions [`wanted_copy`] and [`differing`]
+//! compare images, and decide what to change. The original comes from another region, so it is checked first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,7 +24,7 @@ use crate::kms::{KeyError, KeyId, KeyName, KeySettings};
 use crate::limits::{ACCESS_KEY_BYTES_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, POLICIES_PER_USER_MAX};
 
 /// A part of an account that differs. The variants are in the order in which the copy is changed: revocations come
-/// first. A policy is written before a user who needs it, and is removed after that user.
+/// first. A new policy is written before the rows of the users are changed. An old policy is removed afterwards.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum AccountPart {
     RevokedKey(String),
@@ -158,8 +158,8 @@ impl Mirror<'_> {
         differing(&self.wanted, &self.copy.image)
     }
 
-    /// Changes every item that differs. An item that fails does not hold back the others. A row is only written if it
-    /// is unchanged since it was read, so a delayed round of copying cannot undo the changes of a newer round.
+    /// Changes every item that differs. An item that fails does not hold back the others. A row is written only if it
+    /// still has the version that was read. So a delayed round of copying cannot undo the changes of a newer round.
     pub(super) async fn apply(&self) -> Result<(), HomeError> {
         let items: Vec<AccountPart> = self.items().into_iter().collect();
         let kinds: Vec<&[AccountPart]> =

@@ -1,28 +1,32 @@
-//! Failover between two linked regions: carried accounts, buckets with one writing region, and the moves (handovers and
-//! takeovers) that give both to the other region.
+//! Failover between two linked regions. A *carried* account exists in both regions, and can be changed only in one of
+//! them, its *home*. A *paired* bucket has a copy in the other region, and one of the two regions is its *writer*. A
+//! *move* gives all these accounts and buckets to one region. It is either a planned *handover*, or a *takeover* after
+//! the loss of a region.
 //!
 //! `cairn_replication::homes` says which region is an account's home, and which takes a bucket's writes. This module
-//! makes the two regions agree on it, and acts on it:
+//! makes the two regions agree on these facts, and acts on them:
 //!
 //! - `accounts` carries accounts. The region that is not the home reads an `image` of each account, and `mirror`
 //!   changes its own rows to match. `configuration` does the same for the accounts' replicated buckets.
-//! - `deleted` remembers the ids of deleted accounts, so that no region can carry an account with one of them.
-//! - `buckets` pairs a bucket with its replica, and keeps the pair's documents in line with the last move.
+//! - `standing` tells whether an account can be changed in this region.
+//! - `deleted` remembers the ids of deleted accounts, so that no region can carry an account with such an id.
+//! - `buckets` pairs a bucket with its replica, and keeps the pair's documents in line with the last move (*settles*
+//!   them).
 //! - `writes` refuses client writes where another region is the writer.
 //! - `stranded` finds the versions that arrived after a takeover.
-//! - `calls` holds the calls that the regions make to each other.
+//! - `calls` holds the calls that the regions make to each other, and `service` answers them.
 //!
 //! # Invariants
 //! Carried accounts are copied only from their home to the other region; changes from two regions are never merged. A
 //! linked region can change only the accounts that are carried over its link, and none of those accounts is an
-//! administrator. X5: the secret of an access key is sent only inside the link's TLS, and each region stores it under
-//! its own cluster key.
+//! administrator. The secret of an access key is sent only inside the link's TLS, and each region encrypts it with its
+//! own cluster key.
 //!
 //! # Cancel safety
 //! Every step can be interrupted and repeated. [`FollowHomes::follow_homes`] finishes a move that was stored.
 //!
 //! # Not here
-//! The steps of a handover and of a takeover (`admin/failover.rs`).
+//! The steps of a handover and of a takeover (`admin/failover/`).
 
 mod accounts;
 mod buckets;
@@ -31,6 +35,8 @@ mod configuration;
 mod deleted;
 mod image;
 mod mirror;
+mod service;
+mod standing;
 mod stranded;
 mod writes;
 
@@ -43,12 +49,13 @@ use cairn_runtime::Instant;
 use cairn_types::{ClusterId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 
-pub(crate) use accounts::{Standing, identity_differences, repair_identities, standing};
+pub(crate) use accounts::{identity_differences, repair_identities};
 pub(crate) use buckets::{PairedBucket, Writers, pair_bucket, unpair_bucket};
-pub(crate) use calls::{HomeService, SERVICE};
+pub(crate) use calls::{SERVICE, StrandedPosition};
 pub(crate) use configuration::require_configurable;
 pub(crate) use deleted::note_deletion;
-pub(crate) use stranded::StrandedPosition;
+pub(crate) use service::HomeService;
+pub(crate) use standing::{Standing, standing};
 pub(crate) use writes::{Watches, require_writable};
 
 use self::calls::HomeCall;
@@ -83,7 +90,8 @@ pub(crate) struct PeerRegion {
 
 #[async_trait]
 impl FollowHomes for Gateway {
-    /// Gives each region a task of its own, so that a hung region does not delay the revocations of another.
+    /// Gives each region a task of its own, so that a region that hangs does not delay the others. A delay is
+    /// dangerous, because one of the others may have revoked an access key.
     async fn follow_homes(&self) {
         match self.replication().regions.all().await {
             Ok(regions) => {
@@ -115,7 +123,7 @@ impl PeerRegion {
         homes::change(self.gateway.objects().session(), self.cluster, self.deadline(), edit).await
     }
 
-    /// Tells the other region our last move, and stores its last move if that is newer.
+    /// Sends our last move to the other region. If that region knows a newer move, stores the newer one.
     pub(crate) async fn exchange_moves(&self) -> Result<Homes, HomeError> {
         let heard = self.ask_for_move(self.homes().await?.last_move).await?;
         self.adopt(&heard).await
@@ -141,13 +149,18 @@ impl PeerRegion {
     }
 
     fn check_move(&self, heard: &Move) -> Result<(), HomeError> {
+        // A move's term is based on the time at which the move was made, in milliseconds.
         let ahead = UnixMillis(heard.term).since(self.gateway.context().clock.wall());
         if ahead > MOVE_TERM_AHEAD_MAX {
-            return Err(HomeError::Refused("the move lies in the future: check the clocks of both regions".to_owned()));
+            return Err(HomeError::Refused(
+                "the handover or takeover is dated in the future: check the clocks of both regions".to_owned(),
+            ));
         }
         match heard.term == 0 || self.ends().contains(heard.to) {
             true => Ok(()),
-            false => Err(HomeError::Refused("the move names a cluster outside the link".to_owned())),
+            false => Err(HomeError::Refused(
+                "the handover or takeover names a cluster outside the link between the two regions".to_owned(),
+            )),
         }
     }
 

@@ -1,7 +1,8 @@
-//! Finds stranded versions: those that the lost region had not delivered when it was taken over.
+//! Finds stranded versions: those that a lost region had not yet replicated when the other region took over its work.
+//! They arrive if the lost region returns.
 //!
-//! There is no list of stranded versions. Each replica stores its arrival time, so the region that took over scans its
-//! paired buckets for replicas that arrived after the takeover.
+//! There is no list of stranded versions. Each replica stores its arrival time, so the region that took over can scan
+//! the affected buckets. It reports each replica that arrived after the takeover.
 
 use bytes::Bytes;
 use cairn_catalog::query::{Exported, ListPosition};
@@ -11,18 +12,9 @@ use cairn_replication::homes::Takeover;
 use cairn_types::record::record;
 use cairn_types::{UnixMillis, VersionId};
 
-use super::calls::HomeCall;
+use super::calls::{HomeCall, StrandedPosition};
 use super::{HomeError, PairedBucket, PeerRegion};
 use crate::limits::{STRANDED_PAGE_VERSIONS, STRANDED_SCAN_MAX};
-
-record! {
-    /// The position at which a scan continues. The default is the start.
-    pub struct StrandedPosition {
-        /// The sort key of a pair of buckets.
-        1 => pub pair: String,
-        2 => pub after: ListPosition,
-    }
-}
 
 record! {
     pub struct StrandedVersion {
@@ -46,7 +38,8 @@ record! {
 }
 
 impl PeerRegion {
-    /// Returns a page of the versions that were stranded by the last takeover, whichever region made it.
+    /// Returns a page of the versions that were stranded by the last takeover. If the other region took over, asks that
+    /// region for the page.
     pub(crate) async fn stranded(&self, after: StrandedPosition) -> Result<StrandedPage, HomeError> {
         let homes = match self.exchange_moves().await {
             Err(HomeError::Link(_)) => self.homes().await?,

@@ -1,8 +1,9 @@
-//! Refuses client writes to a bucket whose writer is another region.
+//! Refuses client writes to a bucket if another region is its *writer*. A *paired* bucket has a copy in another region,
+//! its partner. A *move* (a failover) changes which of the two regions is the writer.
 //!
-//! A region that was down or cut off may have been taken over meanwhile. So a gateway asks the other region before its
-//! first write to a paired bucket, and from then on keeps asking in the background. Later writes never wait, unless the
-//! process itself was paused.
+//! While this region was down or cut off, the other region may have taken over. So before its first write to a paired
+//! bucket, a gateway asks the other region for the last move. After that, the gateway keeps asking in the background.
+//! Later writes never wait, unless the process itself was paused.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,18 +30,18 @@ pub(crate) struct Watches(Mutex<BTreeMap<ClusterId, Arc<Watch>>>);
 
 #[derive(Default)]
 struct Watch {
-    /// `None` before the first attempt to ask has ended.
+    /// `None` until the first attempt to ask the region has ended.
     heard: Mutex<Option<Heard>>,
-    /// Locked while the region is asked. The value says whether the background task that keeps asking has been started.
+    /// Locked while the region is asked. The value says whether the task `keep_asking` has been started.
     asking: tokio::sync::Mutex<bool>,
     /// Locked during a round of [`PeerRegion::follow`]. The value is the error that was logged last.
     following: Arc<tokio::sync::Mutex<Option<String>>>,
 }
 
-/// The knowledge gained so far from asking a region for its last move.
+/// The result of asking a region for its last move.
 #[derive(Clone)]
 struct Heard {
-    /// The move with the highest term.
+    /// The newest move that is known.
     last_move: Move,
     /// False after `region remove`. A removed region cannot stop the writes in this region.
     is_linked: bool,
@@ -54,6 +55,7 @@ struct Heard {
 /// `ServiceUnavailable` with the header `Retry-After`.
 pub(crate) async fn require_writable(gateway: &Gateway, bucket: &Bucket) -> Result<(), S3Error> {
     let here = gateway.replication().cluster;
+    // The destination of a one-way rule takes writes until its first failover, so such a partner needs no check.
     let is_binding = |partner: &&Partner| partner.is_exclusive || partner.writer.region == here;
     for partner in bucket.writer.as_ref().map_err(unreadable_default)?.partners.iter().filter(is_binding) {
         let peer = partner.bucket.cluster;
@@ -95,7 +97,7 @@ impl Watches {
             };
             if let Some(error) = problem.as_ref().filter(|_| problem != *logged) {
                 let region = peer.cluster.to_string();
-                tracing::warn!(error, region, "carried accounts or paired buckets are behind; trying again");
+                tracing::warn!(error, region, "cannot update carried accounts or paired buckets; trying again");
             }
             *logged = problem;
         };
@@ -137,7 +139,7 @@ impl Watch {
     }
 
     /// Makes one attempt, of at most [`MOVE_ASK_WAIT_MAX`], to learn the region's last move. If the move is new, starts
-    /// to store it, so that gateways which cannot reach the region obey the move too.
+    /// to store it. Other gateways then obey the move too, even if they cannot reach the region.
     async fn ask(&self, peer: &PeerRegion) -> Heard {
         let clock = &peer.gateway.context().clock;
         let deadline = clock.now() + MOVE_ASK_WAIT_MAX;

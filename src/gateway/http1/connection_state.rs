@@ -1,5 +1,6 @@
-//! The state of one connection that the request handler shares with the `Gate`. The gate checks request heads before
-//! hyper sees them. Both count the requests of the connection from 1, and identify a request by that number.
+//! Per-connection state. The request handler shares it with the `Gate`. The gate checks each request *head*
+//! (request line and headers) before hyper sees it. Handler and gate both count the requests of the connection from 1,
+//! and identify a request by that number.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -19,7 +20,8 @@ pub(crate) struct ConnectionState {
     /// Whether the client may still be sending when the connection ends. If so, the gate reads and discards the input
     /// for a while. Closing at once would reset the connection, and the client could lose the answer.
     lingers: AtomicBool,
-    /// Whether more requests may follow a chunked one. The gate passes them to hyper unchecked.
+    /// Whether the connection stays open after a request with a chunked body. Normally it is closed, because the gate
+    /// cannot tell where such a body ends. If it stays open, the gate passes later requests to hyper unchecked.
     outlasts_chunks: AtomicBool,
 }
 
@@ -47,8 +49,9 @@ impl ConnectionState {
         self.lingers.store(true, Ordering::Release);
     }
 
-    /// Lets more requests follow a chunked one. Only for connections of the link between regions: their calls are
-    /// usually chunked, and no proxy sits in between that could disagree with hyper about where a request ends.
+    /// Keeps the connection open after a request with a chunked body. Use this only for direct connections from other
+    /// regions, whose calls are usually chunked. Skipping the gate's checks is safe there, because there is no HTTP
+    /// proxy that could disagree with hyper about where a request ends.
     pub(crate) fn outlast_chunks(&self) {
         self.outlasts_chunks.store(true, Ordering::Release);
     }
@@ -62,7 +65,7 @@ impl ConnectionState {
         self.handled.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Takes out the error for request number `head`, if the gate refused that request's head.
+    /// Removes and returns the error for request number `head`, if the gate refused that request's head.
     pub(crate) fn refusal(&self, head: u64) -> Option<S3Error> {
         if !self.is_refused.load(Ordering::Acquire) {
             return None;

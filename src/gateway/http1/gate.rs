@@ -2,9 +2,10 @@
 //! timeouts.
 //!
 //! # Invariants
-//! X1, X2: a head reaches hyper only if hyper can parse it, and if the lengths of head and body are unambiguous. hyper
-//! never sees a refused head or anything after it. Instead, hyper gets a harmless substitute request. The handler of
-//! that request finds the error in the [`ConnectionState`] and sends it to the client.
+//! A head reaches hyper only if hyper can parse it, and if the lengths of head and body are unambiguous (X1 and X2 in
+//! `docs/architecture.md`). hyper never sees a refused head or anything after it. Instead, hyper gets a harmless
+//! substitute request. The handler of that request finds the error in the [`ConnectionState`] and sends it to the
+//! client.
 //!
 //! Bodies are not copied: they are read directly into hyper's buffer.
 
@@ -24,6 +25,7 @@ use crate::settings::ClientLimits;
 
 /// The harmless request that hyper gets in place of a refused head.
 const SUBSTITUTE_GET: &[u8] = b"GET / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
+/// The substitute for a refused request with the method `HEAD`, whose answer must have no body.
 const SUBSTITUTE_HEAD: &[u8] = b"HEAD / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
 /// Read size for the rest of an incomplete head, and for input that is discarded.
 const PIECE_BYTES: usize = 4_096;
@@ -44,7 +46,7 @@ pub(super) struct Gate<S> {
     /// Checked bytes that hyper has not read yet.
     passed: Vec<u8>,
     reading: StallTimer,
-    /// Bytes received since the read timeout was last restarted.
+    /// Bytes that arrived after the last restart of the read timeout.
     since_progress: u64,
     writing: StallTimer,
     lingering: StallTimer,
@@ -55,7 +57,7 @@ pub(super) struct Gate<S> {
 /// The kind of input that comes next.
 enum Phase {
     Head,
-    /// A body of which this many bytes are still to come.
+    /// A body. The number says how many of its bytes have not arrived yet.
     Body(u64),
     /// A chunked body. Only hyper can tell where it ends, so no head is read after it.
     Chunked,
@@ -140,6 +142,7 @@ impl<S> Gate<S> {
         let is_enough = match self.phase {
             // A head has a single timeout, which begins with its first byte.
             Phase::Head => is_first || self.held.is_empty(),
+            // A connection from another region stays in this phase between its calls, so any byte is progress.
             Phase::Chunked if self.shared.outlasts_chunks() => true,
             Phase::Body(_) | Phase::Chunked => self.since_progress >= BODY_PROGRESS_BYTES,
             Phase::Refused => true,
@@ -180,6 +183,7 @@ impl<S> Gate<S> {
         }
     }
 
+    /// Moves as many bytes as fit from `passed` into hyper's buffer.
     fn give(&mut self, buffer: &mut ReadBuf<'_>) {
         let step = self.passed.len().min(buffer.remaining());
         buffer.put_slice(&self.passed[..step]);

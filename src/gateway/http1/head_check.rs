@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! This check uses the same parser as hyper. So both agree on where a head ends, and hyper accepts every head that
-//! passes the check. A head is refused if two HTTP parsers could disagree on the length of its body (request
-//! smuggling).
+//! passes the check. A head is refused if two HTTP parsers could disagree on the length of its body (an attacker could
+//! then hide a second request in the body: *request smuggling*).
 
 use std::mem::MaybeUninit;
 

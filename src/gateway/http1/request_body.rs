@@ -15,11 +15,11 @@ use crate::connections::UnauthenticatedSender;
 /// The bytes of a request's body as they arrive. Before the first poll, nothing is read and no `100 Continue` is sent.
 pub(crate) struct RequestBody {
     incoming: Incoming,
-    /// A handle that marks the connection as idle while we wait for the body. At the connection limit, a new connection
-    /// closes the one that has been idle longest. `None` once the sender is authenticated.
+    /// A handle that marks the connection as idle while we wait for the body. At the connection limit, the gateway
+    /// closes the connection that has been idle longest. `None` once the sender is authenticated.
     unauthenticated_sender: Option<UnauthenticatedSender>,
-    /// Whether reading was aborted because the connection limit is reached and this connection must close for a new
-    /// one.
+    /// Whether reading was aborted because the connection limit is reached and this connection must make room for
+    /// a new one.
     is_evicted: bool,
     bytes: u64,
     is_finished: bool,
@@ -31,9 +31,9 @@ impl RequestBody {
         Self { incoming, unauthenticated_sender, is_evicted: false, bytes: 0, is_finished }
     }
 
-    /// Notes that the sender is authenticated. From now on, waiting for the body does not count as idle, so the
-    /// connection is not closed for a new one during that wait.
-    pub(crate) fn trust_sender(&mut self) {
+    /// Notes that the sender is authenticated. From now on, waiting for the body does not count as idle. So the
+    /// connection is not closed to make room for a new one.
+    pub(crate) fn note_authenticated(&mut self) {
         self.unauthenticated_sender = None;
     }
 
@@ -56,8 +56,9 @@ impl RequestBody {
     /// Returns the next bytes, or `None` at the end.
     ///
     /// # Errors
-    /// `RequestTimeout` if the client stopped sending, or if the connection of an unauthenticated client must close for
-    /// a new connection; `IncompleteBody` if the client disconnected.
+    /// - `RequestTimeout` if the client stopped sending.
+    /// - `RequestTimeout` if the client is not authenticated, and its connection must close to make room for another.
+    /// - `IncompleteBody` if the client disconnected.
     pub(crate) fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
         loop {
             if self.is_finished {
@@ -88,7 +89,7 @@ impl RequestBody {
         }
     }
 
-    /// As [`RequestBody::poll_next`].
+    /// The async form of [`RequestBody::poll_next`].
     ///
     /// # Cancel safety
     /// Cancel-safe.
@@ -97,6 +98,7 @@ impl RequestBody {
     }
 }
 
+/// Returns the S3 error for a body that ended early: `RequestTimeout` after a timeout, otherwise `IncompleteBody`.
 fn cut(error: &hyper::Error) -> S3Error {
     let mut cause: Option<&(dyn Error + 'static)> = Some(error);
     while let Some(inner) = cause {

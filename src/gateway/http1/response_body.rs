@@ -87,7 +87,7 @@ impl Body for ResponseBody {
     }
 }
 
-/// A body that keeps a guard value alive until the body has been sent.
+/// A body that owns a guard value, so that the guard is dropped only when the body has been sent or abandoned.
 pub(crate) struct Guarded<B, G> {
     body: B,
     _guard: G,

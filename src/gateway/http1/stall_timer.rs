@@ -9,8 +9,9 @@ use cairn_runtime::{Clock, Instant};
 
 type Alarm = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Measures how long a peer keeps us waiting. One alarm of the clock serves many waits, and is normally set again only
-/// after it has fired. So a busy connection sets about one alarm a minute instead of one for each read.
+/// Measures how long a peer keeps us waiting. Setting an alarm on the clock for every read would be costly. So an alarm
+/// stays set across many waits, and is normally replaced only after it has fired. A busy connection sets about one
+/// alarm a minute.
 pub(super) struct StallTimer {
     clock: Clock,
     waiting_since: Option<Instant>,
@@ -47,8 +48,8 @@ impl StallTimer {
             if self.clock.now() >= deadline {
                 return true;
             }
-            // Replace the alarm only if it would fire after the deadline. An early alarm is harmless: this loop sets a
-            // new alarm when it fires.
+            // Replace the alarm only if it would fire after the deadline. An early alarm is harmless: after it has
+            // fired, this loop sets a new one.
             if self.alarm.as_ref().is_none_or(|(at, _)| *at > deadline) {
                 let clock = self.clock.clone();
                 self.alarm = Some((deadline, Box::pin(async move { clock.sleep_until(deadline).await })));

@@ -1,4 +1,4 @@
-//! A cache of access keys and the accounts or users they belong to.
+//! A cache of access keys and their owners (accounts or users).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,12 +21,13 @@ use crate::limits::{
     IDENTITY_STALE_MAX, IDENTITY_WAIT_MAX, UNKNOWN_KEY_KEPT_MAX, UNKNOWN_KEYS_MAX,
 };
 
-/// Finds the identity of an access key, in memory or in the catalog.
+/// Finds the identity of an access key (its account or user, secret and policies), in memory or in the catalog (the
+/// cluster's metadata).
 ///
-/// The cache entry of an access key in use is refreshed every few seconds in the background. Requests wait for the
+/// While an access key is in use, its entry is refreshed every few seconds in the background. Requests wait for the
 /// catalog only if the cached entry is missing or older than [`IDENTITY_FRESH_MAX`]. Unknown ids are remembered for a
 /// few seconds, so a client that keeps using a deleted key puts little load on the catalog. A new key still works
-/// immediately, since nobody can have tried its random id before.
+/// immediately, because nobody can have tried its random id before.
 #[derive(Clone)]
 pub(crate) struct Identities(Arc<Shared>);
 
@@ -59,8 +60,8 @@ impl Identities {
     /// the catalog does not answer.
     pub(crate) async fn find(&self, id: &str) -> Result<Arc<Identity>, S3Error> {
         let now = self.0.context.clock.now();
-        // Treat an entry older than `IDENTITY_STALE_MAX` as missing. It must not be used even if the catalog is slow,
-        // so the lookup gets the longer timeout, `IDENTITY_FIRST_WAIT_MAX`.
+        // Treat an entry older than `IDENTITY_STALE_MAX` as missing. If the entry is missing, the lookup gets the
+        // longer timeout, `IDENTITY_FIRST_WAIT_MAX`.
         let known = self.0.kept.read().get(id).filter(|known| now < known.asked + IDENTITY_STALE_MAX).cloned();
         let Some(known) = known else {
             if self.is_unknown(id, now) {
@@ -157,9 +158,9 @@ impl Identities {
 enum LookupError {
     #[error("no such access key")]
     Unknown,
-    #[error("look up an access key in the catalog")]
+    #[error("cannot look up an access key in the catalog")]
     Metadata(#[source] MetadataError),
-    #[error("read an access key from its row")]
+    #[error("cannot read a stored access key")]
     Open(#[source] OpenError),
 }
 

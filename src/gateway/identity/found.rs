@@ -16,11 +16,11 @@ use crate::cluster_key::{ClusterKey, SecretOwner, UnreadableSecret};
 /// Why an existing access key cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum OpenError {
-    #[error("decrypt the secret of an access key")]
+    #[error("cannot decrypt the secret of an access key")]
     Secret(#[from] UnreadableSecret),
-    #[error("read an attached policy")]
+    #[error("cannot read an attached policy")]
     Policy(#[from] PolicyError),
-    #[error("read the account's namespace")]
+    #[error("cannot read the account's namespace")]
     Namespace(#[from] NamespaceError),
 }
 

@@ -1,4 +1,5 @@
-//! The key management service (KMS) that is built into Cairn. In this file, "key" means a KMS key.
+//! The key management service (KMS) that is built into Cairn. In this file, "key" means a KMS key. A KMS key encrypts
+//! (*wraps*) the *data keys*, each of which encrypts one object.
 
 use std::sync::Arc;
 

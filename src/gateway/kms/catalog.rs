@@ -1,5 +1,5 @@
-//! Stores KMS keys in the catalog, as documents of the account `root`. In this file, "key" means a KMS key, and its
-//! "material" is the 32 secret bytes that each version of the key has.
+//! Stores the keys of the key management service (KMS) in the root shard, as named documents of the account `root`. In
+//! this file, "key" means a KMS key, and its "material" is the 32 secret bytes that each version of the key has.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,8 +32,8 @@ pub(crate) struct KeyCatalog {
     root: OnceCell<CanonicalId>,
 }
 
-/// A key as it was read from the catalog. `version` is the version of its row, not of the key. A later write uses it to
-/// check that the row has not changed.
+/// A key as it was read from the catalog. `version` is the version of its row, not of the key. A later write uses
+/// `version` to check that the row has not changed.
 pub(crate) struct FoundKey {
     pub(crate) id: KeyId,
     pub(crate) key: KmsKey,
@@ -78,7 +78,8 @@ impl KeyCatalog {
         let mut page = self.list_all(&format!("{account}/{after}"), max).await?;
         let found = page.keys.len();
         page.keys.retain(|found| found.id.account == account);
-        // If the page included another account's keys, this account has no more keys.
+        // The listing is sorted by account. So if the page reached another account's keys, this account has no more
+        // keys.
         page.more &= page.keys.len() == found;
         Ok(page)
     }
@@ -102,7 +103,8 @@ impl KeyCatalog {
         Ok(KeyPage { keys: page.entries.into_iter().map(found).collect::<Result<_, _>>()?, more: page.more })
     }
 
-    /// Returns the settings of all keys of an account, by name. Leaves out a default key that was never changed.
+    /// Returns the settings of all keys of an account, by name. Leaves out the account's default key if it was never
+    /// changed, because every region creates that key by itself.
     pub(crate) async fn settings_of(&self, account: AccountId) -> Result<BTreeMap<String, KeySettings>, KeyError> {
         let (mut all, mut after) = (BTreeMap::new(), String::new());
         loop {
@@ -121,8 +123,8 @@ impl KeyCatalog {
     }
 
     /// Gives a key the settings that it has in another region. Creates the key and its missing versions with new
-    /// material. A scheduled deletion is postponed if it would skip the waiting period. Fails if the key is changed
-    /// meanwhile.
+    /// material. A new deletion date must be about a week away or more; an earlier date is postponed. So the other
+    /// region cannot destroy the key at once (see `keep_waiting_period`). Fails if the key is changed meanwhile.
     pub(crate) async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
         let (check, stored) = match self.read(id).await {
             Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), KmsKey::default()),
@@ -177,8 +179,8 @@ impl KeyCatalog {
         .await
     }
 
-    /// Stops another account from using a key. The account can no longer read even its own objects that were encrypted
-    /// with the key.
+    /// Stops another account from using a key. If the account's own objects were encrypted with the key, it can no
+    /// longer read them.
     pub(crate) async fn unshare(&self, id: &KeyId, with: AccountId) -> Result<(), KeyError> {
         self.change(id, |key| {
             key.shared_with.retain(|account| *account != with);
@@ -187,7 +189,8 @@ impl KeyCatalog {
         .await
     }
 
-    /// Schedules the deletion of a key, or cancels it if `at` is `None`. Cancelling restores the key's previous state.
+    /// Schedules the deletion of a key, or cancels it if `at` is `None`. After cancelling, the key is enabled or
+    /// disabled as it was before.
     pub(crate) async fn schedule_deletion(&self, id: &KeyId, at: Option<UnixMillis>) -> Result<(), KeyError> {
         self.change(id, |key| {
             key.delete_at = at;

@@ -27,7 +27,7 @@ impl KeyName {
         fits.then(|| Self(text.to_owned()))
     }
 
-    /// Returns the name of the key for requests that name no key.
+    /// Returns the name of the default key, which is used if a request names no key.
     pub(crate) fn default_key() -> Self {
         Self(DEFAULT.to_owned())
     }
@@ -48,8 +48,8 @@ impl KeyId {
         Some(Self { account, name })
     }
 
-    /// Parses `arn:PARTITION:kms:REGION:ACCOUNT:key/NAME` or `…:alias/NAME`. The region is ignored, since a cluster has
-    /// only keys of its own region.
+    /// Parses `arn:PARTITION:kms:REGION:ACCOUNT:key/NAME` or `…:alias/NAME`. The region is ignored, because a cluster
+    /// has only keys of its own region.
     pub(crate) fn of_arn(text: &str) -> Option<Self> {
         let mut fields = text.splitn(6, ':');
         let is_kms = fields.next() == Some("arn") && fields.next().is_some() && fields.next() == Some("kms");
@@ -59,7 +59,7 @@ impl KeyId {
         Some(Self { account: account_id(account)?, name })
     }
 
-    /// Returns the ARN. Answers show it, and the rows of objects store it.
+    /// Returns the key's ARN. It appears in answers, and is stored in the rows of objects.
     pub(crate) fn arn(&self, region: &str) -> String {
         format!("arn:aws:kms:{region}:{}:key/{}", self.account, self.name)
     }

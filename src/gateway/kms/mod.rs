@@ -1,9 +1,11 @@
 //! The key management service (KMS). It keeps named keys, which encrypt the data keys of objects (SSE-KMS, DSSE-KMS).
 //!
 //! # Invariants
-//! X5: the material (the secret bytes) of a KMS key is stored encrypted with the cluster key, and never leaves this
-//! module. X3: only the account that owns a key, and the accounts it is shared with, can use it. When a key is
-//! disabled, deleted or scheduled for deletion, it stops working at most
+//! The material (the secret bytes) of a KMS key is stored encrypted with the cluster key, and never leaves this module
+//! (X5 in `docs/architecture.md`). A key can be used only by its owner, and by the accounts that it is shared with
+//! (X3).
+//!
+//! When a key is disabled, deleted or scheduled for deletion, it stops working at most
 //! [`KEY_FRESH_MAX`](crate::limits::KEY_FRESH_MAX) after the change. While the root shard does not answer, a cached key
 //! is used until its age reaches [`KEY_STALE_MAX`](crate::limits::KEY_STALE_MAX).
 //!

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::KeyId;
 
-/// A data key, encrypted with a key of the service.
+/// A data key (the key that encrypts one object), encrypted with a KMS key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct WrappedKey {
     pub(crate) key: KeyId,
@@ -57,12 +57,12 @@ pub(crate) enum KeyError {
     /// The key is shared with [`KEY_SHARES_MAX`](crate::limits::KEY_SHARES_MAX) accounts.
     #[error("key '{0}' cannot be shared with more accounts")]
     TooManyShares(String),
-    #[error("read or change a KMS key in the catalog")]
+    #[error("cannot read or change a KMS key in the catalog")]
     Catalog(#[source] MetadataError),
-    #[error("the row of key '{0}' cannot be read")]
+    #[error("the stored record of key '{0}' cannot be read")]
     Row(String),
     /// A data key, or the secret bytes of a KMS key, cannot be decrypted.
-    #[error("decrypt a data key or the material of a KMS key")]
+    #[error("cannot decrypt a data key or the secret bytes of a KMS key")]
     Unwrap(#[source] UnwrapError),
 }
 

@@ -1,8 +1,9 @@
-//! The part of a KMS key that is copied to another region with a carried account.
+//! The settings of a KMS key. If an account exists in two regions, the settings of its keys are copied from the
+//! account's *home* (the region in which it can be changed) to the other region.
 //!
 //! The key's secret bytes (its *material*) are not copied. Each region has material of its own under the same name, and
-//! replication wraps every data key anew. So both regions can create or rotate a key while they cannot reach each
-//! other, without a conflict.
+//! replication encrypts each object's data key again with the destination's material. So there is no conflict if both
+//! regions create or rotate a key while they cannot reach each other.
 
 use cairn_catalog::rows::{KmsKey, KmsKeyState};
 use cairn_types::record::record;
@@ -41,15 +42,18 @@ impl KeySettings {
         KeyName::parse(name).is_some_and(|name| name.is_default())
     }
 
-    /// Returns whether the key is the default key, and unchanged. Such a key counts as absent.
+    /// Returns whether the key is *implicit*: it is the default key, and unchanged. Such a key counts as absent,
+    /// because each region creates it on first use.
     pub(super) fn is_implicit(&self, name: &str) -> bool {
         Self::is_default_key(name) && *self == Self::of_new_default_key()
     }
 
-    /// Returns the settings that the copy of a key must get, or `None` if the key is to be absent or implicit.
+    /// Returns the settings that this region's `copy` of a key must get, given the `original` in the home region.
+    /// Returns `None` if the copy should be absent or implicit.
     ///
-    /// The material of a copy is never deleted just because the home region lacks the key. The key may have been
-    /// deleted there, but it may also have been created here just before a takeover. So the copy is only disabled.
+    /// The material of a copy is never deleted just because the home region lacks the key. Perhaps the key was
+    /// deleted there. But perhaps this region created the key just before a failover, and the key never reached the new
+    /// home. So the copy is only disabled.
     pub(crate) fn wanted(name: &str, original: Option<&Self>, copy: Option<&Self>) -> Option<Self> {
         let mut wanted = match original {
             Some(original) => original.clone(),
@@ -60,9 +64,10 @@ impl KeySettings {
         (!wanted.is_implicit(name)).then_some(wanted)
     }
 
-    /// Postpones the deletion that another region asks for, so that the other region cannot skip the waiting period.
-    /// `scheduled` is the key's present deletion date in this region. That date already respects the waiting period, so
-    /// it is never postponed.
+    /// Postpones a deletion that another region asks for, so that it is at least about a week away (the *waiting
+    /// period*). Otherwise that region could destroy the key at once. `scheduled` is the key's present deletion date in
+    /// this region. That date already respects the waiting period, so it stays allowed even if it is now less than a
+    /// week away.
     pub(crate) fn keep_waiting_period(&mut self, scheduled: Option<UnixMillis>, now: UnixMillis) {
         let after_wait = UnixMillis(now.0 + COPIED_KEY_DELETION_WAIT_MIN.as_millis() as u64);
         let earliest = scheduled.map_or(after_wait, |scheduled| scheduled.min(after_wait));

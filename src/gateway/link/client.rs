@@ -1,4 +1,5 @@
-//! The [`Link`] of a real cluster: finds a region's address and key, and calls the region over HTTPS.
+//! The [`Link`] of a real cluster: finds another region's address and the secret key of the link, and calls the region
+//! over HTTPS.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,8 @@ pub(crate) struct HttpLink {
 }
 
 struct KnownPeer {
-    /// The stored region from which `peer` was made.
+    /// The region's settings at the time when `peer` was made. They are compared with the current ones to notice
+    /// changes.
     region: Arc<Region>,
     peer: Arc<LinkPeer>,
 }
@@ -33,7 +35,8 @@ impl HttpLink {
         Self { context, cluster, regions, secrets, peers: Mutex::default() }
     }
 
-    /// Returns the connections to a region. If the region's endpoints, CAs or key have changed, drops the old ones.
+    /// Returns the pool of connections to a region. Starts a new pool if the region's endpoints, CA certificates or key
+    /// have changed.
     async fn peer(&self, cluster: ClusterId) -> Result<Arc<LinkPeer>, LinkError> {
         let found = self.regions.find(cluster).await;
         let found = found.map_err(|error| LinkError::Local(format!("cannot read the linked regions: {error}")))?;

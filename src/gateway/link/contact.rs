@@ -1,4 +1,6 @@
-//! Checks the names, endpoints and CAs of regions. They come from an administrator, from a token or from a region.
+//! Checks a region's name and its *contact*: the URLs at which it is reached (endpoints), and the certificate
+//! authorities (CAs) that are trusted for it. These values come from an administrator, from an invitation token or from
+//! another region.
 
 use bytes::Bytes;
 use cairn_replication::regions::Contact;
@@ -10,7 +12,7 @@ use crate::limits::{LINK_CONTACT_BYTES_MAX, LINK_ENDPOINTS_MAX, REGION_NAME_BYTE
 
 /// A [`Contact`] in the form that is needed to connect.
 pub(crate) struct CheckedContact {
-    /// There is at least one.
+    /// Never empty.
     pub(super) addresses: Vec<Address>,
     pub(super) connector: LinkConnector,
 }
@@ -19,7 +21,7 @@ impl CheckedContact {
     pub(crate) fn of(contact: &Contact, cluster: ClusterId) -> Result<Self, String> {
         if contact.encode().len() > LINK_CONTACT_BYTES_MAX {
             return Err(format!(
-                "endpoints and CAs may have {LINK_CONTACT_BYTES_MAX} bytes at most: pin only the balancer's own CA"
+                "endpoints and CAs exceed {LINK_CONTACT_BYTES_MAX} bytes: pass only the load balancer's own CA to --ca"
             ));
         }
         let connector = match contact.balancer_cas.as_slice() {
@@ -52,14 +54,14 @@ fn address(url: &str) -> Result<Address, String> {
     })
 }
 
-/// Returns the CAs in the PEM text of `--ca` in DER, or none if there is no such text.
+/// Converts the CA certificates of the option `--ca` from PEM to DER. Returns an empty list if the option is not given.
 pub(crate) fn pinned_cas(pem: Option<&str>) -> Result<Vec<Bytes>, String> {
     let Some(pem) = pem else { return Ok(Vec::new()) };
     let cas = certificates_in_pem(pem).map_err(|error| format!("--ca: {error} in PEM format"))?;
     Ok(cas.into_iter().map(Bytes::from).collect())
 }
 
-/// Returns whether `name` can stand for a region in an ARN.
+/// Returns whether `name` is a valid region name. The characters are restricted, because the name appears in ARNs.
 pub(crate) fn is_region_name(name: &str) -> bool {
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
     (1..=REGION_NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)

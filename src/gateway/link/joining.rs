@@ -1,9 +1,10 @@
 //! Links two clusters: one *invites*, and the other *joins* with the token of the invitation.
 //!
-//! The joining cluster calls the service `join` of the inviting cluster, with the invitation's secret and a new link
-//! key. The inviting cluster first checks that it can call back. With one command it then uses up the invitation and
-//! stores the region. The joining cluster stores its side last. If it crashes before that, it can repeat the call: it
-//! derives the same key again, and the inviting cluster recognises that key.
+//! The joining cluster calls the service `join` of the inviting cluster, with the invitation's secret and a new *link
+//! key*. Both clusters will authenticate their calls with that key. The inviting cluster first checks that it can call
+//! back. Then, in one command, it deletes the invitation and stores the link. The joining cluster stores the link last.
+//! If it crashes before that, it can repeat the call: it derives the same key again, and the inviting cluster
+//! recognises that key.
 
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ use crate::limits::{CATALOG_WAIT_MAX, INVITATIONS_MAX, LINK_CALL_BACK_MAX, REGIO
 pub(super) const JOIN: &str = "join";
 
 record! {
-    /// The joining cluster introduces itself.
+    /// The call with which the joining cluster introduces itself.
     pub struct JoinCall {
         1 => pub s3_region: String,
         2 => pub contact: Contact,
@@ -37,7 +38,7 @@ record! {
 }
 
 record! {
-    /// The inviting cluster has stored the link.
+    /// The answer of the inviting cluster, sent after it has stored the link.
     pub struct JoinAnswer {
         1 => pub s3_region: String,
         2 => pub number: RegionNumber,
@@ -49,7 +50,7 @@ record! {
 /// The endpoints and CAs that the other region must use to reach this cluster.
 pub(crate) struct OwnContact {
     pub(crate) endpoints: Vec<String>,
-    /// See [`Contact::balancer_cas`].
+    /// The CA certificates of a load balancer that terminates TLS, if there is one. See [`Contact::balancer_cas`].
     pub(crate) balancer_cas: Vec<Bytes>,
 }
 
@@ -118,7 +119,7 @@ pub(crate) struct Joined {
 pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnContact) -> Result<Joined, JoinError> {
     let (replication, secrets) = (gateway.replication(), &gateway.link_port().secrets);
     if token.cluster == replication.cluster {
-        return refused("this cluster has made the token itself: run `region join` in the other region");
+        return refused("this cluster has made the token itself: run `cairn admin region join` in the other region");
     }
     let Some(invitation) = LinkSecret::of_bytes(&token.secret) else { return refused("the token has no valid secret") };
     let key = secrets.key_for(&invitation);
@@ -148,8 +149,9 @@ pub(crate) async fn join(gateway: &Gateway, token: &Token, name: &str, own: OwnC
     };
     let Some(answer) = answer else { return refused("the answer of the inviting region cannot be read") };
 
-    // The two regions need different region numbers. Change ours before storing the link here, because versions can be
-    // replicated as soon as the link is stored.
+    // Every version id contains the number of the region that wrote the version, so the two regions need different
+    // numbers. Change ours before storing the link here, because versions can be replicated as soon as the link is
+    // stored.
     let is_renumbered = avoid_number(gateway, answer.number).await?;
     region.s3_region = answer.s3_region;
     let region = replication.regions.change(session, |links| add(links, &region)).await?;
@@ -225,7 +227,7 @@ async fn store_joiner(gateway: &Gateway, joiner: &Joiner, head: Bytes) -> Result
 }
 
 /// Checks that the joining cluster can be reached at its endpoints. That cluster has not stored the link yet, so it
-/// will refuse the key. That refusal proves that the call has arrived.
+/// will refuse the link key. This counts as success, because the refusal proves that the call has arrived.
 async fn call_back(gateway: &Gateway, joiner: &Joiner, contact: &Contact) -> Result<(), JoinError> {
     let context = gateway.context();
     let caller = CallingCluster { cluster: gateway.replication().cluster, key: &joiner.key, invitation: None };
@@ -240,7 +242,8 @@ async fn call_back(gateway: &Gateway, joiner: &Joiner, contact: &Contact) -> Res
     }
 }
 
-/// Removes the invitation with this secret, and returns its name.
+/// Removes the invitation with this secret. Returns the name that the invitation gives to the joining region. The name
+/// may be empty.
 fn use_up(links: &mut Links, secret: &LinkSecret, now: UnixMillis) -> Result<String, JoinError> {
     let digest = secret.digest();
     match links.invitations.iter().position(|open| open.secret_digest == digest && now <= open.expires) {
@@ -249,14 +252,16 @@ fn use_up(links: &mut Links, secret: &LinkSecret, now: UnixMillis) -> Result<Str
     }
 }
 
-/// Returns `wanted`, with a number at its end if another region or this cluster has that name.
+/// Returns `wanted` as the name for a new region. If this cluster or a linked region has that name, appends a number,
+/// as in `us-east-1-2`.
 fn free_name(links: &Links, wanted: &str, own_name: &str) -> String {
     let stem = &wanted[..wanted.len().min(REGION_NAME_BYTES_MAX - "-99".len())];
     let mut names = std::iter::once(wanted.to_owned()).chain((2..).map(|number| format!("{stem}-{number}")));
     names.find(|name| name != own_name && links.named(name).is_none()).expect("the numbers never end")
 }
 
-/// Adds `region`, and returns it as stored. If the region is there with the same key, a join is being repeated.
+/// Adds `region`, and returns it as stored. If the region is already stored with the same key and name, the same join
+/// has run before, and nothing changes.
 fn add(links: &mut Links, region: &Region) -> Result<Region, JoinError> {
     let Some(known) = links.find(region.cluster) else {
         check_room(links, Some(&region.name))?;
@@ -285,7 +290,8 @@ fn check_room(links: &Links, name: Option<&str>) -> Result<(), JoinError> {
     Ok(())
 }
 
-/// Returns the contact of this cluster. Makes the link CA if there is none yet.
+/// Returns the endpoints and CA certificates with which another region reaches this cluster. Creates the *link CA* if
+/// there is none yet. That CA issues this cluster's certificates for links.
 async fn own_contact(gateway: &Gateway, own: OwnContact) -> Result<Contact, JoinError> {
     let (replication, secrets) = (gateway.replication(), &gateway.link_port().secrets);
     let ensure_ca = |links: &mut Links| {

@@ -1,13 +1,16 @@
-//! The link between regions: calls as HTTPS requests to the S3 port (`docs/formats/link.md`).
+//! The link between regions: one region calls another with HTTPS requests to its S3 port (`docs/formats/link.md`).
 //!
-//! `client` sends calls and `server` answers them; `wire` holds what both must agree on. `joining` links two clusters
-//! that do not know each other yet.
+//! `client` sends calls and `server` answers them; `wire` defines their format. `joining` links two clusters that do
+//! not know each other yet.
 //!
 //! # Invariants
-//! A link key is sent and accepted only over TLS, and only after the caller has checked the server's certificate
-//! against the pinned CA. The key gives access only to the services in [`Gateway::link_service`]. A removed region is
-//! refused within 5 s, even during a call. X5: link keys and the link CA are stored encrypted with the cluster key, and
-//! are never logged.
+//! Two linked regions authenticate their calls with a shared secret, the *link key*. The key is sent and accepted only
+//! over TLS. Before sending the key, the caller checks the server's certificate against the stored certificate
+//! authority (CA) of that region. The key gives access only to the services in [`Gateway::link_service`]. A removed
+//! region is refused within 5 s, even during a call.
+//!
+//! Link keys and this cluster's own CA for links are stored encrypted with the cluster key, and are never logged (X5 in
+//! `docs/architecture.md`).
 //!
 //! # Limits
 //! The `LINK_` constants in [`crate::limits`] and in [`cairn_replication::limits`].
@@ -39,11 +42,11 @@ pub(crate) use token::Token;
 
 use crate::gateway::Gateway;
 
-/// The service that does nothing. A call shows whether the link works.
+/// A service that does nothing. Calling it shows whether the link works.
 pub(crate) const HELLO: &str = "hello";
 
 impl Gateway {
-    /// Returns the service that answers the calls of linked regions to `name`.
+    /// Returns the service with this name, which answers calls from linked regions.
     pub fn link_service(&self, name: &str) -> Option<Arc<dyn LinkService>> {
         Some(match name {
             HELLO => Arc::new(Hello),

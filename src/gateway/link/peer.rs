@@ -2,6 +2,9 @@
 //!
 //! Each call in flight has a connection of its own. Over a long distance this is faster than many calls on one
 //! connection, because a lost packet then delays only one call.
+//!
+//! A call consists of a *head* (a message of limited size) and a *body* (a stream of any length). So does its answer.
+//! Head and body are both sent in the HTTP body.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -44,7 +47,7 @@ pub(super) struct CallingCluster<'a> {
 pub(super) struct LinkPeer {
     context: Context,
     contact: CheckedContact,
-    /// The headers that all calls share.
+    /// The headers that are the same in all calls.
     headers: HeaderMap,
     /// Counts new connections, so that they are spread over the endpoints.
     turn: AtomicUsize,
@@ -60,7 +63,8 @@ struct Connection {
     _driver: oneshot::Sender<()>,
 }
 
-/// A connection on which an answer is being read. When dropped, the connection goes back to the idle ones.
+/// A connection on which an answer is being read. When this value is dropped, the connection returns to
+/// `LinkPeer::idle`.
 struct Answering {
     peer: Arc<LinkPeer>,
     /// `None` after a failure.
@@ -95,7 +99,7 @@ impl LinkPeer {
         body: LinkBody,
     ) -> Result<(Bytes, LinkBody), LinkError> {
         if head.len() > LINK_HEAD_BYTES_MAX {
-            return Err(LinkError::Local(format!("a call to the service {service} has too large a head")));
+            return Err(LinkError::Local(format!("the header of a call to the service {service} is too large")));
         }
         let mut connection = match self.take_idle().await {
             Some(connection) => connection,
@@ -106,13 +110,14 @@ impl LinkPeer {
         let address = connection.address.clone();
         let mut answer = Answering { peer: self, connection: Some(connection), body: wire::received(incoming) };
         if parts.status != StatusCode::OK || wire::versions_of(&parts.headers).is_none() {
-            // The next call connects anew. It may then reach another endpoint, or another gateway behind a balancer.
+            // Close this connection instead of reusing it. A new connection might reach another endpoint, or another
+            // gateway behind a load balancer.
             let connection = answer.connection.take();
             let message = answer.message().await;
             drop(connection);
             return Err(refusal(&parts, &address, service, message));
         }
-        let no_head = || LinkError::Service("the region's answer has no valid head".to_owned());
+        let no_head = || LinkError::Service("the region's answer has no valid header".to_owned());
         wire::split_head(answer.into_body(), wire::head_bytes_of(&parts.headers).ok_or_else(no_head)?).await
     }
 
@@ -141,8 +146,8 @@ impl LinkPeer {
         Err(sending.failure_of_body().unwrap_or_else(|| self.after_failure(failure)))
     }
 
-    /// Closes the idle connections. The fault that has hit one connection has probably hit them too, and each of them
-    /// would make one more call fail.
+    /// Closes the idle connections, and returns `failure` unchanged. If one connection has failed, the idle ones are
+    /// probably broken too. Each of them would make one more call fail.
     fn after_failure(&self, failure: LinkError) -> LinkError {
         self.idle.lock().clear();
         failure
@@ -315,7 +320,7 @@ impl Sending {
         }
     }
 
-    /// Returns the error of the caller's own body, if that error has ended the call.
+    /// If reading the call's own body has failed, returns that error.
     fn failure_of_body(&self) -> Option<LinkError> {
         self.state.lock().failure_of_body.take()
     }

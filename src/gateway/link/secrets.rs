@@ -1,4 +1,7 @@
-//! The secrets of the link, and their encryption with the cluster key (`docs/formats/secrets.md`).
+//! The secrets of the link between regions, and their encryption with the cluster key (`docs/formats/secrets.md`).
+//!
+//! There are three secrets. The secret of an *invitation* lets one cluster join another. The *link key* authenticates
+//! the calls between two linked regions. The *link CA* issues this cluster's TLS certificates for links.
 
 use bytes::Bytes;
 use cairn_encryption::WrappingKey;
@@ -38,8 +41,8 @@ impl LinkSecret {
         self.0.as_slice()
     }
 
-    /// Returns the digest by which the secret is recognised. The time that it takes to compare two digests reveals
-    /// nothing about the secret.
+    /// Returns the digest by which the secret is recognised. Comparing digests instead of secrets prevents timing
+    /// attacks.
     pub(super) fn digest(&self) -> Bytes {
         Bytes::copy_from_slice(&Sha256::digest(self.expose()))
     }
@@ -47,7 +50,7 @@ impl LinkSecret {
     /// Returns `prefix` and the secret in hexadecimal digits.
     pub(super) fn header_value(&self, prefix: &str) -> HeaderValue {
         let text = format!("{prefix}{}", hex::encode(self.expose()));
-        let mut value = HeaderValue::try_from(text).expect("a word and digits are valid in a header");
+        let mut value = HeaderValue::try_from(text).expect("the prefix and hexadecimal digits are valid in a header");
         value.set_sensitive(true);
         value
     }
@@ -71,8 +74,8 @@ impl LinkSecrets {
     }
 
     /// Returns the link key that this cluster proposes when it joins with an invitation. The key is derived, not
-    /// random, so a join that is repeated after a crash proposes the same key. Nobody else can derive it, even with the
-    /// token.
+    /// random, so a join that is repeated after a crash proposes the same key. The derivation uses the cluster key, so
+    /// knowing the invitation is not enough to compute the link key.
     pub(super) fn key_for(&self, invitation: &LinkSecret) -> LinkSecret {
         LinkSecret(self.wrapping.derive_secret(invitation.expose()))
     }

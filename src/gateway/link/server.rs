@@ -1,4 +1,8 @@
 //! Answers the calls of other regions on the S3 port.
+//!
+//! A call names a *service*, and consists of a *head* (a message of limited size) and a *body* (a stream). The caller
+//! authenticates itself with the *link key*, a secret that the two regions share. The *link CA* is this cluster's own
+//! certificate authority for these connections.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -33,13 +37,13 @@ pub(crate) struct LinkPort {
     regions: Regions,
     pub(super) secrets: LinkSecrets,
     certificate: Mutex<Option<Certificate>>,
-    /// The memory for the heads of the calls that are being answered. Each region has its own budget, so a region that
-    /// uses it up delays only its own calls. The clusters that are not linked yet share the entry `None`.
+    /// The memory for the heads of the calls that are being answered. Each region has its own budget, so one region
+    /// cannot delay the calls of another. The clusters that are not linked yet share the entry `None`.
     heads: Mutex<BTreeMap<Option<ClusterId>, ByteBudget>>,
 }
 
 struct Certificate {
-    /// The stored link CA that has issued the certificate.
+    /// The link CA that has issued the certificate, in its stored (encrypted) form. Used to notice when the CA changes.
     wrapped_ca: Option<Bytes>,
     acceptor: LinkAcceptor,
 }
@@ -53,7 +57,7 @@ impl LinkPort {
         self.heads.lock().entry(region).or_insert_with(|| ByteBudget::new(LINK_HEAD_MEMORY_BYTES)).clone()
     }
 
-    /// Returns the acceptor that finishes the TLS handshake of a client that asks for the link.
+    /// Returns the TLS acceptor for connections from other regions. Its certificate is issued by the link CA.
     pub(crate) async fn acceptor(&self) -> io::Result<LinkAcceptor> {
         let wrapped_ca = self.regions.wrapped_ca().await.map_err(io::Error::other)?;
         let mut certificate = self.certificate.lock();
@@ -61,7 +65,7 @@ impl LinkPort {
             return Ok(known.acceptor.clone());
         }
         // A cluster without a link CA shows a certificate that nobody trusts. The certificate still names this cluster,
-        // so the caller can tell that it has reached the wrong one.
+        // so the caller can tell that it has reached the wrong cluster.
         let ca = match &wrapped_ca {
             Some(wrapped) => self.secrets.unwrap_ca(wrapped).map_err(io::Error::other)?,
             None => Authority::generate().map_err(io::Error::other)?,
@@ -72,8 +76,8 @@ impl LinkPort {
     }
 }
 
-/// Returns whether a request is a call of a region. The path alone is not enough: with a bucket in the host name, it
-/// could be an object key.
+/// Returns whether a request is a call of a region. The path alone is not enough: if an S3 request has its bucket in
+/// the host name, the same path is a valid object key.
 pub(crate) fn is_call<B>(request: &Request<B>) -> bool {
     request.uri().path().starts_with(PATH_PREFIX) && request.headers().contains_key(VERSIONS)
 }
@@ -90,7 +94,7 @@ enum Refusal {
     NoTls,
     #[error("this cluster speaks the link versions {}", Versions::OWN)]
     Versions,
-    #[error("this is another cluster")]
+    #[error("the call was meant for another cluster")]
     OtherCluster,
     #[error("the link key or the invitation is not valid")]
     Key,
@@ -117,7 +121,8 @@ impl Refusal {
     }
 }
 
-/// Answers a request for which [`is_call`] holds, or any request on a connection that is only for the link.
+/// Answers a call from another region (see [`is_call`]). Some connections are reserved for such calls. On these
+/// connections, this function also receives all other requests, and refuses them.
 pub(crate) async fn answer_call(
     gateway: Gateway,
     connection: Arc<ConnectionState>,
@@ -250,13 +255,14 @@ async fn serve(
     let lent = Arc::clone(&kept);
     let body = stream::poll_fn(move |context| lent.lock().poll_next_unpin(context));
     let answer = service.serve(from, head, body.boxed()).await?;
+    // `into_inner` returns `None` if the service still holds the body, for example as a part of its answer.
     if let Some(mut rest) = Arc::into_inner(kept).map(Mutex::into_inner) {
         while rest.try_next().await?.is_some() {}
     }
     Ok(answer)
 }
 
-/// Waits until `region` is removed from the root shard, or has another link key there.
+/// Waits until the root shard no longer lists `region`, or lists it with a different link key.
 async fn until_removed(gateway: Gateway, region: Arc<Region>) {
     loop {
         gateway.context().clock.sleep(LINK_REMOVAL_CHECK_PAUSE).await;

@@ -33,7 +33,8 @@ use crate::limits::{CREATED_BUCKETS_MAX, LINK_HEAD_MEMORY_BYTES};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// A service that returns the call as its answer, unless the head asks for a fault.
+/// A service that sends each call back as its answer. A call whose head (its first message) is `hang`, `fail`, `cut` or
+/// `drip` gets that kind of fault instead.
 pub(super) struct Echo(pub(super) Gateway);
 
 #[async_trait]
@@ -163,7 +164,7 @@ async fn metadata(context: &Context, cluster: ClusterId) -> MetadataClient {
     client
 }
 
-/// Runs a test with two clusters, of which east has joined west.
+/// Runs a test with two clusters, east and west. East has joined west.
 fn with_link(test: impl AsyncFnOnce(&SimWorld, &Cluster, &Cluster)) {
     SimWorld::run(1, |world| async move {
         world.set_time_limit(3 * HOUR);
@@ -266,7 +267,7 @@ fn a_region_cannot_destroy_a_kms_key_with_a_deletion_date_in_the_past() {
             keys.give_settings(&id, &settings).await.unwrap();
             west.gateway.context().clock.sleep(Duration::from_secs(1)).await;
         }
-        assert!(keys.find(&id).await.unwrap().key == before, "the key has new material");
+        assert!(keys.find(&id).await.unwrap().key == before, "the KMS key must keep its secret bytes");
     });
 }
 
@@ -324,7 +325,7 @@ fn calls_with_heads_and_bodies_share_one_connection() {
             let (head, body) = (pattern(head_bytes), pattern(body_bytes));
             let answer = east.call(west, head.clone(), whole_body(body.clone().into())).await.unwrap();
             assert!(answer.0 == head && all_of(answer.1).await.unwrap() == body, "{head_bytes} + {body_bytes}");
-            // The pauses add up to more than the time that a client may take for a small body.
+            // Together these pauses exceed the timeout for a slow upload. They must not close the connection.
             east.gateway.context().clock.sleep(Duration::from_secs(25)).await;
             east.hello(west).await.unwrap();
         }

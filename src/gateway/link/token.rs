@@ -9,11 +9,12 @@ use cairn_types::record::{Record, record};
 use sha2::{Digest, Sha256};
 
 const PREFIX: &str = "cairn1.";
-/// Length of the checksum after the record. It reveals a token that was copied only in part.
+/// Length of the checksum after the record. The checksum detects an incomplete copy of a token.
 const CHECKSUM_BYTES: usize = 4;
 
 record! {
-    /// All that a cluster needs to join the inviting cluster. Must not be logged.
+    /// An invitation to link two clusters: the inviting cluster's id, how to reach that cluster, and a secret that can
+    /// be used once. Must not be logged.
     pub struct Token {
         1 => pub cluster: ClusterId,
         2 => pub contact: Contact,

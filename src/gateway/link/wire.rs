@@ -1,4 +1,7 @@
-//! The HTTP form of a call and of its answer. `docs/formats/link.md` describes it.
+//! The HTTP form of a call between regions, and of its answer (`docs/formats/link.md`).
+//!
+//! Calls and answers consist of a *head* (a message of limited size) and a *body* (a stream of any length). The head is
+//! not in the HTTP headers: the HTTP body holds first the head, then the body.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,7 +18,8 @@ use hyper::body::Incoming;
 use crate::http1::{BodyCut, ResponseBody};
 use crate::limits::LINK_MESSAGE_CHARS_MAX;
 
-/// The start of the path of every call. The name of the service follows. No bucket name begins with a dot.
+/// The start of the path of every call. The name of the service follows. No bucket name begins with a dot, so this
+/// prefix cannot be mistaken for a bucket.
 pub(super) const PATH_PREFIX: &str = "/.cairn/link/";
 
 /// The protocol versions that the sender speaks. Every call and every answer has this header.
@@ -24,7 +28,7 @@ pub(super) const VERSIONS: HeaderName = HeaderName::from_static("x-cairn-link-ve
 pub(super) const FROM: HeaderName = HeaderName::from_static("x-cairn-link-from");
 /// The cluster id that the caller expects at this address.
 pub(super) const TO: HeaderName = HeaderName::from_static("x-cairn-link-to");
-/// The number of bytes at the start of the HTTP body that are the head.
+/// The length of the head in bytes. The head is at the start of the HTTP body.
 pub(super) const HEAD_BYTES: HeaderName = HeaderName::from_static("x-cairn-link-head-bytes");
 /// The secret of an invitation. Only a call to the service `join` has this header.
 pub(super) const INVITATION: HeaderName = HeaderName::from_static("x-cairn-link-invitation");
@@ -37,7 +41,7 @@ pub(super) struct Versions {
 }
 
 impl Versions {
-    /// The versions of this release. A release that adds a version must keep the version of the release before it.
+    /// The versions of this release. A release that adds a version must still speak the previous release's version.
     pub(super) const OWN: Self = Self { oldest: 1, newest: 1 };
 
     pub(super) fn overlaps(self, other: Self) -> bool {
@@ -100,7 +104,7 @@ pub(super) fn received(incoming: Incoming) -> LinkBody {
 pub(super) async fn split_head(mut all: LinkBody, head_bytes: usize) -> Result<(Bytes, LinkBody), LinkError> {
     let mut head = Joiner::new(head_bytes);
     while head.len() < head_bytes {
-        let ended = || LinkError::Unreachable("a message ends within its head".to_owned());
+        let ended = || LinkError::Unreachable("a message was cut off within its header".to_owned());
         let mut piece = all.try_next().await?.ok_or_else(ended)?;
         head.push(piece.split_to(piece.len().min(head_bytes - head.len())));
         if !piece.is_empty() {

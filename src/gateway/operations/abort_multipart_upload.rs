@@ -6,20 +6,20 @@ use cairn_s3::operation::AbortMultipartUpload;
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for AbortMultipartUpload {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::AbortMultipartUpload, &self.key, Some(self.upload_id))],
-            // Uploads are not replicated, so a region must be able to abort its uploads after it has stopped being the
-            // writing region.
+            // Uploads are not replicated, so only this region can abort them. That must still work after a failover
+            // has moved the writes to another region.
             served_in: ServedIn::AnyRegion,
             freshness: Freshness::Cached,
         }
@@ -32,7 +32,7 @@ impl Serve for AbortMultipartUpload {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
-        retry_on_bucket_change!(bucket, |view| objects.abort_upload(&view, &self.key, self.upload_id))?;
+        retry_on_change!(bucket, |view| objects.abort_upload(&view, &self.key, self.upload_id))?;
         Ok(NoContent.into())
     }
 }

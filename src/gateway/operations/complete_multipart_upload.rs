@@ -9,23 +9,23 @@ use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
-use crate::encryption::{check_repeated, shown_encryption};
+use crate::encryption::{check_same_encryption, shown_encryption};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly, log_and_convert};
-use crate::steps::encryption::part_key;
+use crate::steps::encryption::upload_key;
 use crate::steps::facts::{object_checksum, upload_checksum};
 use crate::steps::preconditions::with_condition;
 
 impl Serve for CompleteMultipartUpload {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let upload = Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id));
         // The upload may overwrite an existing object, and a policy may forbid that because of that object's tags.
         let replace = Right::on_object(Action::PutObject, &self.key, None);
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![upload, replace],
             served_in: ServedIn::WritingRegion,
@@ -60,21 +60,45 @@ async fn complete_upload(
         expected_size: request.object_size,
         expected_checksum: request.checksum,
     };
-    let completed =
-        retry_on_bucket_change!(bucket, |view| complete_with_current_parts(&exchange, view, &request, &command));
+    let completed = retry_on_change!(bucket, |view| complete_with_current_parts(&exchange, view, &request, &command));
     let (completed, encryption) = completed.map_err(|error| with_mismatch_details(error, &request, &command.parts))?;
-    // A short body can be recovered from its CRC, and the caller may not be the one who uploaded the parts. So the
-    // checksum of an encrypted object is shown only if the caller sent it in this request or may read the object.
-    let shows_checksum =
-        encryption.is_none() || request.checksum.is_some() || bucket.may_read_written(&request.key).await;
+    let shows_checksum = match &encryption {
+        UploadEncryption::Plain => true,
+        // A few bytes can be recovered from their CRC, and somebody else might have uploaded the parts. So show the
+        // checksum only if the client sent it, or may read the object.
+        UploadEncryption::Encrypted(_) => request.checksum.is_some() || bucket.may_read_written(&request.key).await,
+        // Safe: no key was fetched, so an encrypted checksum stays encrypted and `object_checksum` omits it.
+        UploadEncryption::Unknown => true,
+    };
     Ok(CompleteMultipartUploadOutput {
         location: exchange.url()?,
-        checksum: object_checksum(&completed.facts, Some(parts_count)).filter(|_| shows_checksum),
-        version_id: bucket.configuration().new_id(completed.version.id()),
+        checksum: if shows_checksum { object_checksum(&completed.facts, Some(parts_count)) } else { None },
+        version_id: bucket.configuration().shown_new_id(completed.version.id()),
         etag: completed.facts.etag,
-        encryption: shown_encryption(encryption.as_ref(), request.encryption.customer_key()),
+        encryption: shown_encryption(encryption.row(), request.encryption.customer_key()),
         request,
     })
+}
+
+/// The encryption of the upload that a request completes.
+enum UploadEncryption {
+    Plain,
+    Encrypted(Encryption),
+    /// An earlier request has completed the upload, so the upload's row is gone.
+    Unknown,
+}
+
+impl UploadEncryption {
+    fn of(parts: &UploadParts) -> Self {
+        parts.upload().meta.encryption.clone().map_or(Self::Plain, Self::Encrypted)
+    }
+
+    fn row(&self) -> Option<&Encryption> {
+        match self {
+            Self::Encrypted(row) => Some(row),
+            Self::Plain | Self::Unknown => None,
+        }
+    }
 }
 
 fn listed_part(part: CompletedPart) -> ListedUploadPart {
@@ -86,15 +110,12 @@ fn listed_part(part: CompletedPart) -> ListedUploadPart {
 }
 
 /// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one.
-///
-/// Also returns the upload's encryption. That is `None` for an unencrypted upload. It is also `None` if an earlier
-/// request has completed the upload, because the upload's row no longer exists then.
 async fn complete_with_current_parts(
     exchange: &Exchange,
     view: BucketView,
     request: &CompleteMultipartUpload,
     command: &CompleteParts,
-) -> Result<(Completed, Option<Encryption>), CallFailure> {
+) -> Result<(Completed, UploadEncryption), CallFailure> {
     let objects = exchange.gateway.objects();
     let mut tries = 1;
     loop {
@@ -102,16 +123,18 @@ async fn complete_with_current_parts(
             Ok(stored_parts) => {
                 Some(check_and_decrypt(exchange, stored_parts, request, command).await.map_err(CallFailure::Final)?)
             }
-            // The request may repeat an earlier one that has completed the upload. So submit the command anyway: in
-            // that case the shard returns its original reply.
+            // Perhaps the client is repeating a request that succeeded. Submit the command anyway: the shard then
+            // returns its original reply.
             Err(ObjectError::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
-        let encryption = stored_parts.as_ref().and_then(|parts| parts.upload().meta.encryption.clone());
+        let encryption = stored_parts.as_ref().map_or(UploadEncryption::Unknown, UploadEncryption::of);
         match objects.complete_upload(&view, command, stored_parts.as_ref()).await {
             Err(ObjectError::PartChanged(_)) if tries < COMPLETE_TRIES_MAX => tries += 1,
             // The error must not reveal the checksum of encrypted parts.
-            Err(ObjectError::BadDigest(_)) if encryption.is_some() => return Err(ObjectError::BadDigest(None).into()),
+            Err(ObjectError::BadDigest(_)) if encryption.row().is_some() => {
+                return Err(ObjectError::BadDigest(None).into());
+            }
             Err(error) => return Err(error.into()),
             Ok(completed) => return Ok((completed, encryption)),
         }
@@ -121,8 +144,9 @@ async fn complete_with_current_parts(
 /// Checks that the request is consistent with the upload, and returns the parts with their checksums decrypted.
 ///
 /// # Errors
-/// `BadDigest` if the checksum type differs from the upload's; `InvalidRequest` if the encryption differs, or if the
-/// SSE-C key is missing and checksums must be compared or combined.
+/// - `BadDigest` if the checksum type differs from the upload's.
+/// - `InvalidRequest` if the encryption differs from the upload's.
+/// - `InvalidRequest` if the checksums of the parts are needed, but the SSE-C key that decrypts them is missing.
 async fn check_and_decrypt(
     exchange: &Exchange,
     stored_parts: UploadParts,
@@ -144,8 +168,8 @@ async fn check_and_decrypt(
     if is_sse_c && request.encryption.is_none() && !needs_checksums {
         return Ok(stored_parts);
     }
-    check_repeated(encryption, &request.encryption)?;
-    let key = part_key(exchange, encryption, request.encryption.customer_key()).await?;
+    check_same_encryption(encryption, &request.encryption)?;
+    let key = upload_key(exchange, encryption, request.encryption.customer_key()).await?;
     stored_parts.unlocked(key).map_err(|error| log_and_convert(&ObjectError::Sealed(error)))
 }
 

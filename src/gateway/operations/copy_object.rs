@@ -10,34 +10,34 @@ use cairn_s3::checksum::ObjectChecksum;
 use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::UnixMillis;
 use cairn_types::s3::{ETag, StandardHeaders};
-use cairn_types::{CanonicalId, UnixMillis};
 
 use super::Serve;
 use crate::access::{
-    Admitted, AuthorisedBucket, DecidedFirst, READ_TAGS, Right, ServedIn, authorise_copy_source, retry_on_bucket_change,
+    Admitted, AuthorisedBucket, DecidedBeforeServing, READ_TAGS, Right, ServedIn, WhenFound, authorise_copy_source,
+    retry_on_change,
 };
 use crate::buckets::Freshness;
 use crate::encryption::{NewEncryption, shown_encryption};
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
-use crate::steps::acl::ResolvedAcl;
 use crate::steps::copy_source::{find_source, refuse_too_large};
-use crate::steps::encryption::{new_encryption, unlocked, whole_seal};
+use crate::steps::encryption::{new_encryption, seal_for_object, unlocked};
 use crate::steps::facts::{object_checksum, parts_count};
-use crate::steps::new_object::{BodyIntegrity, NewLock, meta_of_headers, rights_of_new_object, with_settings};
+use crate::steps::new_object::{Protection, SentChecksum, meta_of_headers, rights_of_new_object, with_settings};
 use crate::steps::preconditions::with_condition;
 
 impl Serve for CopyObject {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     /// Returns the rights on the destination. The rights on the source are decided when the source is looked up.
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let has_tags = matches!(&self.tags, CopyTags::Replace(tags) if !tags.is_empty());
         let put = Right::on_object(Action::PutObject, &self.key, None);
         let rights = rights_of_new_object(put, &self.key, &self.settings, has_tags);
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights,
             served_in: ServedIn::WritingRegion,
@@ -51,7 +51,8 @@ impl Serve for CopyObject {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let (exchange_copy, bucket) = (exchange.clone(), bucket.clone());
+        let exchange_copy = exchange.clone();
+        let bucket = bucket.clone();
         answer_slowly(exchange, async move { copy_object(&exchange_copy, bucket, &self).await }).await
     }
 }
@@ -61,7 +62,7 @@ async fn copy_object(
     mut bucket: AuthorisedBucket,
     copy: &CopyObject,
 ) -> Result<CopyObjectOutput, S3Error> {
-    NewLock::new(exchange, copy.settings.lock, BodyIntegrity::Proved).check_or_reload(&mut bucket).await?;
+    let protection = Protection::checked(exchange, &mut bucket, &copy.settings, SentChecksum::NoBody).await?;
     let mut source = authorise_copy_source(exchange, &copy.source, copy.expected_source_owner).await?;
     if source.id() == bucket.id() && copy.changes_nothing_in_same_bucket() {
         return Err(S3Error::with_message(
@@ -72,7 +73,7 @@ async fn copy_object(
     }
     let mut tries = 1;
     loop {
-        match try_copy(exchange, &mut bucket, &mut source, copy).await {
+        match try_copy(exchange, &mut bucket, &mut source, copy, &protection).await {
             // The source was overwritten during a metadata-only copy, or a bucket's configuration kept changing. Start
             // again.
             Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
@@ -85,19 +86,19 @@ async fn copy_object(
 async fn try_copy(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
-    source: &mut AuthorisedBucket,
+    source: &mut AuthorisedBucket<WhenFound>,
     copy: &CopyObject,
+    protection: &Protection,
 ) -> Result<CopyObjectOutput, S3Error> {
     let found = find_source(source, &copy.source, &copy.source_conditions).await?;
     refuse_too_large(found.size())?;
-    require_tags(bucket, source, copy, &found).await?;
+    adopt_source_tags(bucket, source, copy, &found).await?;
     let found = unlocked(exchange, found, copy.source_customer_key.as_ref()).await?;
 
-    let acl = ResolvedAcl::of(exchange, &copy.settings.acl).await?;
     let encryption = new_encryption(exchange, bucket, &copy.settings.encryption).await?;
     let encryption_output =
         shown_encryption(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
-    let attempt = Attempt { exchange, copy, found: &found, writer: exchange.writer(), acl };
+    let attempt = Attempt { copy, found: &found, protection };
     let copied = if can_keep_bytes(bucket, source, copy, &found, encryption.as_ref()) {
         attempt.replace_metadata(bucket).await
     } else {
@@ -115,10 +116,11 @@ async fn try_copy(
     })
 }
 
-/// If tags are copied, checks that the caller may read the source's tags and may set them on the copy.
-async fn require_tags(
+/// If tags are copied, checks that the caller may read the source's tags and may set them on the copy. All later
+/// access checks of this request see these tags and rights too.
+async fn adopt_source_tags(
     bucket: &mut AuthorisedBucket,
-    source: &mut AuthorisedBucket,
+    source: &mut AuthorisedBucket<WhenFound>,
     copy: &CopyObject,
     found: &Admitted,
 ) -> Result<(), S3Error> {
@@ -126,14 +128,16 @@ async fn require_tags(
         return Ok(());
     }
     source.require(vec![Right::on_version(READ_TAGS, &copy.source.key, copy.source.version_id)]).await?;
-    bucket.reauthorise_with_stored_tags(&found.version().meta.tags, Vec::new()).await?;
+    // From here on, policy conditions see the source's tags as the request's tags. Check the rights again with them.
+    let ignored_headers = Vec::new();
+    *bucket = bucket.authorised_with_stored_tags(&found.version().meta.tags, ignored_headers).await?;
     bucket.require(vec![Right::on_new_object(Action::PutObjectTagging, &copy.key)]).await
 }
 
 /// Returns whether the source's bytes can stay in place, so that only the metadata is replaced.
 fn can_keep_bytes(
     bucket: &AuthorisedBucket,
-    source: &AuthorisedBucket,
+    source: &AuthorisedBucket<WhenFound>,
     copy: &CopyObject,
     found: &Admitted,
     encryption: Option<&NewEncryption>,
@@ -162,13 +166,9 @@ fn keeps_encryption(found: &Admitted, new: Option<&NewEncryption>) -> bool {
 
 /// One attempt to write the copy, after the source was found and all rights were granted.
 struct Attempt<'a> {
-    exchange: &'a Exchange,
     copy: &'a CopyObject,
     found: &'a Admitted,
-    /// The account that writes the copy.
-    writer: CanonicalId,
-    /// The ACL that the request asks for.
-    acl: ResolvedAcl,
+    protection: &'a Protection,
 }
 
 struct Copied {
@@ -178,8 +178,7 @@ struct Copied {
 }
 
 impl Attempt<'_> {
-    /// Gives the source new metadata, and leaves its bytes in place. No lock is set: a bucket with object lock has
-    /// versioning enabled, so its copies never come here.
+    /// Gives the source new metadata, and leaves its bytes in place.
     async fn replace_metadata(&self, bucket: &mut AuthorisedBucket) -> Result<Copied, S3Error> {
         let version = self.found.version();
         let request = ReplaceRequest {
@@ -188,9 +187,9 @@ impl Attempt<'_> {
             source: version.order,
             meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta() },
         };
-        let published = retry_on_bucket_change!(bucket, |view| async {
+        let published = retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.acl.stamp(bucket.access(), &self.writer, &mut request.meta)?;
+            self.protection.apply_to(bucket.configuration(), &mut request.meta)?;
             bucket.objects().replace_metadata(&view, request).await.map_err(CallFailure::from)
         })?;
         let checksum = object_checksum(&version.facts, parts_count(version));
@@ -210,13 +209,7 @@ impl Attempt<'_> {
             meta: ObjectMeta { encryption: encryption.map(|new| new.row), ..self.meta() },
             checksum: None,
         };
-        let lock = NewLock::new(self.exchange, self.copy.settings.lock, BodyIntegrity::Proved);
-        let published = retry_on_bucket_change!(bucket, |view| async {
-            let mut request = request.clone();
-            self.acl.stamp(bucket.access(), &self.writer, &mut request.meta)?;
-            lock.stamp(bucket.configuration(), &mut request.meta)?;
-            bucket.objects().put(&view, request, &staged).await.map_err(CallFailure::from)
-        })?;
+        let published = self.protection.publish(bucket, &request, &staged).await?;
         let measured = staged.measured();
         let checksum = ObjectChecksum::FullObject(measured.requested_checksum.unwrap_or(measured.crc64_nvme));
         Ok(Copied { published, etag: measured.etag(), checksum: Some(checksum) })
@@ -236,15 +229,17 @@ impl Attempt<'_> {
             key: self.copy.key.clone(),
             length: Some(size),
             checksum: self.copy.checksum_algorithm.or(source_algorithm),
-            seal: whole_seal(encryption),
+            seal: seal_for_object(encryption),
         };
         let staged = bucket.objects().stage_copy(target, self.found, 0..size).await;
-        staged.map_err(|error| CallFailure::from(error).into_s3_error())
+        Ok(staged.map_err(CallFailure::from)?)
     }
 
     /// Returns the metadata of the copy: from the source or from the request, as the request says.
     fn meta(&self) -> ObjectMeta {
-        let (copy, owner, source) = (self.copy, &self.writer, &self.found.version().meta);
+        let copy = self.copy;
+        let owner = &self.protection.writer;
+        let source = &self.found.version().meta;
         let base = match &copy.metadata {
             CopyMetadata::Replace { headers, user_metadata } => {
                 meta_of_headers(owner, headers.clone(), user_metadata.clone())

@@ -10,12 +10,13 @@ use cairn_s3::acl::RequestedAcl;
 use cairn_s3::operation::{BucketConfiguration, CreateBucket, CreateBucketConfiguration, CreateBucketOutput};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::BucketName;
 use cairn_types::s3::ObjectOwnership;
+use cairn_types::{BucketId, BucketName};
 
 use super::Serve;
 use crate::access::{
-    Access, AuthorisedBucket, DecidedFirst, OnNewBucket, Right, ServedIn, require_of_new_bucket, retry_on_bucket_change,
+    Access, AuthorisedBucket, DecidedBeforeServing, OnNewBucket, Right, ServedIn, require_on_new_bucket,
+    retry_on_change,
 };
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
@@ -34,7 +35,7 @@ impl Serve for CreateBucket {
             (self.object_lock, Action::PutBucketObjectLockConfiguration),
             (self.object_lock, Action::PutBucketVersioning),
         ];
-        let actions = wanted.into_iter().filter_map(|(is_wanted, action)| is_wanted.then_some(action)).collect();
+        let actions = wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| action).collect();
         OnNewBucket { bucket: self.bucket.clone(), actions }
     }
 
@@ -56,27 +57,36 @@ pub(crate) async fn create_bucket(
     let configuration = CreateBucketConfiguration::parse(document)?;
     configuration.check_region(exchange.gateway.settings().region())?;
     if !configuration.tags.is_empty() {
-        require_of_new_bucket(exchange, Action::TagResource, &request.bucket)?;
+        require_on_new_bucket(exchange, Action::TagResource, &request.bucket)?;
     }
     let acl = ResolvedAcl::of(exchange, &request.acl).await?;
     let new = new_bucket(exchange, &request, &acl, &configuration.tags)?;
     let session = exchange.gateway.objects().session();
-    if let Err(error) = cairn_metadata::create_bucket(session, new, exchange.deadline).await {
-        let refusal = || catalog_failed(&error).element("BucketName", request.bucket.as_str());
-        let MetadataError::Refused(Refusal::BucketOwnedByYou(existing)) = &error else { return Err(refusal()) };
-        refuse_if_made_by_region(exchange, &request).await?;
-        // Only in `us-east-1` does S3 let an owner create an existing bucket again.
-        if exchange.gateway.settings().region() != "us-east-1" {
-            return Err(refusal());
+    match cairn_metadata::create_bucket(session, new, exchange.deadline).await {
+        Ok(_) => {}
+        Err(MetadataError::Refused(Refusal::BucketOwnedByYou(existing))) => {
+            create_again(exchange, &request, existing.bucket, &acl).await?;
         }
-        // An earlier `CreateBucket` may have failed before every shard knew the bucket. So announce the bucket to all
-        // shards again; a repeat is harmless.
-        record_configuration(session, existing.bucket, exchange.deadline)
-            .await
-            .map_err(|error| catalog_failed(&error))?;
-        reset_acl(exchange, &request, &acl).await?;
+        Err(error) => return Err(catalog_failed(&error).element("BucketName", request.bucket.as_str())),
     }
     Ok(CreateBucketOutput { bucket: request.bucket })
+}
+
+/// Handles a request for a bucket that the caller already owns. As in S3, such a request succeeds only in `us-east-1`.
+async fn create_again(
+    exchange: &Exchange,
+    request: &CreateBucket,
+    existing: BucketId,
+    acl: &ResolvedAcl,
+) -> Result<(), S3Error> {
+    refuse_if_made_by_other_region(exchange, request).await?;
+    if exchange.gateway.settings().region() != "us-east-1" {
+        return Err(S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou).element("BucketName", request.bucket.as_str()));
+    }
+    // The earlier `CreateBucket` may have failed before every shard knew the bucket. Telling them again is harmless.
+    let announced = record_configuration(exchange.gateway.objects().session(), existing, exchange.deadline).await;
+    announced.map_err(|error| catalog_failed(&error))?;
+    reset_acl(exchange, request, acl).await
 }
 
 fn new_bucket(
@@ -94,7 +104,7 @@ fn new_bucket(
     }
     let settings = BucketSettings {
         ownership,
-        // Object lock needs versioning, since locks protect versions.
+        // Object lock needs versioning, because locks protect versions.
         versioning: if request.object_lock { VersioningMode::Enabled } else { VersioningMode::Off },
         object_lock: request.object_lock,
         acl: acl.for_bucket(&access)?,
@@ -113,17 +123,22 @@ fn new_bucket(
 /// Returns the configuration documents of a new bucket. The ownership rule gets a document only if the client set a
 /// rule, because `GetBucketOwnershipControls` must not show the default.
 fn first_documents(request: &CreateBucket, tags: &TagSet) -> Vec<(String, Bytes)> {
-    let documents = [
-        (BucketConfiguration::OwnershipControls, request.object_ownership.map(ownership::document_to_store)),
-        (BucketConfiguration::Tagging, tagging::document_to_store(tags)),
-    ];
-    documents.into_iter().filter_map(|(kind, document)| Some((kind.parameter().to_owned(), document?))).collect()
+    let mut documents = Vec::new();
+    if let Some(rule) = request.object_ownership {
+        let name = BucketConfiguration::OwnershipControls.parameter();
+        documents.push((name.to_owned(), ownership::document_to_store(rule)));
+    }
+    if let Some(document) = tagging::document_to_store(tags) {
+        documents.push((BucketConfiguration::Tagging.parameter().to_owned(), document));
+    }
+    documents
 }
 
-/// Refuses the request if another region created the existing bucket for replication. Such a bucket belongs to the
-/// account `root`, so an application that runs as `root` would take it for its own. The application would then store
-/// objects in it without knowing that they are replicated to the other region.
-async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
+/// Refuses the request if another region created the existing bucket for replication.
+///
+/// Such a bucket belongs to the account `root`. If the request succeeded, an application with the root key pair would
+/// believe that it had created the bucket. It would not know that its objects are replicated.
+async fn refuse_if_made_by_other_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
     let bucket = match own_bucket(exchange, &request.bucket).await {
         Err(error) if error.code == S3ErrorCode::NoSuchBucket => return Ok(()),
         found => found?,
@@ -135,8 +150,8 @@ async fn refuse_if_made_by_region(exchange: &Exchange, request: &CreateBucket) -
     Err(S3Error::with_message(S3ErrorCode::BucketAlreadyExists, message).element("BucketName", request.bucket.as_str()))
 }
 
-/// Resets the ACL when the owner re-creates an existing bucket, as S3 does in `us-east-1`. All other settings are kept.
-/// The ACL is also kept if the request specifies no ACL and the caller lacks `PutBucketAcl`.
+/// Gives an existing bucket the ACL of the request. A request without an ACL makes the bucket private if the caller has
+/// `s3:PutBucketAcl`, and otherwise changes nothing.
 async fn reset_acl(exchange: &Exchange, request: &CreateBucket, new_acl: &ResolvedAcl) -> Result<(), S3Error> {
     let mut bucket = own_bucket(exchange, &request.bucket).await?;
     let change_acl = Right::on_bucket(Action::PutBucketAcl);
@@ -144,13 +159,14 @@ async fn reset_acl(exchange: &Exchange, request: &CreateBucket, new_acl: &Resolv
         return Ok(());
     }
     bucket.require(vec![change_acl]).await?;
-    retry_on_bucket_change!(bucket, async {
-        let (access, settings) = (bucket.access(), &bucket.configuration().settings);
+    retry_on_change!(bucket, async {
+        let access = bucket.access();
+        let settings = &bucket.configuration().settings;
         let acl = new_acl.for_bucket(access)?;
         if acl == settings.acl || !access.ownership.has_acls() {
             return Ok(());
         }
-        Change::settings(BucketSettings { acl, ..settings.clone() }).apply(exchange, &bucket).await
+        Change::acl(bucket.configuration(), acl).apply(exchange, &bucket).await
     })
 }
 
@@ -160,7 +176,7 @@ async fn reset_acl(exchange: &Exchange, request: &CreateBucket, new_acl: &Resolv
 /// # Errors
 /// `NoSuchBucket`; `BucketAlreadyExists` if the bucket belongs to another account by now.
 async fn own_bucket(exchange: &Exchange, name: &BucketName) -> Result<AuthorisedBucket, S3Error> {
-    let access = DecidedFirst {
+    let access = DecidedBeforeServing {
         bucket: name.clone(),
         rights: Vec::new(),
         served_in: ServedIn::AnyRegion,

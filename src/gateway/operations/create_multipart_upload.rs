@@ -8,22 +8,21 @@ use cairn_s3::operation::{CreateMultipartUpload, CreateMultipartUploadOutput};
 use cairn_types::CanonicalId;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
 use crate::encryption::shown_encryption;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
-use crate::steps::acl::ResolvedAcl;
 use crate::steps::encryption::new_encryption;
 use crate::steps::facts::checksum_form;
-use crate::steps::new_object::{BodyIntegrity, NewLock, new_meta, rights_of_new_object};
+use crate::steps::new_object::{Protection, SentChecksum, new_meta, rights_of_new_object};
 
 impl Serve for CreateMultipartUpload {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let write = Right::on_upload(Action::PutObject, &self.key, None);
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: rights_of_new_object(write, &self.key, &self.settings, !self.tags.is_empty()),
             served_in: ServedIn::WritingRegion,
@@ -38,18 +37,14 @@ impl Serve for CreateMultipartUpload {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let (initiator, _) = exchange.require_account()?;
-        let lock = NewLock::new(exchange, self.settings.lock, BodyIntegrity::Proved);
-        lock.check_or_reload(bucket).await?;
+        let protection = Protection::checked(exchange, bucket, &self.settings, SentChecksum::NoBody).await?;
         let encryption = new_encryption(exchange, bucket, &self.settings.encryption).await?.map(|new| new.row);
         // The encryption was chosen for this bucket. Fail if the bucket is re-created or its encryption changes.
         bucket.pin();
-        let acl = ResolvedAcl::of(exchange, &self.settings.acl).await?;
         let upload = new_upload(&self, initiator, encryption);
-        let upload_id = retry_on_bucket_change!(bucket, |view| async {
-            // The owner, the ACL and the lock depend on the bucket's configuration, so each attempt sets them again.
+        let upload_id = retry_on_change!(bucket, |view| async {
             let mut upload = upload.clone();
-            acl.stamp(bucket.access(), initiator, &mut upload.meta)?;
-            lock.stamp(bucket.configuration(), &mut upload.meta)?;
+            protection.apply_to(bucket.configuration(), &mut upload.meta)?;
             exchange.gateway.objects().create_upload(&view, upload).await.map_err(CallFailure::from)
         })?;
         let encryption = shown_encryption(upload.meta.encryption.as_ref(), self.settings.encryption.customer_key());

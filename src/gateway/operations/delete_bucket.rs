@@ -7,16 +7,16 @@ use cairn_s3::operation::DeleteBucket;
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 
 impl Serve for DeleteBucket {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::DeleteBucket)],
             served_in: ServedIn::AnyRegion,

@@ -6,17 +6,17 @@ use cairn_s3::operation::{BucketConfiguration, DeleteBucketConfiguration};
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::{Bucket, Freshness};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{Change, actions, ownership, replication};
 
 impl Serve for DeleteBucketConfiguration {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(actions::to_remove(self.kind))],
             served_in: ServedIn::AnyRegion,
@@ -30,7 +30,7 @@ impl Serve for DeleteBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        retry_on_bucket_change!(bucket, removal(bucket.configuration(), self.kind).apply(exchange, bucket))?;
+        retry_on_change!(bucket, removal(bucket.configuration(), self.kind).apply(exchange, bucket))?;
         Ok(NoContent.into())
     }
 }

@@ -1,22 +1,20 @@
 //! `DELETE /bucket/key`: deletes a version, or hides the object behind a delete marker.
 
-use cairn_objects::DeleteRequest;
 use cairn_s3::S3Error;
-use cairn_s3::operation::{DeleteObject, DeleteObjectOutput};
-use cairn_types::s3::VersionSelector;
+use cairn_s3::operation::{DeleteObject, DeleteObjectOutput, DeleteTarget};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DELETE, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DELETE, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::preconditions::delete_conditions;
+use crate::steps::delete::Deletion;
 
 impl Serve for DeleteObject {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_version(DELETE, &self.key, self.version_id)],
             served_in: ServedIn::WritingRegion,
@@ -30,16 +28,8 @@ impl Serve for DeleteObject {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let bypass_governance = bucket.may_bypass(self.bypass, &self.key, self.version_id).await?;
-        let request = DeleteRequest {
-            key: self.key,
-            target: VersionSelector::from(self.version_id),
-            conditions: delete_conditions(self.conditions)?,
-            bypass_governance,
-            owner: exchange.writer(),
-        };
-        let objects = exchange.gateway.objects();
-        let deleted = retry_on_bucket_change!(bucket, |view| objects.delete(&view, request.clone()))?;
+        let target = DeleteTarget { key: self.key, version_id: self.version_id, conditions: self.conditions };
+        let deleted = Deletion::new(exchange, target, self.bypass)?.run(bucket).await?;
         let version_id = deleted.version.and_then(|version| bucket.shown_id(version.id()));
         Ok(DeleteObjectOutput { version_id, delete_marker: deleted.marker }.into())
     }

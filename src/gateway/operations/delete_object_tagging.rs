@@ -6,7 +6,7 @@ use cairn_s3::operation::{DeleteObjectTagging, DeleteObjectTaggingOutput};
 use cairn_s3::tagging::TagSet;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, VersionActions};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, VersionActions};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_tags;
@@ -15,12 +15,12 @@ const DELETE_TAGS: VersionActions =
     VersionActions { latest: Action::DeleteObjectTagging, by_id: Action::DeleteObjectVersionTagging };
 
 impl Serve for DeleteObjectTagging {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let rights = vec![Right::on_version(DELETE_TAGS, &self.object.key, self.object.version_id)];
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.object.bucket.clone(),
             rights,
             served_in: ServedIn::WritingRegion,

@@ -8,22 +8,21 @@ use cairn_s3::operation::{
     DeleteEntry, DeleteObjects, DeleteObjectsOutput, DeleteOutcome, DeleteResult, DeleteTarget, DeleteTargets,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::s3::VersionSelector;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DELETE, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DELETE, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
-use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
-use crate::steps::preconditions::delete_conditions;
+use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::steps::delete::Deletion;
 
 impl Serve for DeleteObjects {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
-            // The keys are in the body, so `permit` decides the right for each key later.
+            // The keys are in the body, so `check_all` decides the right for each key later.
             rights: Vec::new(),
             served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
@@ -38,8 +37,8 @@ impl Serve for DeleteObjects {
     ) -> Result<Reply<Self::Output>, S3Error> {
         verify(&self, body.document())?;
         let DeleteTargets { quiet, entries } = DeleteTargets::parse(body.document())?;
-        let checked = check_all(exchange, bucket, self.bypass, entries).await;
-        let results = delete_all(exchange, bucket, checked).await;
+        let batch = check_all(exchange, bucket, self.bypass, entries).await;
+        let results = batch.delete(bucket).await;
         Ok(DeleteObjectsOutput { quiet, results }.into())
     }
 }
@@ -65,11 +64,18 @@ struct CheckedEntry {
     permitted: Result<Permitted, S3Error>,
 }
 
-/// An authorised request to delete one key.
+/// An authorised delete of one key, with everything that is needed to repeat it.
 struct Permitted {
-    /// A copy of the request's bucket that can repeat the access check for this key.
+    /// The request's bucket, authorised for this key.
     bucket: AuthorisedBucket,
-    request: DeleteRequest,
+    deletion: Deletion,
+}
+
+/// All entries of the document, after their access checks.
+struct Batch {
+    entries: Vec<CheckedEntry>,
+    /// One request for each permitted entry, in the order of the entries.
+    requests: Vec<DeleteRequest>,
 }
 
 async fn check_all(
@@ -77,80 +83,65 @@ async fn check_all(
     bucket: &AuthorisedBucket,
     bypass: GovernanceBypass,
     entries: Vec<DeleteEntry>,
-) -> Vec<CheckedEntry> {
-    let mut checked = Vec::with_capacity(entries.len());
+) -> Batch {
+    let mut batch = Batch { entries: Vec::with_capacity(entries.len()), requests: Vec::with_capacity(entries.len()) };
     for DeleteEntry { key, version_id, target } in entries {
         // With a large bucket policy, one access check can take milliseconds, and there are up to 1,000 keys. Let other
         // tasks run in between.
         tokio::task::yield_now().await;
         let permitted = match target {
-            Ok(target) => permit(exchange, bucket, bypass, target).await,
+            Ok(target) => batch.add_if_permitted(exchange, bucket, bypass, target).await,
             Err(error) => Err(error),
         };
-        checked.push(CheckedEntry { key, version_id, permitted });
+        batch.entries.push(CheckedEntry { key, version_id, permitted });
     }
-    checked
+    batch
 }
 
-/// Checks the right to delete one key.
-async fn permit(
-    exchange: &Exchange,
-    bucket: &AuthorisedBucket,
-    bypass: GovernanceBypass,
-    target: DeleteTarget,
-) -> Result<Permitted, S3Error> {
-    let bypass_governance = bucket.may_bypass(bypass, &target.key, target.version_id).await?;
-    let bucket = bucket.authorised_for(vec![Right::on_version(DELETE, &target.key, target.version_id)]).await?;
-    let request = DeleteRequest {
-        key: target.key,
-        target: VersionSelector::from(target.version_id),
-        conditions: delete_conditions(target.conditions)?,
-        bypass_governance,
-        owner: exchange.writer(),
-    };
-    Ok(Permitted { bucket, request })
-}
-
-/// Deletes all permitted keys in one batch, under the bucket configuration that the request started with. Returns one
-/// result for each entry, in the order of the entries.
-async fn delete_all(exchange: &Exchange, bucket: &AuthorisedBucket, entries: Vec<CheckedEntry>) -> Vec<DeleteResult> {
-    let requests = entries
-        .iter()
-        .filter_map(|entry| entry.permitted.as_ref().ok())
-        .map(|permitted| permitted.request.clone())
-        .collect();
-    let mut batch = exchange.gateway.objects().delete_many(&bucket.view(), requests).await.into_iter();
-    let mut results = Vec::with_capacity(entries.len());
-    for CheckedEntry { key, version_id, permitted } in entries {
-        let deleted = match permitted {
-            Ok(permitted) => {
-                permitted.finish(exchange, batch.next().expect("a batch has one result for each request")).await
-            }
-            Err(error) => Err(error),
-        };
-        let outcome = deleted.map_or_else(DeleteOutcome::Failed, |deleted| outcome_of(bucket, &deleted));
-        results.push(DeleteResult { key, version_id, outcome });
+impl Batch {
+    /// Checks the right to delete one key, and adds the key's request to the batch.
+    async fn add_if_permitted(
+        &mut self,
+        exchange: &Exchange,
+        bucket: &AuthorisedBucket,
+        bypass: GovernanceBypass,
+        target: DeleteTarget,
+    ) -> Result<Permitted, S3Error> {
+        let bucket = bucket.authorised_for(vec![Right::on_version(DELETE, &target.key, target.version_id)]).await?;
+        let deletion = Deletion::new(exchange, target, bypass)?;
+        self.requests.push(deletion.request(&bucket).await?);
+        Ok(Permitted { bucket, deletion })
     }
-    results
+
+    /// Deletes all permitted keys, under the bucket configuration that the request started with. Returns one result for
+    /// each entry, in the order of the entries.
+    async fn delete(self, bucket: &AuthorisedBucket) -> Vec<DeleteResult> {
+        let mut replies = bucket.objects().delete_many(&bucket.view(), self.requests).await.into_iter();
+        let mut results = Vec::with_capacity(self.entries.len());
+        for CheckedEntry { key, version_id, permitted } in self.entries {
+            let deleted = match permitted {
+                Ok(permitted) => match replies.next().expect("a batch has one reply for each request") {
+                    Ok(deleted) => Ok(deleted),
+                    Err(error) => permitted.retry_alone(error).await,
+                },
+                Err(error) => Err(error),
+            };
+            let outcome = deleted.map_or_else(DeleteOutcome::Failed, |deleted| outcome_of(bucket, &deleted));
+            results.push(DeleteResult { key, version_id, outcome });
+        }
+        results
+    }
 }
 
 impl Permitted {
-    /// Returns the final result for this key. If the shard refused the batch because the bucket has changed, authorises
-    /// the key again and deletes it with a call of its own.
-    async fn finish(self, exchange: &Exchange, in_batch: Result<Deleted, ObjectError>) -> Result<Deleted, S3Error> {
-        let Self { mut bucket, request } = self;
-        match in_batch {
-            Ok(deleted) => Ok(deleted),
-            Err(refused @ ObjectError::Bucket(_)) => {
-                bucket.prepare_retry(refused).await?;
-                retry_on_bucket_change!(bucket, |view| exchange.gateway.objects().delete(&view, request.clone()))
-            }
-            Err(error) => Err(CallFailure::from(error).into_s3_error()),
-        }
+    /// Authorises and deletes the key again if `error` says that the bucket has changed. Returns any other error.
+    async fn retry_alone(mut self, error: ObjectError) -> Result<Deleted, S3Error> {
+        self.bucket.prepare_retry(error).await?;
+        self.deletion.run(&mut self.bucket).await
     }
 }
 
 fn outcome_of(bucket: &AuthorisedBucket, deleted: &Deleted) -> DeleteOutcome {
-    let marker = deleted.version.as_ref().filter(|_| deleted.marker);
+    let marker = if deleted.marker { deleted.version.as_ref() } else { None };
     DeleteOutcome::Deleted { marker: marker.and_then(|version| bucket.shown_id(version.id())) }
 }

@@ -5,17 +5,17 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::GetBucketAcl;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::acl::acl_output;
 
 impl Serve for GetBucketAcl {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::GetBucketAcl)],
             served_in: ServedIn::AnyRegion,
@@ -31,7 +31,7 @@ impl Serve for GetBucketAcl {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let access = bucket.access();
         // While ACLs are disabled, the stored ACL is kept but not shown.
-        let acl = access.acl.as_ref().filter(|_| access.ownership.has_acls());
+        let acl = if access.ownership.has_acls() { access.acl.as_ref() } else { None };
         Ok(acl_output(exchange, &access.owner, acl).await.into())
     }
 }

@@ -6,17 +6,17 @@ use cairn_s3::response::Response;
 use http::StatusCode;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::{Bucket, Freshness};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{actions, object_lock, ownership, policy, replication, versioning};
 
 impl Serve for GetBucketConfiguration {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(actions::to_read(self.kind))],
             served_in: ServedIn::AnyRegion,

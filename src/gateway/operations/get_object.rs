@@ -5,9 +5,9 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{GetObject, RequestedBytes};
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket};
+use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::download::{OnDownload, bytes_of, describe, lookup_range};
+use crate::steps::download::{bytes_of, describe, start_of};
 use crate::steps::encryption::unlocked;
 
 impl Serve for GetObject {
@@ -21,23 +21,23 @@ impl Serve for GetObject {
     async fn serve(
         self,
         exchange: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
-        let found = bucket.find_object(&read.key, read.version_id, range_to_locate(&read.selection)).await?;
+        let found = bucket.find_object(&read.key, read.version_id, download_start(&read.selection)).await?;
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
         let output = describe(bucket, read, &found).await?;
         let bytes = bytes_of(&found, output.bytes).await?;
-        Ok(found.show(Reply::from(output).with_body(bytes)))
+        Ok(found.reply(Reply::from(output).with_body(bytes)))
     }
 }
 
-/// Returns where in the body the read begins, so that the lookup of the version can also locate these bytes.
-fn range_to_locate(selection: &RequestedBytes) -> BodyRange {
+/// Returns the position of the first byte to send, like [`start_of`], for any kind of selection.
+fn download_start(selection: &RequestedBytes) -> BodyRange {
     match selection {
         RequestedBytes::Whole => BodyRange::From(0),
-        RequestedBytes::Range(range) => lookup_range(*range),
+        RequestedBytes::Range(range) => start_of(*range),
         RequestedBytes::Part(number) => BodyRange::FromPart(u32::from(number.get()) - 1),
     }
 }

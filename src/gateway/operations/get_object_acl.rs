@@ -6,7 +6,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::acl::acl_output;
 
@@ -24,18 +24,19 @@ impl Serve for GetObjectAcl {
     async fn serve(
         self,
         exchange: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
-        let (meta, access) = (&found.version().meta, bucket.access());
+        let meta = &found.version().meta;
+        let access = bucket.access();
         let acl = if access.ownership.has_acls() {
-            // Decoding can still fail here: the access check decodes the ACL only if it needs the object to decide.
+            // A damaged ACL passes the access check if the right was granted without looking at the object.
             let stored = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3ErrorCode::InternalError)?;
             acl_output(exchange, &meta.owner, stored.as_ref()).await
         } else {
             acl_output(exchange, &access.owner, None).await
         };
-        Ok(found.show(GetObjectAclOutput { acl, version_id: bucket.shown_id(found.version().id()) }))
+        Ok(found.reply(GetObjectAclOutput { acl, version_id: bucket.shown_id(found.version().id()) }))
     }
 }

@@ -8,8 +8,8 @@ use cairn_s3::range::PartNumber;
 
 use super::Serve;
 use crate::access::{
-    Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, VersionActions,
-    retry_on_bucket_change,
+    Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, VersionActions, WhenFound,
+    retry_on_change,
 };
 use crate::encryption::check_customer_key;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange};
@@ -31,7 +31,7 @@ impl Serve for GetObjectAttributes {
     async fn serve(
         self,
         exchange: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let mut found = bucket.find_object(&self.key, self.version_id, BodyRange::Nothing).await?;
@@ -44,33 +44,35 @@ impl Serve for GetObjectAttributes {
         let (parts, is_truncated) = requested_parts(bucket, &self, &found).await?;
         let mut object = object_facts(bucket.configuration(), &found);
         object.settings.storage_class = found.version().meta.class;
-        Ok(found.show(GetObjectAttributesOutput { request: self, object, parts, is_truncated }))
+        Ok(found.reply(GetObjectAttributesOutput { request: self, object, parts, is_truncated }))
     }
 }
 
-/// Returns the requested parts, and whether there are more. Skips parts that were uploaded but not listed in
-/// `CompleteMultipartUpload`.
+/// Returns the requested parts, and whether there are more.
 async fn requested_parts(
-    bucket: &mut AuthorisedBucket,
+    bucket: &mut AuthorisedBucket<WhenFound>,
     get: &GetObjectAttributes,
     found: &Admitted,
 ) -> Result<(Vec<AttributesPart>, bool), S3Error> {
-    let Some(upload) = found.upload_place().filter(|_| get.wants(ObjectAttribute::ObjectParts)) else {
+    if !get.wants(ObjectAttribute::ObjectParts) {
         return Ok((Vec::new(), false));
-    };
+    }
+    let Some(upload) = found.upload_place() else { return Ok((Vec::new(), false)) };
     let parts_max = get.max_parts as usize;
     // One part more than requested shows whether the list is truncated.
     let page_size = get.max_parts.saturating_add(1);
     let mut after = u16::try_from(get.part_number_marker).unwrap_or(u16::MAX);
     let mut parts = Vec::new();
     loop {
-        let page = retry_on_bucket_change!(bucket, |view| bucket
-            .objects()
-            .object_parts(&view, &get.key, upload, after, page_size))?;
+        let page =
+            retry_on_change!(bucket, |view| bucket.objects().object_parts(&view, &get.key, upload, after, page_size))?;
         for row in page.parts {
             after = row.number;
-            let number = PartNumber::new(row.number).filter(|_| upload.parts.contains(row.number));
-            let Some(number) = number else { continue };
+            if !upload.parts.contains(row.number) {
+                // The part was uploaded, but not listed in `CompleteMultipartUpload`.
+                continue;
+            }
+            let Some(number) = PartNumber::new(row.number) else { continue };
             if parts.len() == parts_max {
                 return Ok((parts, true));
             }

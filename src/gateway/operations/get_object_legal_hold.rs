@@ -6,7 +6,7 @@ use cairn_s3::lock::{LegalHold, no_lock_configuration};
 use cairn_s3::operation::{GetObjectLegalHold, GetObjectLegalHoldOutput};
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange, object_lock_off};
 
 impl Serve for GetObjectLegalHold {
@@ -21,7 +21,7 @@ impl Serve for GetObjectLegalHold {
     async fn serve(
         self,
         _: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
@@ -32,6 +32,6 @@ impl Serve for GetObjectLegalHold {
         // A version with a retention but no hold is shown as `Off` here. For such a version, `GetObject` and
         // `HeadObject` send no `x-amz-object-lock-legal-hold` header (see `shown_hold`).
         let legal_hold = if lock.legal_hold { LegalHold::On } else { LegalHold::Off };
-        Ok(found.show(GetObjectLegalHoldOutput { legal_hold }))
+        Ok(found.reply(GetObjectLegalHoldOutput { legal_hold }))
     }
 }

@@ -6,7 +6,7 @@ use cairn_s3::lock::no_lock_configuration;
 use cairn_s3::operation::{GetObjectRetention, GetObjectRetentionOutput};
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange, object_lock_off};
 
 impl Serve for GetObjectRetention {
@@ -21,7 +21,7 @@ impl Serve for GetObjectRetention {
     async fn serve(
         self,
         _: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
@@ -30,6 +30,6 @@ impl Serve for GetObjectRetention {
         }
         let retention =
             found.version().meta.lock.as_ref().and_then(|lock| lock.retention).ok_or_else(no_lock_configuration)?;
-        Ok(found.show(GetObjectRetentionOutput { retention }))
+        Ok(found.reply(GetObjectRetentionOutput { retention }))
     }
 }

@@ -5,7 +5,7 @@ use cairn_s3::operation::{GetObjectTagging, GetObjectTaggingOutput};
 use cairn_s3::tagging::TagSet;
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ_TAGS, Right, ServedIn};
+use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ_TAGS, Right, ServedIn, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange};
 
 impl Serve for GetObjectTagging {
@@ -20,11 +20,11 @@ impl Serve for GetObjectTagging {
     async fn serve(
         self,
         _: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let found = bucket.find_version(&self.object).await?;
         let tags = TagSet::from_stored(found.version().meta.tags.clone());
-        Ok(found.show(GetObjectTaggingOutput { tags, version_id: bucket.shown_id(found.version().id()) }))
+        Ok(found.reply(GetObjectTaggingOutput { tags, version_id: bucket.shown_id(found.version().id()) }))
     }
 }

@@ -9,10 +9,10 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::ObjectKey;
 
 use super::Serve;
-use crate::access::{Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn};
+use crate::access::{Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, WhenFound};
 use crate::encryption::shown_encryption;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
-use crate::steps::download::{bytes_of, lookup_range};
+use crate::steps::download::{bytes_of, start_of};
 use crate::steps::encryption::unlocked;
 
 impl Serve for GetPart {
@@ -27,10 +27,11 @@ impl Serve for GetPart {
     async fn serve(
         self,
         exchange: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
-        // The lookup can be expensive, so first refuse a caller who could not read any version.
+        // The lookup can be expensive, so first refuse a caller who is denied both `s3:GetObject` and
+        // `s3:GetObjectVersion`. The version id is `None` because it is not known yet.
         let reads = [READ.latest, READ.by_id].map(|action| Right::on_object(action, &self.key, None));
         bucket.refuse_if_always_denied(&reads).await?;
         let found = bucket.find_part(lookup(&self), |bucket, found| rights_to_read(bucket, &self.key, found)).await?;
@@ -39,28 +40,33 @@ impl Serve for GetPart {
         let found = unlocked(exchange, found, None).await?;
         let output = describe(bucket, &self, &found, part)?;
         let bytes = bytes_of(&found, output.bytes()).await?;
-        Ok(found.show(Reply::from(output).with_body(bytes)))
+        Ok(found.reply(Reply::from(output).with_body(bytes)))
     }
 }
 
 fn lookup(get: &GetPart) -> ReadRequest {
     let part = PartTarget { upload: get.upload_id, number: get.part_number.get(), ..PartTarget::default() };
-    let body = get.range.map_or(BodyRange::From(0), lookup_range);
+    let body = get.range.map_or(BodyRange::From(0), start_of);
     ReadRequest { key: get.key.clone(), target: LookupTarget::Part(Box::new(part)), body }
 }
 
 /// Returns the rights that are needed to read a part. For a completed upload, the right to read its object is enough.
-/// For an upload in progress, the caller also needs `s3:GetIncompleteUpload`. A missing upload needs the same rights as
-/// one in progress, so that an unauthorised caller cannot find out which uploads exist.
-fn rights_to_read(bucket: &AuthorisedBucket, key: &ObjectKey, found: Option<&OpenVersion>) -> Vec<Right> {
-    if let Some(found) = found.filter(|found| status_of(found) == UploadStatus::Completed) {
-        // `s3:GetObject` is enough only if this is the latest version and its id is "null". For any other version,
-        // pass the id to `on_version`, which then selects `s3:GetObjectVersion`.
-        let is_latest_null = found.version().null && found.is_latest();
-        return vec![Right::on_version(READ, key, (!is_latest_null).then(|| found.version().id()))];
+/// For an upload in progress, the caller also needs `s3:GetIncompleteUpload`. A missing upload is treated like one in
+/// progress, so that an unauthorised caller cannot find out which uploads exist.
+fn rights_to_read(bucket: &AuthorisedBucket<WhenFound>, key: &ObjectKey, found: Option<&OpenVersion>) -> Vec<Right> {
+    if let Some(found) = found
+        && status_of(found) == UploadStatus::Completed
+    {
+        // The latest null version needs `s3:GetObject`, as in a bucket without versioning. Every other version needs
+        // `s3:GetObjectVersion`.
+        let version = found.version();
+        if version.null && found.is_latest() {
+            return vec![Right::on_object(READ.latest, key, None)];
+        }
+        return vec![Right::on_object(READ.by_id, key, Some(version.id()))];
     }
-    // There is no version yet, so choose the action by the version that the upload would create. With versioning
-    // enabled, that version would have an id of its own and need `s3:GetObjectVersion`.
+    // The upload is in progress or missing. Ask for the right that a reader of the finished object would need:
+    // `s3:GetObjectVersion` if versioning is enabled for the key, and otherwise `s3:GetObject`.
     let has_versioning = bucket.view().versioning_of(&[key]) == VersioningMode::Enabled;
     let read = if has_versioning { READ.by_id } else { READ.latest };
     vec![Right::on_object(read, key, None), Right::on_object(Action::GetIncompleteUpload, key, None)]
@@ -80,12 +86,13 @@ fn refuse_customer_key(found: &Admitted) -> Result<(), S3Error> {
 }
 
 fn describe(
-    bucket: &AuthorisedBucket,
+    bucket: &AuthorisedBucket<WhenFound>,
     get: &GetPart,
     found: &Admitted,
     part: PartRow,
 ) -> Result<GetPartOutput, S3Error> {
-    let (version, status) = (found.version(), status_of(found));
+    let version = found.version();
+    let status = status_of(found);
     let checksum = match get.checksum_mode {
         ChecksumMode::Off => None,
         ChecksumMode::Enabled => found.part_checksum(part).map_err(CallFailure::from)?,
@@ -96,7 +103,7 @@ fn describe(
         range: get.range.map(|range| range.resolve(found.size())).transpose()?,
         etag: version.facts.etag.clone(),
         checksum,
-        version_id: bucket.shown_id(version.id()).filter(|_| status == UploadStatus::Completed),
+        version_id: if status == UploadStatus::Completed { bucket.shown_id(version.id()) } else { None },
         encryption: shown_encryption(version.meta.encryption.as_ref(), None),
         storage_class: version.meta.class,
     })

@@ -5,16 +5,16 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{HeadBucket, HeadBucketOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for HeadBucket {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucket)],
             served_in: ServedIn::AnyRegion,

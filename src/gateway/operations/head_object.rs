@@ -5,10 +5,10 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{ChecksumMode, HeadObject, HeadObjectOutput};
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket};
+use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::encryption::check_customer_key;
 use crate::request::{Body, ConditionSource, Exchange};
-use crate::steps::download::{OnDownload, describe};
+use crate::steps::download::describe;
 use crate::steps::encryption::unlocked;
 
 impl Serve for HeadObject {
@@ -22,7 +22,7 @@ impl Serve for HeadObject {
     async fn serve(
         self,
         exchange: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
@@ -35,6 +35,6 @@ impl Serve for HeadObject {
             }
         }
         let output = describe(bucket, read, &found).await?;
-        Ok(found.show(HeadObjectOutput { head: output.head }))
+        Ok(found.reply(HeadObjectOutput { head: output.head }))
     }
 }

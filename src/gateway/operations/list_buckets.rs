@@ -31,7 +31,7 @@ impl Serve for ListBuckets {
     }
 }
 
-/// Returns at most `count` of the caller's buckets. Returns none if the request asks for the buckets of another region.
+/// Returns at most `count` of the caller's buckets. The list is empty if the request names another region.
 async fn find_buckets(exchange: &Exchange, list: &ListBuckets, count: usize) -> Result<Vec<ListedBucket>, S3Error> {
     let mut found = Vec::new();
     if list.region.as_deref().is_some_and(|region| region != exchange.gateway.settings().region()) {

@@ -7,17 +7,17 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{ListMultipartUploads, ListMultipartUploadsOutput, PageStart, UploadEntry, UploadListEntry};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
 use crate::steps::facts::upload_checksum;
 use crate::steps::listing;
 
 impl Serve for ListMultipartUploads {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucketMultipartUploads)],
             served_in: ServedIn::AnyRegion,
@@ -33,7 +33,7 @@ impl Serve for ListMultipartUploads {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
         let query = listing::request(&self.scope, position(&self), self.max_uploads);
-        let page = retry_on_bucket_change!(bucket, |view| objects.list_uploads(&view, query.clone()))?;
+        let page = retry_on_change!(bucket, |view| objects.list_uploads(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let accounts = page.entries.iter().flat_map(|upload| [&upload.initiator, &upload.owner]).collect();
         let owners = Owners::of(exchange, accounts).await;

@@ -10,16 +10,16 @@ use cairn_s3::response::ObjectEntry;
 use cairn_types::{UnixMillis, VersionId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
 use crate::steps::listing;
 
 impl Serve for ListObjectVersions {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucketVersions)],
             served_in: ServedIn::AnyRegion,
@@ -35,7 +35,7 @@ impl Serve for ListObjectVersions {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
         let query = listing::request(&self.scope, position(&self), self.max_keys);
-        let page = retry_on_bucket_change!(bucket, |view| objects.list_versions(&view, query.clone()))?;
+        let page = retry_on_change!(bucket, |view| objects.list_versions(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let owners = Owners::of(exchange, page.entries.iter().map(|version| &version.owner).collect()).await;
         let entries = listing::merged(
@@ -66,8 +66,10 @@ fn position(list: &ListObjectVersions) -> ListPosition {
 
 fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
     let version_id = VersionId::of(listed.order, listed.null, listed.reserved_id);
-    let (is_latest, last_modified) = (listed.latest, UnixMillis(listed.order.time));
-    let (key, owner) = (listed.key.as_str().to_owned(), Some(owners.show(&listed.owner)));
+    let is_latest = listed.latest;
+    let last_modified = UnixMillis(listed.order.time);
+    let key = listed.key.as_str().to_owned();
+    let owner = Some(owners.show(&listed.owner));
     if listed.kind == VersionKind::DeleteMarker {
         return VersionEntry::DeleteMarker { version_id, is_latest, key, last_modified, owner };
     }

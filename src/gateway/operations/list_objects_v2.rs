@@ -5,16 +5,16 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{ListObjectsV2, ListObjectsV2Output};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::listing;
 
 impl Serve for ListObjectsV2 {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::ListBucket)],
             served_in: ServedIn::AnyRegion,
@@ -30,7 +30,7 @@ impl Serve for ListObjectsV2 {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
         let query = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
-        let page = retry_on_bucket_change!(bucket, |view| objects.list_objects(&view, query.clone()))?;
+        let page = retry_on_change!(bucket, |view| objects.list_objects(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let owners = if self.fetch_owner { Some(listing::owners_of(exchange, &page).await) } else { None };
         let entries = listing::object_entries(page, owners.as_ref());

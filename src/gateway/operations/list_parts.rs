@@ -10,18 +10,18 @@ use cairn_s3::operation::{ListParts, ListPartsOutput, PartEntry};
 use cairn_s3::range::PartNumber;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply, log_and_convert};
-use crate::steps::encryption::part_key;
+use crate::steps::encryption::upload_key;
 use crate::steps::facts::upload_checksum;
 
 impl Serve for ListParts {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::ListMultipartUploadParts, &self.key, Some(self.upload_id))],
             served_in: ServedIn::AnyRegion,
@@ -39,13 +39,14 @@ impl Serve for ListParts {
         let after = u16::try_from(self.part_number_marker).unwrap_or(u16::MAX);
         // Ask for one part even if the client wants none, to learn whether the upload exists.
         let max = self.max_parts.max(1);
-        let page =
-            retry_on_bucket_change!(bucket, |view| objects.list_parts(&view, &self.key, self.upload_id, after, max))?;
+        let page = retry_on_change!(bucket, |view| objects.list_parts(&view, &self.key, self.upload_id, after, max))?;
         let upload = &page.upload;
         let data_key = checksum_key(exchange, bucket, &self, upload).await?;
         let mut parts = Vec::new();
         for part in page.parts.into_iter().take(self.max_parts as usize) {
-            parts.extend(entry(upload, part, data_key.as_ref())?);
+            if let Some(entry) = entry(upload, part, data_key.as_ref())? {
+                parts.push(entry);
+            }
         }
         let owners = Owners::of(exchange, [&upload.initiator, &upload.meta.owner].into_iter().collect()).await;
         let output = ListPartsOutput {
@@ -54,6 +55,7 @@ impl Serve for ListParts {
             checksum: upload_checksum(upload.checksum.as_ref()),
             storage_class: upload.meta.class,
             parts,
+            // A request for zero parts is never truncated: a client that asks for the next page would never advance.
             is_truncated: page.more && self.max_parts > 0,
             request: self,
         };
@@ -71,14 +73,15 @@ async fn checksum_key(
     list: &ListParts,
     upload: &UploadRow,
 ) -> Result<Option<SealingKey>, S3Error> {
-    let Some(encryption) = upload.meta.encryption.as_ref().filter(|_| upload.checksum.is_some()) else {
+    let Some(encryption) = &upload.meta.encryption else { return Ok(None) };
+    if upload.checksum.is_none() {
         return Ok(None);
-    };
+    }
     let lacks_key = encryption.mode == EncryptionMode::Customer && list.customer_key.is_none();
     if lacks_key || !bucket.may(Right::on_object(Action::GetObject, &list.key, None)).await? {
         return Ok(None);
     }
-    part_key(exchange, Some(encryption), list.customer_key.as_ref()).await
+    upload_key(exchange, Some(encryption), list.customer_key.as_ref()).await
 }
 
 /// Builds the listing entry for a part, including its checksum in the upload's algorithm. Returns `None` if the stored

@@ -66,13 +66,12 @@ use crate::request::{Body, ConditionSource, Exchange};
 ///
 /// No item has a default, so a new operation does not compile until it states all of them.
 pub(crate) trait Serve: S3Operation {
-    /// The kind of access, which also says when access is decided. `DecidedFirst` is decided before [`Self::serve`] is
-    /// called. `DecidedWhenFound` is decided when the operation has found its version.
+    /// The kind of access, which also says when access is decided. The table in `access/mod.rs` lists the kinds.
     type Access: Access;
-    /// Whether policy conditions test only the request's head, or also values in its document.
+    /// Where policy conditions find their values: only in the request's head, or also in its document.
     const CONDITION_SOURCE: ConditionSource;
 
-    /// Returns the access that this request needs, with all its rights.
+    /// Returns the access that this request needs, with the rights that are known from the request's head.
     fn access(&self) -> Self::Access;
 
     /// Performs the operation. `granted` is the result of the access decision, usually an `AuthorisedBucket`.

@@ -1,5 +1,5 @@
-//! `POST /bucket` with an HTML form: stores its file. `pipeline/form.rs` has read the fields and authenticated their
-//! sender.
+//! `POST /bucket` with an HTML form: stores the form's file. `pipeline/form.rs` has already read the fields and
+//! authenticated the sender.
 
 use cairn_s3::S3Error;
 use cairn_s3::form::SuccessAction;
@@ -30,7 +30,8 @@ pub(crate) async fn serve_post(
     let PostedFile { put, success, bytes } = file;
     let mut bucket = put.access().authorise(exchange, expected_owner).await?;
     let is_charged = bucket.is_charged();
-    let (bucket_url, key) = (exchange.url()?, put.key.clone());
+    let bucket_url = exchange.url()?;
+    let key = put.key.clone();
     if put.write_offset.is_some() {
         return Err(S3Error::not_implemented_header("x-amz-write-offset-bytes"));
     }

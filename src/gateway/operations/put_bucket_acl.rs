@@ -1,6 +1,5 @@
 //! `PUT /bucket?acl`: replaces the bucket's ACL.
 
-use cairn_catalog::rows::BucketSettings;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::acl::ReplacementAcl;
@@ -8,18 +7,18 @@ use cairn_s3::operation::PutBucketAcl;
 use cairn_s3::response::EmptyOk;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_configuration::Change;
 
 impl Serve for PutBucketAcl {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(Action::PutBucketAcl)],
             served_in: ServedIn::AnyRegion,
@@ -36,10 +35,9 @@ impl Serve for PutBucketAcl {
     ) -> Result<Reply<Self::Output>, S3Error> {
         self.checksums.verify(body.document())?;
         let new_acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
-        retry_on_bucket_change!(bucket, async {
+        retry_on_change!(bucket, async {
             let acl = new_acl.for_bucket(bucket.access())?;
-            let settings = BucketSettings { acl, ..bucket.configuration().settings.clone() };
-            Change::settings(settings).apply(exchange, bucket).await
+            Change::acl(bucket.configuration(), acl).apply(exchange, bucket).await
         })?;
         Ok(EmptyOk.into())
     }

@@ -8,17 +8,17 @@ use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration, PutBucket
 use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{Change, actions, object_lock, ownership, policy, replication, versioning};
 
 impl Serve for PutBucketConfiguration {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_bucket(actions::to_set(self.kind))],
             served_in: ServedIn::AnyRegion,
@@ -35,7 +35,7 @@ impl Serve for PutBucketConfiguration {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let document = body.document();
         self.checksums.verify(document)?;
-        retry_on_bucket_change!(bucket, async {
+        retry_on_change!(bucket, async {
             change_of(exchange, bucket, &self, document).await?.apply(exchange, bucket).await
         })?;
         Ok(PutBucketConfigurationOutput { kind: self.kind }.into())

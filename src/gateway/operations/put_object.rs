@@ -15,20 +15,20 @@ use cairn_s3::operation::{PutObject, PutObjectOutput};
 use cairn_types::{ObjectKey, VersionId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::encryption::{NewEncryption, shown_encryption};
 use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Payload, Reply, StagedBody};
-use crate::steps::encryption::{new_encryption, whole_seal};
-use crate::steps::new_object::{Protection, new_meta, rights_of_new_object};
+use crate::steps::encryption::{new_encryption, seal_for_object};
+use crate::steps::new_object::{Protection, SentChecksum, new_meta, rights_of_new_object};
 use crate::steps::preconditions::with_condition;
 
 impl Serve for PutObject {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: rights_to_put(self, &self.key),
             served_in: ServedIn::WritingRegion,
@@ -66,7 +66,7 @@ pub(super) async fn store(
     put: PutObject,
     payload: Payload<'_>,
 ) -> Result<PutObjectOutput, S3Error> {
-    let protection = Protection::checked(exchange, bucket, &put).await?;
+    let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::of(&put)).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
     let published = publish(bucket, put, &protection, encryption, &body).await?;
@@ -82,7 +82,7 @@ async fn stage_body(
     payload: Payload<'_>,
 ) -> Result<StagedBody, S3Error> {
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm: None };
-    payload.stage(&exchange.gateway, bucket.pin(), &put.key, whole_seal(encryption), checks).await
+    payload.stage(&exchange.gateway, bucket.pin(), &put.key, seal_for_object(encryption), checks).await
 }
 
 /// A published version, as the answer shows it.
@@ -105,7 +105,7 @@ async fn publish(
     let published = protection.publish(bucket, &request, &body.staged).await;
     let published = published.map_err(|error| with_condition(error, &put.precondition))?;
     Ok(NewVersion {
-        id: bucket.configuration().new_id(published.id()),
+        id: bucket.configuration().shown_new_id(published.id()),
         encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
     })
 }

@@ -11,7 +11,7 @@ use cairn_types::s3::VersionSelector;
 
 use super::Serve;
 use crate::access::{
-    AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions, retry_on_bucket_change,
+    AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions, WhenFound, retry_on_change,
 };
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange};
@@ -31,7 +31,7 @@ impl Serve for PutObjectAcl {
     async fn serve(
         self,
         exchange: &Exchange,
-        bucket: &mut AuthorisedBucket,
+        bucket: &mut AuthorisedBucket<WhenFound>,
         body: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         self.checksums.verify(body.document())?;
@@ -50,13 +50,13 @@ impl Serve for PutObjectAcl {
 
 /// Makes one attempt: finds the version that the request is about, and changes its ACL.
 async fn change_acl(
-    bucket: &mut AuthorisedBucket,
+    bucket: &mut AuthorisedBucket<WhenFound>,
     object: &ObjectTarget,
     acl: &ResolvedAcl,
 ) -> Result<AdmittedReply<PutObjectAclOutput>, S3Error> {
     let found = bucket.find_version(object).await?;
     let version = found.version();
-    let changed = retry_on_bucket_change!(bucket, |view| async {
+    let changed = retry_on_change!(bucket, |view| async {
         let acl = acl.for_object(bucket.access(), &version.meta.owner)?.map(|acl| acl.encode());
         // Target exactly the version that passed the access check, so that a newer one cannot be changed by mistake.
         let update = UpdateRequest {
@@ -67,5 +67,5 @@ async fn change_acl(
         };
         bucket.objects().update(&view, update).await.map_err(CallFailure::from)
     })?;
-    Ok(found.show(PutObjectAclOutput { version_id: bucket.shown_id(changed.id()) }))
+    Ok(found.reply(PutObjectAclOutput { version_id: bucket.shown_id(changed.id()) }))
 }

@@ -8,21 +8,21 @@ use cairn_s3::operation::PutObjectLegalHold;
 use cairn_s3::response::EmptyOk;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::update_version;
 
 impl Serve for PutObjectLegalHold {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InDocument(|document| ConditionOverrides {
         legal_hold: LegalHold::parse(document).ok(),
         ..ConditionOverrides::default()
     });
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let rights = vec![Right::on_object(Action::PutObjectLegalHold, &self.object.key, self.object.version_id)];
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.object.bucket.clone(),
             rights,
             served_in: ServedIn::WritingRegion,

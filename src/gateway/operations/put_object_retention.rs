@@ -1,6 +1,5 @@
 //! `PUT /bucket/key?retention`: changes a version's retention.
 
-use cairn_catalog::command::{RetentionChange, VersionChange};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::lock::{check_retention_date, parse_retention};
@@ -8,21 +7,21 @@ use cairn_s3::operation::PutObjectRetention;
 use cairn_s3::response::EmptyOk;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
-use crate::steps::update_version::update_version;
+use crate::steps::update_version::replace_retention;
 
 impl Serve for PutObjectRetention {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InDocument(|document| ConditionOverrides {
         retention: parse_retention(document).ok().flatten(),
         ..ConditionOverrides::default()
     });
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let rights = vec![Right::on_object(Action::PutObjectRetention, &self.object.key, self.object.version_id)];
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.object.bucket.clone(),
             rights,
             served_in: ServedIn::WritingRegion,
@@ -41,9 +40,7 @@ impl Serve for PutObjectRetention {
         if let Some(retention) = retention {
             check_retention_date(retention, exchange.gateway.context().clock.wall())?;
         }
-        let bypass_governance = bucket.may_bypass(self.bypass, &self.object.key, self.object.version_id).await?;
-        let change = RetentionChange { retention, bypass_governance, ..RetentionChange::default() };
-        update_version(bucket, &self.object, VersionChange::Retention(change)).await?;
+        replace_retention(bucket, &self.object, retention, self.bypass).await?;
         Ok(EmptyOk.into())
     }
 }

@@ -6,7 +6,7 @@ use cairn_s3::operation::{PutObjectTagging, PutObjectTaggingOutput};
 use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, VersionActions};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, VersionActions};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_tags;
@@ -15,15 +15,15 @@ const CHANGE_TAGS: VersionActions =
     VersionActions { latest: Action::PutObjectTagging, by_id: Action::PutObjectVersionTagging };
 
 impl Serve for PutObjectTagging {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InDocument(|document| ConditionOverrides {
         tags: TagSet::parse_document(TagHolder::Object, document).ok(),
         ..ConditionOverrides::default()
     });
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let rights = vec![Right::on_version(CHANGE_TAGS, &self.object.key, self.object.version_id)];
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.object.bucket.clone(),
             rights,
             served_in: ServedIn::WritingRegion,

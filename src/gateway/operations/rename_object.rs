@@ -2,7 +2,6 @@
 //! object under exactly one of the two keys.
 
 use cairn_catalog::command::{ETagCondition, HttpConditions};
-use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::ObjectMeta;
 use cairn_objects::RenameRequest;
 use cairn_policy::Action;
@@ -13,7 +12,7 @@ use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, VersionId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::renames::RenameKeys;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
@@ -21,16 +20,16 @@ use crate::steps::acl::acl_headers;
 use crate::steps::preconditions::etag_condition;
 
 impl Serve for RenameObject {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
         let rights = vec![
             Right::on_object(Action::GetObject, &self.source, None),
             Right::on_object(Action::DeleteObject, &self.source, None),
             Right::on_object(Action::PutObject, &self.key, None),
         ];
-        DecidedFirst {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights,
             served_in: ServedIn::WritingRegion,
@@ -64,8 +63,8 @@ impl Serve for RenameObject {
     }
 }
 
-/// Renames the object, unless this gateway has done the rename with the same client token before. A client that repeats
-/// its request gets the first answer again.
+/// Renames the object and remembers the client token. A client that repeats its request to this gateway gets the first
+/// answer again.
 async fn rename_once(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -95,13 +94,13 @@ async fn rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Resul
 
 /// Reads the source, checks the caller's rights for that version, and moves exactly that version.
 async fn try_rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, CallFailure> {
-    let found = bucket.find_object(&request.source, None, BodyRange::Nothing).await.map_err(CallFailure::Final)?;
+    let found = bucket.latest_version(&request.source).await?;
     let source = found.version();
-    if bucket.checked_version(&request.source, None).is_some_and(|checked| checked != source.order) {
+    if !bucket.checked_version(&request.source, None).covers(source.order) {
         // The source was replaced after the access check.
         return Err(CallFailure::VersionChanged);
     }
-    check_kept_attributes(bucket, &request.key, &source.meta).await.map_err(CallFailure::Final)?;
+    check_kept_attributes(bucket, &request.key, &source.meta).await?;
     let request = RenameRequest { decided: Some(source.order), ..request.clone() };
     Ok(bucket.objects().rename(&bucket.view(), request).await?.id())
 }

@@ -7,9 +7,8 @@ use cairn_s3::operation::{Operation, PostObject, PreflightRequest, S3Request, St
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 use super::Serve;
-use crate::access::{DecidedFirst, DecidedWhenFound, OnAccount, OnArn, OnNewBucket};
+use crate::access::{DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
 use crate::buckets::Freshness;
-use crate::steps::download::OnDownload;
 
 #[derive(PartialEq, Debug)]
 enum Decided {
@@ -30,8 +29,8 @@ impl Needs {
     }
 }
 
-impl From<DecidedFirst> for Needs {
-    fn from(access: DecidedFirst) -> Self {
+impl From<DecidedBeforeServing> for Needs {
+    fn from(access: DecidedBeforeServing) -> Self {
         let actions = access.rights.iter().map(|right| right.action).collect();
         Self { actions, decided: Decided::BeforeServing, freshness: access.freshness }
     }

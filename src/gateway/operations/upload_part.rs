@@ -7,19 +7,19 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{UploadPart, UploadPartOutput};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
-use crate::encryption::{check_repeated, shown_encryption};
+use crate::encryption::{check_same_encryption, shown_encryption};
 use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Reply, StagedBody};
-use crate::steps::encryption::part_seal;
+use crate::steps::encryption::seal_for_part;
 use crate::steps::facts::upload_checksum;
 
 impl Serve for UploadPart {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id))],
             served_in: ServedIn::WritingRegion,
@@ -35,17 +35,17 @@ impl Serve for UploadPart {
         body: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let objects = exchange.gateway.objects();
-        let upload = retry_on_bucket_change!(bucket, |view| objects.upload(&view, &self.key, self.upload_id))?;
+        let upload = retry_on_change!(bucket, |view| objects.upload(&view, &self.key, self.upload_id))?;
         let checks = body_checks(&self, &upload)?;
 
         let encryption = upload.meta.encryption.as_ref();
-        check_repeated(encryption, &self.encryption)?;
-        let seal = part_seal(exchange, encryption, self.encryption.customer_key()).await?;
+        check_same_encryption(encryption, &self.encryption)?;
+        let seal = seal_for_part(exchange, encryption, self.encryption.customer_key()).await?;
 
         let StagedBody { staged, checksum } =
             body.into_payload().stage(&exchange.gateway, bucket.pin(), &self.key, seal, checks).await?;
         let part = PutPart { key: self.key, upload: self.upload_id, number: self.part_number.get(), checksum };
-        retry_on_bucket_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
+        retry_on_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 
         let measured = staged.measured();
         let output = UploadPartOutput {

@@ -9,20 +9,20 @@ use cairn_s3::operation::{UploadPartCopy, UploadPartCopyOutput};
 use cairn_s3::range::ByteRange;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedFirst, Right, ServedIn, authorise_copy_source, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, authorise_copy_source, retry_on_change};
 use crate::buckets::Freshness;
-use crate::encryption::{check_repeated, shown_encryption};
+use crate::encryption::{check_same_encryption, shown_encryption};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};
-use crate::steps::encryption::{part_seal, unlocked};
+use crate::steps::encryption::{seal_for_part, unlocked};
 use crate::steps::facts::upload_checksum;
 
 impl Serve for UploadPartCopy {
-    type Access = DecidedFirst;
+    type Access = DecidedBeforeServing;
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
-    fn access(&self) -> DecidedFirst {
-        DecidedFirst {
+    fn access(&self) -> DecidedBeforeServing {
+        DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: vec![Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id))],
             served_in: ServedIn::WritingRegion,
@@ -46,15 +46,15 @@ async fn copy_part(
     copy: UploadPartCopy,
 ) -> Result<UploadPartCopyOutput, S3Error> {
     let objects = exchange.gateway.objects();
-    let upload = retry_on_bucket_change!(bucket, |view| objects.upload(&view, &copy.key, copy.upload_id))?;
+    let upload = retry_on_change!(bucket, |view| objects.upload(&view, &copy.key, copy.upload_id))?;
 
     let mut source_bucket = authorise_copy_source(&exchange, &copy.source, copy.expected_source_owner).await?;
     let source = find_source(&mut source_bucket, &copy.source, &copy.source_conditions).await?;
     let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
 
     let encryption = upload.meta.encryption.as_ref();
-    check_repeated(encryption, &copy.encryption)?;
-    let seal = part_seal(&exchange, encryption, copy.encryption.customer_key()).await?;
+    check_same_encryption(encryption, &copy.encryption)?;
+    let seal = seal_for_part(&exchange, encryption, copy.encryption.customer_key()).await?;
 
     let bytes = bytes_to_copy(&copy, source.size())?;
     let target = StageTarget {
@@ -66,7 +66,7 @@ async fn copy_part(
     };
     let staged = objects.stage_copy(target, &source, bytes).await.map_err(CallFailure::from)?;
     let part = PutPart { key: copy.key, upload: copy.upload_id, number: copy.part_number.get(), checksum: None };
-    let published = retry_on_bucket_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
+    let published = retry_on_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 
     let measured = staged.measured();
     Ok(UploadPartCopyOutput {
@@ -80,7 +80,10 @@ async fn copy_part(
 
 /// Returns the range that the request names, or else the whole source.
 fn bytes_to_copy(copy: &UploadPartCopy, source_size: u64) -> Result<Range<u64>, S3Error> {
-    let range = copy.range.map_or(Ok(ByteRange::whole(source_size)), |range| range.resolve(source_size))?;
+    let range = match copy.range {
+        Some(range) => range.resolve(source_size)?,
+        None => ByteRange::whole(source_size),
+    };
     refuse_too_large(range.len)?;
     Ok(range.offset..range.offset + range.len)
 }

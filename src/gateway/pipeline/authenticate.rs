@@ -1,6 +1,6 @@
 //! Finds out who sent a request, and verifies the signature.
 
-use cairn_s3::auth::{Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts, SignedClaim};
+use cairn_s3::auth::{Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error};
 
@@ -15,7 +15,7 @@ pub(super) struct Authenticated {
     pub(super) proof: BodyProof,
 }
 
-/// Verifies the signature in a request's head or URL. Every authenticated [`Caller`] comes from here or from
+/// Verifies the signature in a request's headers or URL. Every authenticated [`Caller`] comes from here or from
 /// [`authenticate_form`].
 pub(super) async fn authenticate(
     gateway: &Gateway,
@@ -24,12 +24,7 @@ pub(super) async fn authenticate(
 ) -> Result<Authenticated, S3Error> {
     let now = gateway.context().clock.wall();
     let context = ClaimContext { service, addressing: &gateway.settings().addressing, now };
-    match Claim::parse(head, &gateway.settings().auth, &context)? {
-        Claim::Anonymous(claim) => {
-            Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() })
-        }
-        Claim::Signed(claim) => verify_claim(gateway, claim).await,
-    }
+    verify_claim(gateway, Claim::parse(head, &gateway.settings().auth, &context)?).await
 }
 
 /// Verifies the signature in the fields of a posted form.
@@ -37,15 +32,17 @@ pub(super) async fn authenticate_form(
     gateway: &Gateway,
     fields: &PostPolicyFields<'_>,
 ) -> Result<Authenticated, S3Error> {
-    match Claim::parse_post_policy(fields, &gateway.settings().auth)? {
-        Claim::Anonymous(claim) => {
-            Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() })
-        }
-        Claim::Signed(claim) => verify_claim(gateway, claim).await,
-    }
+    verify_claim(gateway, Claim::parse_post_policy(fields, &gateway.settings().auth)?).await
 }
 
-async fn verify_claim(gateway: &Gateway, claim: SignedClaim) -> Result<Authenticated, S3Error> {
+/// Verifies that the sender is who the request claims.
+async fn verify_claim(gateway: &Gateway, claim: Claim) -> Result<Authenticated, S3Error> {
+    let claim = match claim {
+        Claim::Anonymous(claim) => {
+            return Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() });
+        }
+        Claim::Signed(claim) => claim,
+    };
     let identity = gateway.identities().find(claim.access_key()).await?;
     identity.check_usable(claim.session_token(), gateway.context().clock.wall())?;
     let verified = claim.verify(identity.secret(), gateway.signing_keys())?;

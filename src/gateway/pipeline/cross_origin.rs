@@ -21,7 +21,7 @@ use crate::request::Answer;
 pub(super) struct CorsLookup<'a> {
     cross_origin: CrossOriginRequest<'a>,
     head: RequestHead<'a>,
-    namespace: Option<Namespace>,
+    named_namespace: Option<Namespace>,
     bucket: BucketName,
     began: Moment,
 }
@@ -44,30 +44,28 @@ impl<'a> CorsLookup<'a> {
                 }
             }
         };
-        Some(Self { cross_origin, head: *head, namespace, bucket, began: gateway.buckets().moment() })
+        Some(Self { cross_origin, head: *head, named_namespace: namespace, bucket, began: gateway.buckets().moment() })
     }
 
-    /// Adds the headers that the bucket's rules allow. `resolved` is the bucket's namespace, or `None` if the request
-    /// failed before it was authenticated. In that case, the function `claimed_namespace` chooses the namespace.
-    pub(super) async fn add_headers(self, gateway: &Gateway, resolved: Option<Namespace>, answer: &mut Answer) {
-        // The cached rules are usually enough: if they were outdated, a shard would have refused the request's call and
-        // the cache would have been refreshed. But a request that failed with 400 or 403 may not have reached a shard,
-        // so its rules are looked up again.
+    /// Adds the headers that the bucket's rules allow. `namespace` is `None` if the request failed before it was parsed
+    /// and authenticated.
+    pub(super) async fn add_headers(self, gateway: &Gateway, namespace: Option<Namespace>, answer: &mut Answer) {
+        // A 400 or 403 can come before any shard has confirmed the cached bucket, so look the bucket up again.
         let since = match answer.head.status {
             StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN => self.began,
             _ => Moment::ANY_CACHED,
         };
         let deadline = gateway.context().clock.now() + RULES_WAIT_MAX;
-        let namespace = match resolved {
+        let namespace = match namespace {
             Some(namespace) => namespace,
-            None => claimed_namespace(gateway, self.namespace, &self.head).await,
+            None => claimed_namespace(gateway, self.named_namespace, &self.head).await,
         };
         let name = QualifiedName { namespace, name: self.bucket };
         let found = gateway.buckets().find(&name, since, deadline).await;
-        let bucket = found
-            .inspect_err(|error| tracing::debug!(%error, "the CORS rules of a bucket could not be looked up"))
-            .ok()
-            .flatten();
+        let bucket = found.unwrap_or_else(|error| {
+            tracing::debug!(%error, "the CORS rules of a bucket could not be looked up");
+            None
+        });
         if let Some(rules) = bucket.as_ref().and_then(|bucket| bucket.cors()) {
             rules.write_headers(&self.cross_origin, &mut answer.head.headers);
         }

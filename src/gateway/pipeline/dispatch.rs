@@ -13,20 +13,18 @@ use super::authenticate::{Authenticated, authenticate};
 use super::cross_origin::claimed_namespace;
 use super::form::serve_form;
 use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
+use super::report::KnownCaller;
 use crate::access::Access;
 use crate::http1::RequestBody;
 use crate::limits::CATALOG_WAIT_MAX;
 use crate::operations::{Serve, serve_preflight, serve_sts};
-use crate::request::{Answer, DocumentPlan, Sender, read_document};
+use crate::request::{Answer, DocumentCheck, DocumentPlan, Sender, read_document};
 
 /// The service names that STS clients sign for.
 const STS: &[&str] = &["sts"];
 
 /// Authenticates and authorises a request, and serves its operation.
-#[allow(
-    clippy::manual_async_fn,
-    reason = "an async fn would hold the parsed request twice, in the future of every request"
-)]
+#[allow(clippy::manual_async_fn, reason = "the `Future` of an async fn would hold two copies of the parsed request")]
 pub(super) fn dispatch(
     arrival: Arrival<'_>,
     parsed: Result<S3Request, S3Error>,
@@ -49,8 +47,8 @@ pub(super) fn dispatch(
             expected_owner: request.expected_bucket_owner,
             is_paying: request.is_requester_paying,
         };
-        // The frequent operations run without an allocation. All others are boxed. Otherwise the future of every
-        // request would be as large as that of the largest operation.
+        // The frequent operations run without an allocation. All others are boxed. Otherwise every request's `Future`
+        // would be as large as that of the largest operation.
         match request.operation {
             Operation::GetObject(get) => get.run(&incoming, body).await,
             Operation::HeadObject(head) => head.run(&incoming, body).await,
@@ -66,7 +64,8 @@ pub(super) fn dispatch(
 async fn refuse_unparsed(arrival: Arrival<'_>, error: S3Error, body: &mut RequestBody) -> Result<Answer, S3Error> {
     // Browsers never sign a preflight, even if the URL is presigned.
     if arrival.parts.method != Method::OPTIONS {
-        arrival.authenticate(body).await?;
+        let Authenticated { caller, .. } = arrival.authenticate(body).await?;
+        arrival.caller_slot.get_or_init(|| KnownCaller { caller, namespace: None });
     }
     Err(error)
 }
@@ -103,7 +102,7 @@ impl<O: Serve> Run for O {
     ) -> impl Future<Output = Result<Answer, S3Error>> {
         async move {
             let AuthorisedRequest { exchange, mut granted, body } =
-                incoming.authorise(self.access(), O::CONDITION_SOURCE, body).await?;
+                incoming.authenticate_and_authorise(self.access(), O::CONDITION_SOURCE, body).await?;
             let is_charged = O::Access::is_charged(&granted);
             let answer: Answer = self.serve(&exchange, &mut granted, body).await?.into();
             Ok(if is_charged { answer.charged() } else { answer })
@@ -132,11 +131,17 @@ impl Run for PreflightRequest {
 /// that hash. So the body, a small URL-encoded form, is read and hashed before authentication.
 impl Run for Sts {
     async fn run(self, incoming: &IncomingRequest<'_>, body: &mut RequestBody) -> Result<Answer, S3Error> {
-        let (gateway, head) = (incoming.arrival.gateway, incoming.arrival.head());
-        let plan = DocumentPlan { sender: Sender::NotYetKnown, proof: None, bytes_max: STS_BODY_BYTES_MAX };
+        let gateway = incoming.arrival.gateway;
+        let head = incoming.arrival.head();
+        let plan = DocumentPlan {
+            sender: Sender::NotYetKnown,
+            check: DocumentCheck::WithSignature,
+            bytes_max: STS_BODY_BYTES_MAX,
+        };
         let form = read_document(gateway, body, head.headers, plan).await?;
         let service = Service::Query { names: STS, body_sha256: Sha256::digest(form.bytes()).into() };
         let Authenticated { caller, signature, .. } = authenticate(gateway, &head, service).await?;
+        incoming.report_caller(&caller);
         serve_sts(&incoming.exchange(caller, signature), form.bytes()).await
     }
 }

@@ -36,14 +36,15 @@ pub(super) async fn serve_form(
     let (fields, mut file) = in_time.map_err(|_| S3Error::from(S3ErrorCode::RequestTimeout))??;
 
     let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields.signature()).await?;
+    incoming.report_caller(&caller);
     if matches!(caller, Caller::Authenticated(_)) {
-        file.trust_sender();
+        file.note_authenticated();
     }
     let policy = checked_policy(gateway, post, &fields)?;
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
     let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
     note_key(&exchange, &posted.put);
-    // Policy conditions test the form's fields in place of the request's headers.
+    // For the access check, the form's fields replace the request's headers.
     Arc::make_mut(&mut exchange.facts).overrides = ConditionOverrides {
         tags: Some(posted.put.tags.clone()),
         form: Some(posted.headers),
@@ -69,7 +70,8 @@ fn note_key(exchange: &Exchange, put: &PutObject) {
     }
 }
 
-/// Refuses a form whose head has a signature or a body hash, or lacks both `Content-Length` and `Transfer-Encoding`.
+/// Checks the request's head. It must have no signature and no body hash, and it must have `Content-Length` or
+/// `Transfer-Encoding`.
 fn check_form_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S3Error> {
     let now = gateway.context().clock.wall();
     let context = ClaimContext { service: Service::S3, addressing: &gateway.settings().addressing, now };
@@ -83,7 +85,7 @@ fn check_form_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S3Er
     if !matches!(proof, BodyProof::None) {
         return Err(S3Error::not_implemented_header("x-amz-content-sha256"));
     }
-    if ![CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|name| head.headers.contains_key(name)) {
+    if !head.headers.contains_key(CONTENT_LENGTH) && !head.headers.contains_key(TRANSFER_ENCODING) {
         return Err(S3ErrorCode::MissingContentLength.into());
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! A parsed request whose sender is not known yet, and the steps that authenticate and authorise it.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use cairn_s3::address::Namespace;
 use cairn_s3::auth::{Service, SignatureFacts};
@@ -10,15 +10,14 @@ use cairn_types::AccountId;
 use http::request::Parts;
 
 use super::authenticate::{Authenticated, authenticate};
+use super::report::{CallerSlot, KnownCaller};
 use crate::access::Access;
 use crate::encryption::refuse_insecure;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::RequestBody;
 use crate::limits::CATALOG_WAIT_MAX;
-use crate::request::{
-    Body, Caller, ConditionOverrides, ConditionSource, Exchange, RequestFacts, RequestId, ResolvedCaller,
-};
+use crate::request::{Body, Caller, ConditionOverrides, ConditionSource, Exchange, RequestFacts, RequestId};
 
 /// The facts about a request that are known without parsing it.
 #[derive(Clone, Copy)]
@@ -27,21 +26,19 @@ pub(super) struct Arrival<'a> {
     pub(super) parts: &'a Arc<Parts>,
     pub(super) client: Client,
     pub(super) request_id: RequestId,
-    /// A slot for the caller, filled as soon as authentication succeeds. If the request fails later, the log can name
-    /// the caller.
-    pub(super) caller_slot: &'a OnceLock<ResolvedCaller>,
+    pub(super) caller_slot: &'a CallerSlot,
 }
 
 impl<'a> Arrival<'a> {
     pub(super) fn head(&self) -> RequestHead<'a> {
-        RequestHead::new(&self.parts.method, &self.parts.uri, &self.parts.headers)
+        RequestHead::of(self.parts)
     }
 
     /// Verifies the signature in the request's headers or URL.
     pub(super) async fn authenticate(&self, body: &mut RequestBody) -> Result<Authenticated, S3Error> {
         let authenticated = authenticate(self.gateway, &self.head(), Service::S3).await?;
         if matches!(authenticated.caller, Caller::Authenticated(_)) {
-            body.trust_sender();
+            body.note_authenticated();
         }
         Ok(authenticated)
     }
@@ -69,34 +66,37 @@ pub(super) struct AuthorisedRequest<'b, A: Access> {
 
 impl IncomingRequest<'_> {
     /// Authenticates the sender, checks that the sender has `access`, and reads the request's document if it has one.
-    /// `source` says whether policy conditions need values from that document.
-    ///
-    /// This function is generic over the kind of access, not over the operation. So the compiler generates only one
-    /// copy of it for each kind of access.
-    pub(super) async fn authorise<'b, A: Access>(
+    /// `source` says whether the access check needs values from that document.
+    pub(super) async fn authenticate_and_authorise<'b, A: Access>(
         &'b self,
         access: A,
         source: ConditionSource,
         body: &'b mut RequestBody,
     ) -> Result<AuthorisedRequest<'b, A>, S3Error> {
         let Authenticated { caller, signature, proof } = self.arrival.authenticate(body).await?;
+        self.report_caller(&caller);
         if self.has_customer_key {
             self.refuse_insecure()?;
         }
         let mut exchange = self.exchange(caller, signature);
         let mut body = Body::new(body, &self.arrival.parts.headers, proof);
-        if let ConditionSource::InDocument(read_values) = source {
-            // The document must be read before the access check. An anonymous caller first has to pass a check without
-            // the document's values, so that a stranger cannot make us read a body.
-            if matches!(exchange.caller, Caller::Anonymous) {
-                Box::pin(access.clone().authorise(&exchange, self.expected_owner)).await?;
+        let granted = match source {
+            ConditionSource::InHead => {
+                let granted = access.authorise(&exchange, self.expected_owner).await?;
+                body.prepare(&exchange, self.body_kind).await?;
+                granted
             }
-            body.read_document_once(&exchange, self.body_kind).await?;
-            Arc::make_mut(&mut exchange.facts).overrides = read_values(body.document());
-        }
-        let granted = access.authorise(&exchange, self.expected_owner).await?;
-        // Does nothing if the document was read above.
-        body.read_document_once(&exchange, self.body_kind).await?;
+            ConditionSource::InDocument(read_values) => {
+                // Strangers must not fill the gateway's memory with documents. So an anonymous caller needs an `Allow`
+                // that does not depend on the document.
+                if matches!(exchange.caller, Caller::Anonymous) {
+                    Box::pin(access.clone().authorise(&exchange, self.expected_owner)).await?;
+                }
+                body.prepare(&exchange, self.body_kind).await?;
+                Arc::make_mut(&mut exchange.facts).overrides = read_values(body.document());
+                access.authorise(&exchange, self.expected_owner).await?
+            }
+        };
         Ok(AuthorisedRequest { exchange, granted, body })
     }
 
@@ -105,9 +105,19 @@ impl IncomingRequest<'_> {
         refuse_insecure(self.arrival.client, self.arrival.gateway.settings().insecure_sse_c)
     }
 
+    /// Tells the logs who sent the request. Call it right after authentication.
+    pub(super) fn report_caller(&self, caller: &Caller) {
+        let namespace = Some(self.namespace_for(caller));
+        self.arrival.caller_slot.get_or_init(|| KnownCaller { caller: caller.clone(), namespace });
+    }
+
+    fn namespace_for(&self, caller: &Caller) -> Namespace {
+        self.namespace.clone().unwrap_or_else(|| caller.namespace())
+    }
+
     /// Returns the context of the request, now that its caller is known.
     pub(super) fn exchange(&self, caller: Caller, signature: Option<SignatureFacts>) -> Exchange {
-        let Arrival { gateway, parts, client, request_id, caller_slot } = self.arrival;
+        let Arrival { gateway, parts, client, request_id, .. } = self.arrival;
         let clock = &gateway.context().clock;
         let facts = RequestFacts {
             parts: Arc::clone(parts),
@@ -116,11 +126,9 @@ impl IncomingRequest<'_> {
             signature,
             overrides: ConditionOverrides::default(),
         };
-        let namespace = self.namespace.clone().unwrap_or_else(|| caller.namespace());
-        let resolved = caller_slot.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace });
         Exchange {
             gateway: gateway.clone(),
-            namespace: resolved.namespace.clone(),
+            namespace: self.namespace_for(&caller),
             caller,
             request_id,
             operation: self.operation,

@@ -13,9 +13,10 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, Method, Response};
 
 use super::authenticate::{Authenticated, authenticate};
+use super::report::{CallerSlot, KnownCaller};
 use crate::gateway::Gateway;
 use crate::http1::ResponseBody;
-use crate::request::{Answer, Caller, Notes, ResolvedCaller};
+use crate::request::{Answer, Caller};
 
 const REFUSAL: &str = "This server is Cairn. Of MinIO's admin commands it answers only `mc admin info`. Use `cairn \
     admin` instead: docs/operations.md names the replacement for each command";
@@ -56,8 +57,11 @@ impl MinioCall {
             return Some(Self::Page(page));
         }
         let is_from_admin_library = head.headers.get(USER_AGENT)?.to_str().ok()?.contains("madmin-go");
+        if !is_from_admin_library {
+            return None;
+        }
         let asks_for_info = *head.method == Method::GET && matches!(path, "admin/v3/info" | "admin/v4/info");
-        is_from_admin_library.then_some(if asks_for_info { Self::Page(MinioPage::Info) } else { Self::Unsupported })
+        Some(if asks_for_info { Self::Page(MinioPage::Info) } else { Self::Unsupported })
     }
 
     /// Returns the name of the operation in metrics and logs.
@@ -72,16 +76,14 @@ impl MinioCall {
         self,
         gateway: &Gateway,
         head: &RequestHead<'_>,
-        notes: Option<&Notes>,
+        caller_slot: &CallerSlot,
     ) -> Result<Answer, S3Error> {
         let (Self::Page(page), Some(pages)) = (self, gateway.minio_pages()) else {
             return Err(S3Error::with_message(S3ErrorCode::NotImplemented, REFUSAL));
         };
         if page == MinioPage::Info {
             let Authenticated { caller, signature, .. } = authenticate(gateway, head, Service::S3).await?;
-            if let Some(notes) = notes {
-                notes.resolved.get_or_init(|| ResolvedCaller { caller: caller.clone(), namespace: caller.namespace() });
-            }
+            caller_slot.get_or_init(|| KnownCaller { caller: caller.clone(), namespace: Some(caller.namespace()) });
             // A presigned URL with this path was meant for an object in the bucket `minio`. Its holder must not be able
             // to turn it into an admin call by choosing the `User-Agent`.
             if signature.is_some_and(|facts| facts.scheme.is_presigned()) {
@@ -117,8 +119,8 @@ fn health_check(path: &str, head: &RequestHead<'_>) -> Option<MinioPage> {
     if is_signed || !matches!(*head.method, Method::GET | Method::HEAD) {
         return None;
     }
-    // Every value except `false` selects the maintenance check, as on the admin port. Otherwise a typo would select the
-    // weaker cluster check, and a script could stop a node that is still needed.
+    // Any `maintenance` parameter except `maintenance=false` selects the maintenance check, as on the admin port.
+    // Otherwise a typo would select the weaker cluster check, and a script could stop a node that is still needed.
     let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
     match path {
         "health/live" => Some(MinioPage::Live),

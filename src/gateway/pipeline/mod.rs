@@ -1,17 +1,18 @@
 //! The steps from a request to its answer: parse, authenticate, authorise, serve the operation, send the answer.
 //!
-//! `serve` has the whole sequence. `dispatch` has the steps from authentication to the operation. The pipeline calls
-//! `operations`, and no operation calls the pipeline.
+//! Start with `answer` in `serve.rs`. It calls `dispatch`, which authenticates, authorises and runs the operation. The
+//! pipeline calls `operations`, and no operation calls the pipeline.
 //!
 //! # Invariants
-//! The labels, such as X1, refer to the list in `docs/architecture.md`.
+//! Each label, such as X1, names the invariant that a rule supports. See `docs/architecture.md`.
 //!
-//! X1: errors become error documents in one place, at the end. An unauthenticated caller learns nothing about the
-//! resource that the request names.
+//! X1: errors become error documents in `serve.rs`, or in `request/slow.rs` if the status 200 was already sent. A
+//! caller whose authentication fails learns nothing about the resource that the request names.
 //!
-//! A body is read only after the request is authorised. There are three exceptions:
+//! A body is read only after the request is authorised. There are four exceptions:
 //! - The fields of a posted form, because they identify the sender.
 //! - The form of an STS call, because the signature covers its hash.
+//! - The document of DeleteObjects, because it names the keys. Only the bucket is checked before it is read.
 //! - Three small documents (tags, retention, legal hold), because policy conditions can test their values. An
 //!   anonymous request is authorised twice: without the values before the document is read, and with them afterwards.
 //!

@@ -14,6 +14,7 @@ use cairn_policy::Principal;
 use cairn_runtime::trace::{self, Span, SpanId, TRACEPARENT};
 use cairn_runtime::{Clock, Instant};
 use cairn_s3::RequestHead;
+use cairn_s3::address::Namespace;
 use cairn_types::{BucketName, ObjectKey, UnixMillis};
 use http::StatusCode;
 use http::request::Parts;
@@ -24,13 +25,25 @@ use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::{BodyCut, ResponseBody};
 use crate::metrics::InFlight;
-use crate::request::{Notes, RequestId, named_bucket_and_key};
+use crate::request::{Caller, Notes, RequestId, named_bucket_and_key};
+
+/// Receives the caller as soon as authentication succeeds, so that the logs can name the caller of a request that
+/// fails later.
+pub(super) type CallerSlot = OnceLock<KnownCaller>;
+
+/// The caller of a request and the namespace of its bucket.
+pub(super) struct KnownCaller {
+    pub(super) caller: Caller,
+    /// The namespace that the request names, or else the caller's own. `None` if the request is not a valid S3 request.
+    pub(super) namespace: Option<Namespace>,
+}
 
 pub(super) struct Report {
     clock: Clock,
     began: Instant,
     in_flight: InFlight,
     progress: Progress,
+    caller: CallerSlot,
     /// The data for the access log and the trace. `None` if the request is neither logged nor traced.
     details: Option<Box<Details>>,
 }
@@ -66,15 +79,20 @@ impl Report {
         let clock = gateway.context().clock.clone();
         let span = Span::request(operation, || parts.headers.get(TRACEPARENT)?.to_str().ok());
         let details = (span.id().is_some() || gateway.settings().access_log.is_some()).then(|| {
-            let (bucket, key) =
-                named_bucket_and_key(gateway, Some(&RequestHead::new(&parts.method, &parts.uri, &parts.headers)));
+            let head = RequestHead::of(parts);
+            let (bucket, key) = named_bucket_and_key(gateway, Some(&head));
             let notes = Arc::new(Notes { key: key.map(OnceLock::from).unwrap_or_default(), ..Notes::default() });
             parts.extensions.insert(Arc::clone(&notes));
-            let (gateway, time) = (gateway.clone(), clock.wall());
+            let gateway = gateway.clone();
+            let time = clock.wall();
             Box::new(Details { gateway, span, time, request_id, client, operation, bucket, notes })
         });
         let in_flight = gateway.metrics().begin(operation);
-        Self { began: clock.now(), clock, in_flight, progress: Progress::default(), details }
+        Self { began: clock.now(), clock, in_flight, progress: Progress::default(), caller: CallerSlot::new(), details }
+    }
+
+    pub(super) fn caller_slot(&self) -> &CallerSlot {
+        &self.caller
     }
 
     pub(super) fn span(&self) -> Option<SpanId> {
@@ -101,17 +119,17 @@ impl Drop for Report {
             self.in_flight.broke_off();
         }
         if let Some(details) = self.details.take() {
-            details.log(&self.progress, took);
+            details.log(self.caller.get(), &self.progress, took);
             details.end_span(&self.progress);
         }
     }
 }
 
 impl Details {
-    fn log(&self, progress: &Progress, took: Duration) {
+    fn log(&self, known: Option<&KnownCaller>, progress: &Progress, took: Duration) {
         let Some(log) = &self.gateway.settings().access_log else { return };
-        let resolved = self.notes.resolved.get();
-        let principal = resolved.map(|resolved| resolved.caller.principal());
+        let principal = known.map(|known| known.caller.principal());
+        let namespace = known.and_then(|known| known.namespace.as_ref());
         let line = AccessLine {
             time: self.time.to_string(),
             request_id: self.request_id.as_str(),
@@ -119,7 +137,7 @@ impl Details {
             account: principal.and_then(Principal::account).map(|(_, account)| account.to_string()),
             user: if let Some(Principal::User { name, .. }) = principal { Some(name) } else { None },
             operation: self.operation,
-            namespace: resolved.map(|resolved| resolved.namespace.as_str()).filter(|name| !name.is_empty()),
+            namespace: namespace.map(Namespace::as_str).filter(|name| !name.is_empty()),
             bucket: self.bucket.as_ref().map(BucketName::as_str),
             key: self.notes.key.get().map(ObjectKey::as_str),
             status: progress.status.map(u16::from),
@@ -134,7 +152,8 @@ impl Details {
         log.write(&serde_json::to_vec(&line).expect("strings and numbers always serialise"));
     }
 
-    /// Ends the span. The attributes follow the semantic conventions of OpenTelemetry.
+    /// Adds the request's attributes to the span and drops the span, which ends it. The attributes' names are those of
+    /// OpenTelemetry.
     fn end_span(self, progress: &Progress) {
         let error = self.notes.error.get();
         let mut span = self

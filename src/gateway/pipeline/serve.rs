@@ -2,7 +2,7 @@
 //! logs requests, and decides whether the connection stays open.
 
 use std::pin::pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
@@ -20,7 +20,7 @@ use super::cross_origin::CorsLookup;
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
 use super::minio::{MinioCall, minio_refusal};
-use super::report::{Report, ReportedBody};
+use super::report::{CallerSlot, Report, ReportedBody};
 use crate::connections::UnauthenticatedSender;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
@@ -35,7 +35,7 @@ const CLOSE: HeaderValue = HeaderValue::from_static("close");
 /// The operation name that logs and metrics show for a request that cannot be parsed.
 const UNKNOWN: &str = "Unknown";
 
-/// A request that is answered from its head alone reports that zero body bytes were received.
+/// The body size to report for a request whose body was not read.
 const BODY_UNREAD: u64 = 0;
 
 /// Answers one request. Errors of all later steps arrive here and become error documents.
@@ -51,15 +51,16 @@ pub(crate) async fn answer(
     let responder = Responder { gateway: &gateway, client, request_id: gateway.request_ids().next() };
     if let Some(error) = connection.refusal(request_number) {
         let report = responder.begin_report(&mut parts, UNKNOWN);
-        return responder.finish(responder.refuse_head(&parts, &error), report, Ending::Close, BODY_UNREAD);
+        let answer = responder.refuse_head(&parts, &error);
+        return responder.finish(answer, report, Ending::Close, BODY_UNREAD);
     }
-    if let Some(call) = MinioCall::of(&gateway, &head_of(&parts)) {
+    if let Some(call) = MinioCall::of(&gateway, &RequestHead::of(&parts)) {
         let report = responder.begin_report(&mut parts, call.name());
-        let answer = Box::pin(responder.answer_minio(call, &parts)).await;
+        let answer = Box::pin(responder.answer_minio(call, &parts, report.caller_slot())).await;
         return responder.finish(answer, report, decide_ending(&connection, request_number, &body), BODY_UNREAD);
     }
 
-    let parsed = S3Request::parse(&head_of(&parts), &gateway.settings().addressing);
+    let parsed = S3Request::parse(&RequestHead::of(&parts), &gateway.settings().addressing);
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
     }
@@ -67,15 +68,11 @@ pub(crate) async fn answer(
     let error_format = ErrorFormat::of(&parsed);
     let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
-    let cors = CorsLookup::of(&gateway, &head_of(&parts), &parsed);
+    let cors = CorsLookup::of(&gateway, &RequestHead::of(&parts), &parsed);
     let bucket = parsed.as_ref().ok().and_then(|request| request.operation.bucket()).map(BucketName::as_str);
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
-    // Authentication puts the caller into `caller_slot`, for the refusal log and the CORS lookup below. A request that
-    // is logged or traced uses the slot in its `Notes`, where the report can read it too. Other requests use
-    // `own_slot`.
-    let own_slot = OnceLock::new();
-    let caller_slot = Notes::of(&parts).map_or(&own_slot, |notes| &notes.resolved);
+    let caller_slot = report.caller_slot();
     let served = {
         let arrival =
             Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, caller_slot };
@@ -84,21 +81,17 @@ pub(crate) async fn answer(
         trace::within(report.span(), serving).instrument(span).await
     };
 
-    let resolved = caller_slot.get();
+    let known = caller_slot.get();
     let mut answer = served.unwrap_or_else(|error| {
-        responder.log_refusal(&parts, operation, resolved.map(|resolved| &resolved.caller), &error);
+        responder.log_refusal(&parts, operation, known.map(|known| &known.caller), &error);
         responder.refuse(&parts, &error, error_format)
     });
     if let Some(cors) = cors {
-        let namespace = resolved.map(|resolved| resolved.namespace.clone());
+        let namespace = known.and_then(|known| known.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.
         Box::pin(cors.add_headers(&gateway, namespace, &mut answer)).await;
     }
     responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes())
-}
-
-fn head_of(parts: &Parts) -> RequestHead<'_> {
-    RequestHead::new(&parts.method, &parts.uri, &parts.headers)
 }
 
 /// Returns the name of an operation in logs and metrics.
@@ -124,23 +117,35 @@ impl Responder<'_> {
     /// Answers a request whose first line or headers were refused by the filter in front of hyper (`http1/gate.rs`).
     /// The filter gave hyper a harmless substitute, so `parts` says nothing about the real request.
     fn refuse_head(&self, parts: &Parts, error: &S3Error) -> Answer {
-        let (request_id, client) = (&self.request_id, self.client);
-        let refused = RefusedRequest { request_id, client, error, head: None, operation: None, caller: None };
+        let refused = RefusedRequest {
+            request_id: &self.request_id,
+            client: self.client,
+            error,
+            head: None,
+            operation: None,
+            caller: None,
+        };
         log_refusal(self.gateway, &refused);
         self.refuse(parts, error, ErrorFormat::S3)
     }
 
-    async fn answer_minio(&self, call: MinioCall, parts: &Parts) -> Answer {
-        call.answer(self.gateway, &head_of(parts), Notes::of(parts)).await.unwrap_or_else(|error| {
-            self.log_refusal(parts, call.name(), None, &error);
+    async fn answer_minio(&self, call: MinioCall, parts: &Parts, caller_slot: &CallerSlot) -> Answer {
+        call.answer(self.gateway, &RequestHead::of(parts), caller_slot).await.unwrap_or_else(|error| {
+            self.log_refusal(parts, call.name(), caller_slot.get().map(|known| &known.caller), &error);
             self.refuse(parts, &error, ErrorFormat::Minio)
         })
     }
 
     fn log_refusal(&self, parts: &Parts, operation: &'static str, caller: Option<&Caller>, error: &S3Error) {
-        let (request_id, client) = (&self.request_id, self.client);
-        let (head, operation) = (Some(head_of(parts)), Some(operation));
-        log_refusal(self.gateway, &RefusedRequest { request_id, client, error, head, operation, caller });
+        let refused = RefusedRequest {
+            request_id: &self.request_id,
+            client: self.client,
+            error,
+            head: Some(RequestHead::of(parts)),
+            operation: Some(operation),
+            caller,
+        };
+        log_refusal(self.gateway, &refused);
     }
 
     /// Returns the error document, and notes the error for the request's report.
@@ -148,7 +153,7 @@ impl Responder<'_> {
         Notes::keep_error(parts, error.code);
         match format {
             ErrorFormat::S3 => {
-                let error = error.clone().about(&head_of(parts), &self.gateway.settings().addressing);
+                let error = error.clone().about(&RequestHead::of(parts), &self.gateway.settings().addressing);
                 error.to_response(&parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
             }
             ErrorFormat::Sts => sts_error_response(error, self.request_id.as_str()).into(),
@@ -198,8 +203,8 @@ enum Ending {
 fn decide_ending(connection: &ConnectionState, request_number: u64, body: &RequestBody) -> Ending {
     if !body.is_finished() {
         // The client may still be sending the body, so the connection cannot be reused. Closing at once could make the
-        // client lose the answer. So the connection lingers: it reads and discards input for a while. It does not
-        // linger if it was evicted, that is, told to close to make room for a new client.
+        // client lose the answer. So the connection lingers: it reads and discards input for a while. The exception is
+        // an evicted connection, which must close at once because a new client is waiting for its place.
         if !body.is_evicted() {
             connection.linger();
         }

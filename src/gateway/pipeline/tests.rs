@@ -9,13 +9,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cairn_catalog::query::{AccessKeyFound, Answer, BucketFound, MapsFound, Query, VersionFound};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketRow, MapRow, ObjectMeta, VersionRow};
+use cairn_catalog::rows::{BucketRow, BucketSettings, MapRow, ObjectMeta, VersionRow};
 use cairn_placement::ShardMap;
 use cairn_policy::KeptPolicy;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, sim};
 use cairn_s3::checksum::Md5Digest;
 use cairn_types::record::Record;
+use cairn_types::s3::ObjectOwnership;
 use cairn_types::{BucketId, BucketName, CanonicalId, NodeId, VersionOrder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
@@ -38,13 +39,26 @@ struct Photos {
     tag: (&'static str, &'static str),
     key: Option<AccessKeyFound>,
     is_replicated: bool,
+    ownership: ObjectOwnership,
     /// Number of queries for the bucket.
     asked: Arc<AtomicUsize>,
 }
 
 impl Photos {
     fn under(policy: &'static str) -> Self {
-        Self { policy, tag: ("a", "b"), key: None, is_replicated: false, asked: Arc::default() }
+        Self {
+            policy,
+            tag: ("a", "b"),
+            key: None,
+            is_replicated: false,
+            ownership: ObjectOwnership::ObjectWriter,
+            asked: Arc::default(),
+        }
+    }
+
+    /// Returns a bucket that owns all its objects. Its policy can allow a read before the object is looked up.
+    fn without_acls(policy: &'static str) -> Self {
+        Self { ownership: ObjectOwnership::BucketOwnerEnforced, ..Self::under(policy) }
     }
 
     fn answer(&self, query: &Query) -> Answer {
@@ -54,6 +68,7 @@ impl Photos {
                 let row = BucketRow {
                     name: BucketName::parse("photos").expect("a name"),
                     owner: owner(),
+                    settings: BucketSettings { ownership: self.ownership, ..BucketSettings::default() },
                     ..BucketRow::default()
                 };
                 let policy = KeptPolicy { text: self.policy.to_owned(), users: Vec::new() };

@@ -25,13 +25,13 @@ pub(crate) enum AccountIdentifier {
     Number(AccountId),
 }
 
-/// The ids whose names `Owners::of` looks up, without duplicates. They are collected first, so that no iterator and its
-/// borrows have to live across the `await`s in `Owners::of`.
+/// The account ids for `Owners::of`, without duplicates.
 pub(crate) struct DistinctIds(BTreeSet<CanonicalId>);
 
 impl<'a> FromIterator<&'a CanonicalId> for DistinctIds {
     fn from_iter<I: IntoIterator<Item = &'a CanonicalId>>(ids: I) -> Self {
-        let (mut distinct, mut last) = (BTreeSet::new(), None);
+        let mut distinct = BTreeSet::new();
+        let mut last = None;
         for id in ids {
             // Consecutive entries of a listing usually have the same owner, so skip the set lookup for a repeated id.
             if last != Some(id) && !distinct.contains(id) {
@@ -73,14 +73,14 @@ async fn display_name(exchange: &Exchange, id: &CanonicalId) -> Option<Arc<str>>
     found.ok()?.ok()?.map(|account| account.name)
 }
 
-/// Returns the name and the 12-digit id of an account; `None` if no account has this canonical id. Both values never
-/// change, so they are cached.
-pub(crate) async fn known_account(exchange: &Exchange, id: &CanonicalId) -> Result<Option<KnownAccount>, S3Error> {
+/// Returns the name and the 12-digit id of an account; `None` if no account has this canonical id. Neither value ever
+/// changes, so both are cached.
+async fn known_account(exchange: &Exchange, id: &CanonicalId) -> Result<Option<KnownAccount>, S3Error> {
     let known = exchange.gateway.account_names();
     if let Some(found) = known.get(id) {
         return Ok(found);
     }
-    // Boxed, because this large future would otherwise enlarge the future of every request, even on a cache hit.
+    // Boxed, because this large `Future` would otherwise enlarge every request's `Future`, even on a cache hit.
     let found = Box::pin(find_account(exchange, AccountIdentifier::Canonical(id.clone()))).await?;
     let found = found.map(|found| KnownAccount { name: found.row.name.as_str().into(), number: found.row.account });
     known.keep(id.clone(), found.clone());

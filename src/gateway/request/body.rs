@@ -5,7 +5,7 @@ use cairn_s3::payload::BodyProof;
 use cairn_s3::{S3Error, S3ErrorCode};
 use http::HeaderMap;
 
-use super::document::{Document, DocumentPlan, Sender, read_document};
+use super::document::{Document, DocumentCheck, DocumentPlan, Sender, read_document};
 use super::exchange::Exchange;
 use super::payload::Payload;
 use crate::http1::RequestBody;
@@ -25,19 +25,19 @@ impl<'b> Body<'b> {
         Self { unread, headers, proof, document: None }
     }
 
-    /// Reads the body into memory if `kind` says that it is a document. A second call does not read it again. Refuses
-    /// `aws-chunked` if the operation takes a document or no body.
-    pub(crate) async fn read_document_once(&mut self, exchange: &Exchange, kind: BodyKind) -> Result<(), S3Error> {
+    /// Prepares the body for an operation that takes a body of this `kind`. Refuses an encoding that the kind does not
+    /// allow, and reads a document into memory.
+    pub(crate) async fn prepare(&mut self, exchange: &Exchange, kind: BodyKind) -> Result<(), S3Error> {
         match kind {
             BodyKind::None => self.refuse_chunks(),
-            BodyKind::Document { bytes_max } if self.document.is_none() => {
+            BodyKind::Document { bytes_max } => {
                 self.refuse_chunks()?;
-                let proof = Some(std::mem::replace(&mut self.proof, BodyProof::None));
-                let plan = DocumentPlan { sender: Sender::from(&exchange.caller), proof, bytes_max };
+                let check = DocumentCheck::Now(std::mem::replace(&mut self.proof, BodyProof::None));
+                let plan = DocumentPlan { sender: Sender::from(&exchange.caller), check, bytes_max };
                 self.document = Some(read_document(&exchange.gateway, self.unread, self.headers, plan).await?);
                 Ok(())
             }
-            BodyKind::Document { .. } | BodyKind::Payload | BodyKind::Form => Ok(()),
+            BodyKind::Payload | BodyKind::Form => Ok(()),
         }
     }
 

@@ -1,10 +1,10 @@
 //! Reads documents (small XML or JSON bodies) into memory, within a budget.
 //!
 //! # Invariants
-//! The label X2 refers to the list in `docs/architecture.md`.
+//! The label X2 names the invariant that the rule supports. See `docs/architecture.md`.
 //!
-//! X2: memory is reserved as bytes arrive, never for a length that is only announced. Anonymous callers have a budget
-//! of their own and cannot exhaust that of authenticated callers.
+//! X2: memory is reserved as bytes arrive, not in advance for the length that the client announces. Anonymous and
+//! authenticated callers have separate budgets.
 
 use bytes::{Bytes, BytesMut};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
@@ -100,11 +100,18 @@ impl Document {
     }
 }
 
+/// When a document is verified.
+#[allow(clippy::large_enum_variant, reason = "the large variant is the common one, and a box would cost an allocation")]
+pub(crate) enum DocumentCheck {
+    /// While it is read, against the proof in the request's head.
+    Now(BodyProof),
+    /// Afterwards, together with the request's signature.
+    WithSignature,
+}
+
 pub(crate) struct DocumentPlan {
     pub(crate) sender: Sender,
-    /// The hash or signature that the body must match. `None` if the caller of `read_document` verifies the body
-    /// afterwards, together with the request's signature.
-    pub(crate) proof: Option<BodyProof>,
+    pub(crate) check: DocumentCheck,
     pub(crate) bytes_max: usize,
 }
 
@@ -112,7 +119,7 @@ pub(crate) struct DocumentPlan {
 ///
 /// # Errors
 /// `MaxMessageLengthExceeded`; `SlowDown` if the memory budget is used up; `RequestTimeout` if the document takes too
-/// long; an error if the body does not match the hash or signature in `plan.proof`.
+/// long; an error if the body does not match the proof in `plan.check`.
 pub(crate) async fn read_document(
     gateway: &Gateway,
     body: &mut RequestBody,
@@ -135,11 +142,11 @@ async fn read_into(
     mut room: DocumentRoom,
     body: &mut RequestBody,
     headers: &HeaderMap,
-    DocumentPlan { proof, bytes_max, .. }: DocumentPlan,
+    DocumentPlan { check, bytes_max, .. }: DocumentPlan,
 ) -> Result<Document, S3Error> {
-    let mut decoder = match proof {
-        Some(proof) => Some(PayloadDecoder::new(PayloadPlan::new(proof, headers, None, None)?)),
-        None => None,
+    let mut decoder = match check {
+        DocumentCheck::Now(proof) => Some(PayloadDecoder::new(PayloadPlan::new(proof, headers, None, None)?)),
+        DocumentCheck::WithSignature => None,
     };
     let mut all = BytesMut::new();
     let mut pieces = Vec::new();

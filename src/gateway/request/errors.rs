@@ -1,4 +1,4 @@
-//! Turns the errors of the catalog and the object layer into S3 errors. A caller maps an error itself if it knows a
+//! Turns the errors of the catalog and the object layer into S3 errors. An operation maps an error itself if it knows a
 //! more exact code.
 
 use std::error::Error;
@@ -12,7 +12,7 @@ use cairn_types::{ErrorKind, HasKind};
 
 use crate::buckets::Unreadable;
 
-/// A failed call, classified by what the caller should do next.
+/// A failed call, classified by what the gateway should do next.
 pub(crate) enum CallFailure {
     /// The gateway and the shard disagree about the bucket's state: look the bucket up again and retry.
     BucketChanged(BucketRefusal),
@@ -51,7 +51,7 @@ impl std::fmt::Display for Chain<'_> {
     }
 }
 
-/// Returns the S3 error for a failed call to the catalog about buckets and identities.
+/// Converts the error of a catalog call about a bucket or an identity.
 pub(crate) fn catalog_failed(error: &MetadataError) -> S3Error {
     match error {
         MetadataError::Refused(Refusal::NoSuchBucket) => S3ErrorCode::NoSuchBucket.into(),
@@ -107,61 +107,6 @@ impl From<ObjectError> for CallFailure {
     }
 }
 
-fn about_part(code: S3ErrorCode, number: u16) -> S3Error {
-    S3Error::new(code).element("PartNumber", number.to_string())
-}
-
-fn part_too_small(number: u16, size: u64) -> S3Error {
-    about_part(S3ErrorCode::EntityTooSmall, number)
-        .element("ProposedSize", size.to_string())
-        .element("MinSizeAllowed", cairn_s3::limits::PART_BYTES_MIN.to_string())
-}
-
-fn size_mismatch(computed: u64) -> S3Error {
-    let message = "The provided 'x-amz-mp-object-size' header does not match what was computed.";
-    S3Error::with_message(S3ErrorCode::InvalidRequest, message).element("ComputedSize", computed.to_string())
-}
-
-fn checksum_missing(number: u16) -> S3Error {
-    let message = format!(
-        "The upload was created with a checksum. The complete request must include the checksum for each part. It was \
-         missing for part {number} in the request."
-    );
-    S3Error::with_message(S3ErrorCode::InvalidRequest, message)
-}
-
-/// Returns the error for a rename between two keys that are in different shards.
-fn keys_apart() -> S3Error {
-    S3Error::with_message(
-        S3ErrorCode::NotImplemented,
-        "A rename between keys that are stored apart is not implemented: copy the object and delete it.",
-    )
-}
-
-/// Returns the error for an attempt to delete or replace a locked version, or to weaken its lock.
-fn locked() -> S3Error {
-    S3Error::with_message(S3ErrorCode::AccessDenied, "Access Denied because object protected by object lock.")
-}
-
-/// Returns the error for an append to a bucket that has, or once had, versioning.
-pub(crate) fn bucket_has_versioning() -> S3Error {
-    S3Error::with_message(
-        S3ErrorCode::InvalidRequest,
-        "Objects can be appended to only in buckets on which versioning was never set.",
-    )
-}
-
-/// Returns the error for a write to a bucket whose default encryption or retention cannot be read. The write must fail,
-/// or the object could be stored unencrypted or unlocked.
-pub(crate) fn unreadable_default(rule: &Unreadable) -> S3Error {
-    let message = format!("Nothing can be written to the bucket, because {rule}. Set that configuration again.");
-    S3Error::with_message(S3ErrorCode::InternalError, message)
-}
-
-pub(crate) fn object_lock_off() -> S3Error {
-    S3Error::with_message(S3ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration")
-}
-
 impl From<StageError<S3Error>> for CallFailure {
     fn from(error: StageError<S3Error>) -> Self {
         Self::Final(match error {
@@ -194,21 +139,70 @@ impl From<StreamError> for CallFailure {
     }
 }
 
-impl CallFailure {
-    /// Converts the failure into an S3 error, for callers that will not retry.
-    pub(crate) fn into_s3_error(self) -> S3Error {
-        match self {
-            Self::Final(error) => error,
-            Self::BucketChanged(refusal) => log_and_convert(&refusal),
-            Self::VersionChanged => S3ErrorCode::OperationAborted.into(),
+/// Converts a failure that will not be retried.
+impl From<CallFailure> for S3Error {
+    fn from(failure: CallFailure) -> Self {
+        match failure {
+            CallFailure::Final(error) => error,
+            CallFailure::BucketChanged(refusal) => log_and_convert(&refusal),
+            CallFailure::VersionChanged => S3ErrorCode::OperationAborted.into(),
         }
     }
 }
 
-impl From<CallFailure> for S3Error {
-    fn from(failure: CallFailure) -> Self {
-        failure.into_s3_error()
-    }
+fn about_part(code: S3ErrorCode, number: u16) -> S3Error {
+    S3Error::new(code).element("PartNumber", number.to_string())
+}
+
+fn part_too_small(number: u16, size: u64) -> S3Error {
+    about_part(S3ErrorCode::EntityTooSmall, number)
+        .element("ProposedSize", size.to_string())
+        .element("MinSizeAllowed", cairn_s3::limits::PART_BYTES_MIN.to_string())
+}
+
+fn size_mismatch(computed: u64) -> S3Error {
+    let message = "The provided 'x-amz-mp-object-size' header does not match what was computed.";
+    S3Error::with_message(S3ErrorCode::InvalidRequest, message).element("ComputedSize", computed.to_string())
+}
+
+fn checksum_missing(number: u16) -> S3Error {
+    let message = format!(
+        "The upload was created with a checksum. The complete request must include the checksum for each part. It was \
+         missing for part {number} in the request."
+    );
+    S3Error::with_message(S3ErrorCode::InvalidRequest, message)
+}
+
+/// Returns the error for a rename between keys in different shards. So far a bucket's keys are all in one shard.
+fn keys_apart() -> S3Error {
+    S3Error::with_message(
+        S3ErrorCode::NotImplemented,
+        "A rename between keys that are stored apart is not implemented: copy the object and delete it.",
+    )
+}
+
+/// Returns the error for an attempt to delete or replace a locked version, or to weaken its lock.
+fn locked() -> S3Error {
+    S3Error::with_message(S3ErrorCode::AccessDenied, "Access Denied because object protected by object lock.")
+}
+
+/// Returns the error for an append to a bucket that has, or once had, versioning.
+pub(crate) fn bucket_has_versioning() -> S3Error {
+    S3Error::with_message(
+        S3ErrorCode::InvalidRequest,
+        "Objects can be appended to only in buckets on which versioning was never set.",
+    )
+}
+
+/// Returns the error for a write to a bucket whose default encryption or retention cannot be read. The write must fail,
+/// or the object could be stored unencrypted or unlocked.
+pub(crate) fn unreadable_default(rule: &Unreadable) -> S3Error {
+    let message = format!("Nothing can be written to the bucket, because {rule}. Set that configuration again.");
+    S3Error::with_message(S3ErrorCode::InternalError, message)
+}
+
+pub(crate) fn object_lock_off() -> S3Error {
+    S3Error::with_message(S3ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration")
 }
 
 #[cfg(test)]
@@ -221,7 +215,7 @@ mod tests {
     use super::CallFailure;
 
     fn code(failure: impl Into<CallFailure>) -> S3ErrorCode {
-        failure.into().into_s3_error().code
+        S3Error::from(failure.into()).code
     }
 
     #[test]

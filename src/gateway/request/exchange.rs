@@ -70,7 +70,7 @@ pub(crate) struct Exchange {
     pub(crate) operation: &'static str,
     /// The namespace that the request names, or else the caller's.
     pub(crate) namespace: Namespace,
-    /// Facts about the request that policy conditions can test.
+    /// The facts that a policy's conditions can test.
     pub(crate) facts: Arc<RequestFacts>,
     /// Whether the caller has agreed to pay in a Requester Pays bucket.
     pub(crate) is_paying: bool,
@@ -89,14 +89,13 @@ impl Exchange {
         self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
     }
 
-    /// Returns a copy whose `deadline` is `CATALOG_WAIT_MAX` from now. A long request uses this for each of its later
-    /// steps.
-    pub(crate) fn with_new_deadline(&self) -> Self {
-        Self { deadline: self.gateway.context().clock.now() + CATALOG_WAIT_MAX, ..self.clone() }
+    /// Sets `deadline` to `CATALOG_WAIT_MAX` from now.
+    pub(crate) fn renew_deadline(&mut self) {
+        self.deadline = self.gateway.context().clock.now() + CATALOG_WAIT_MAX;
     }
 
-    /// Returns whether the request uses a presigned URL or a signed form. The owner of the access key may have handed
-    /// either to somebody else.
+    /// Returns whether the request uses a presigned URL or a signed form. Its sender might then be somebody other than
+    /// the owner of the access key.
     pub(crate) fn is_presigned(&self) -> bool {
         self.facts.signature.as_ref().is_some_and(|facts| facts.scheme.is_presigned())
     }
@@ -106,7 +105,7 @@ impl Exchange {
         error.about(&self.facts.head(), &self.gateway.settings().addressing)
     }
 
-    /// Returns the URL that the request was sent to, which is also a link to the object.
+    /// Returns the URL that the request was sent to, without its query.
     pub(crate) fn url(&self) -> Result<String, S3Error> {
         request_url(&self.facts.head(), &self.facts.client.scheme())
     }

@@ -32,7 +32,8 @@ impl<'b> FormFile<'b> {
         boundary: &FormBoundary,
         room: &mut DocumentRoom,
     ) -> Result<(FormFields, Self), S3Error> {
-        let (mut decoder, mut pieces) = (FormDecoder::new(boundary), Vec::new());
+        let mut decoder = FormDecoder::new(boundary);
+        let mut pieces = Vec::new();
         loop {
             if let Some(fields) = decoder.fields() {
                 let fields = fields.clone();
@@ -44,14 +45,18 @@ impl<'b> FormFile<'b> {
                     room.grow_to(body.bytes().min(FORM_FIELDS_BYTES_MAX as u64))?;
                     decoder.push(piece?, &mut pieces)?;
                 }
-                None => return Err(decoder.finish().err().unwrap_or_else(|| S3ErrorCode::MalformedPOSTRequest.into())),
+                None => {
+                    // The body ended before the file began. The decoder may know a more exact error.
+                    decoder.finish()?;
+                    return Err(S3ErrorCode::MalformedPOSTRequest.into());
+                }
             }
         }
     }
 
     /// Notes that the sender is authenticated, so that waiting for the file does not count as an idle connection.
-    pub(crate) fn trust_sender(&mut self) {
-        self.body.trust_sender();
+    pub(crate) fn note_authenticated(&mut self) {
+        self.body.note_authenticated();
     }
 
     /// Makes the stream fail if the file has a length that the policy does not allow.
@@ -84,11 +89,11 @@ impl<'b> FormFile<'b> {
         let is_complete = next.is_none();
         let file_bytes = match next {
             Some(bytes) => {
-                let decoder = self.decoder.as_mut().expect("the caller saw a decoder");
+                let decoder = self.decoder.as_mut().expect("`poll_next` saw a decoder");
                 decoder.push(bytes?, &mut self.pieces)?;
                 decoder.file_bytes()
             }
-            None => self.decoder.take().expect("the caller saw a decoder").finish()?,
+            None => self.decoder.take().expect("`poll_next` saw a decoder").finish()?,
         };
         if let Some(policy) = &self.policy {
             policy.check_length(file_bytes, is_complete)?;

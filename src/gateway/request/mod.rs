@@ -1,9 +1,13 @@
 //! The parts of one request that operations work with: its context ([`Exchange`]), its [`Body`], its [`Reply`], and the
 //! S3 errors with which it can fail.
 //!
-//! An operation returns a [`Reply`], which is an [`Answer`] marked with the type of the output. If the operation
-//! postpones its access decision, it wraps the reply in an `AdmittedReply`. The pipeline takes the `Answer` out and
-//! sends it as the HTTP response.
+//! The files in this folder use three terms. The *head* of a request is its request line and headers. A *namespace* is
+//! a set of bucket names: all accounts share one, unless an administrator gives an account its own. The *catalog* is
+//! the metadata in all shards.
+//!
+//! An [`Answer`] is an HTTP status, headers and a body. A [`Reply`] is an `Answer` marked with the output type of an
+//! operation, such as `PutObjectOutput`. So the compiler checks that each operation returns its own kind of answer. An
+//! operation that postpones its access decision returns an `AdmittedReply` instead.
 
 mod accounts;
 mod answer;
@@ -19,16 +23,16 @@ mod request_facts;
 mod request_id;
 mod slow;
 
-pub(crate) use accounts::{AccountIdentifier, Owners, account_number, find_account, known_account};
+pub(crate) use accounts::{AccountIdentifier, Owners, account_number, find_account};
 pub(crate) use answer::{Answer, Reply};
 pub(crate) use body::Body;
-pub(crate) use document::{DocumentMemory, DocumentPlan, Sender, read_document};
+pub(crate) use document::{DocumentCheck, DocumentMemory, DocumentPlan, Sender, read_document};
 pub(crate) use errors::{
     CallFailure, bucket_has_versioning, catalog_failed, log_and_convert, object_lock_off, unreadable_default,
 };
 pub(crate) use exchange::{Caller, Exchange};
 pub(crate) use form_file::FormFile;
-pub(crate) use notes::{Notes, ResolvedCaller};
+pub(crate) use notes::Notes;
 pub(crate) use payload::{BodyChecks, Payload, StagedBody};
 pub(crate) use refusal_log::{RefusalLog, RefusedRequest, log_refusal, named_bucket_and_key};
 pub(crate) use request_facts::{ConditionOverrides, ConditionSource, RequestFacts};

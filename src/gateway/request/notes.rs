@@ -3,25 +3,14 @@
 use std::sync::{Arc, OnceLock};
 
 use cairn_s3::S3ErrorCode;
-use cairn_s3::address::Namespace;
 use cairn_types::ObjectKey;
 use http::request::Parts;
 
-use super::exchange::Caller;
-
-/// The caller of a request and the namespace of its bucket, known after authentication.
-pub(crate) struct ResolvedCaller {
-    pub(crate) caller: Caller,
-    /// The namespace that the request names, or else the caller's own.
-    pub(crate) namespace: Namespace,
-}
-
-/// Facts for the report that only later steps of the pipeline learn. Those steps get this value from the
-/// `http::Extensions` of the request and fill it in.
+/// Facts for a request's report that become known only while the request is served. The steps of the pipeline get this
+/// value from the `http::Extensions` of the request and fill it in.
 #[derive(Default)]
 pub(crate) struct Notes {
-    pub(crate) resolved: OnceLock<ResolvedCaller>,
-    /// The object key. For a form upload it is set later, because it is in the body.
+    /// The object key. It comes from the URL, or for a form upload from the form's fields once they are read.
     pub(crate) key: OnceLock<ObjectKey>,
     /// The error with which the request failed. The status alone is not enough: a slow operation can fail after status
     /// 200 was sent.

@@ -61,9 +61,8 @@ impl<'b> Payload<'b> {
         Self(Source::File(file))
     }
 
-    /// Returns the decoded bytes as a stream, which may safely be polled again after its end. The bytes must not be
-    /// trusted until the stream has ended: its last item is an error if the body does not match its signature or
-    /// `checksum`.
+    /// Returns the decoded bytes as a stream. Trust the bytes only after the stream has ended: its last item is an
+    /// error if the body does not match its signature or `checksum`. Polling again after the end is safe.
     pub(crate) fn into_stream(
         self,
         checksum: Option<BodyChecksum>,
@@ -76,7 +75,8 @@ impl<'b> Payload<'b> {
     /// checksum or signature can never be published.
     ///
     /// # Errors
-    /// `MissingContentLength`, unless the length is known or the body comes in chunks; any error in the body.
+    /// `MissingContentLength` if the request has neither `Content-Length` nor `Transfer-Encoding`. Also any error from
+    /// reading or verifying the body.
     pub(crate) async fn stage(
         self,
         gateway: &Gateway,

@@ -60,12 +60,12 @@ impl Severity {
 /// Rate limiters for the log, one for each kind of line.
 #[derive(Default)]
 pub(crate) struct RefusalLog {
-    refused: Mutex<Window>,
-    failed: Mutex<Window>,
+    refused: Mutex<RateLimiter>,
+    failed: Mutex<RateLimiter>,
     /// The rate limiter for refusals on the admin port. It is separate from those of the S3 port, so that a flood on
     /// one port cannot hide the refusals on the other.
-    administrative: Mutex<Window>,
-    connections: Mutex<Window>,
+    administrative: Mutex<RateLimiter>,
+    connections: Mutex<RateLimiter>,
 }
 
 impl RefusalLog {
@@ -88,18 +88,18 @@ impl RefusalLog {
 }
 
 #[derive(Default)]
-struct Window {
-    began: Option<Instant>,
+struct RateLimiter {
+    period_began: Option<Instant>,
     lines: u32,
     left_out: u64,
 }
 
-impl Window {
+impl RateLimiter {
     /// Returns `None` if the limit is reached. Otherwise returns how many lines were suppressed since the last logged
     /// line.
     fn take_line(&mut self, now: Instant) -> Option<u64> {
-        if self.began.is_none_or(|began| now - began >= REFUSALS_LOGGED_EVERY) {
-            self.began = Some(now);
+        if self.period_began.is_none_or(|began| now - began >= REFUSALS_LOGGED_EVERY) {
+            self.period_began = Some(now);
             self.lines = 0;
         }
         if self.lines == REFUSALS_LOGGED_MAX {
@@ -114,17 +114,22 @@ impl Window {
 /// Counts a refused request. Logs it too, unless its line would exceed the limit.
 pub(crate) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
     gateway.metrics().refused(request.error.code);
-    let (severity, log) = (Severity::of(request.error.code), gateway.refusal_log());
-    let window = match severity {
+    let severity = Severity::of(request.error.code);
+    let log = gateway.refusal_log();
+    let limiter = match severity {
         Severity::Normal => return,
         Severity::Refused => &log.refused,
         Severity::Failed => &log.failed,
     };
-    let Some(left_out) = window.lock().take_line(gateway.context().clock.now()) else { return };
+    let Some(left_out) = limiter.lock().take_line(gateway.context().clock.now()) else { return };
     let (bucket, key) = named_bucket_and_key(gateway, request.head.as_ref());
-    let (bucket, key) = (bucket.as_ref().map(BucketName::as_str), key.as_ref().map(ObjectKey::as_str));
-    let (method, operation) = (request.head.map(|head| head.method.as_str()), request.operation);
-    let (code, request_id, from) = (request.error.code.as_str(), request.request_id.as_str(), request.client.address);
+    let bucket = bucket.as_ref().map(BucketName::as_str);
+    let key = key.as_ref().map(ObjectKey::as_str);
+    let method = request.head.map(|head| head.method.as_str());
+    let operation = request.operation;
+    let code = request.error.code.as_str();
+    let request_id = request.request_id.as_str();
+    let from = request.client.address;
     let by = caller_for_log(request.caller, request.head.as_ref());
     let left_out = (left_out > 0).then_some(left_out);
     match severity {
@@ -142,7 +147,8 @@ pub(crate) fn named_bucket_and_key(
     gateway: &Gateway,
     head: Option<&RequestHead<'_>>,
 ) -> (Option<BucketName>, Option<ObjectKey>) {
-    match head.and_then(|head| gateway.settings().addressing.resolve(head).ok()).map(|address| address.resource) {
+    let address = head.and_then(|head| gateway.settings().addressing.resolve(head).ok());
+    match address.map(|address| address.resource) {
         Some(Resource::Object { bucket, key }) => (Some(bucket), Some(key)),
         Some(Resource::Bucket(bucket)) => (Some(bucket), None),
         Some(Resource::Service) | None => (None, None),
@@ -167,19 +173,19 @@ mod tests {
     use cairn_s3::auth::claimed_access_key;
     use http::{HeaderMap, Method};
 
-    use super::{RequestHead, Severity, Window, caller_for_log};
+    use super::{RateLimiter, RequestHead, Severity, caller_for_log};
     use crate::limits::{REFUSALS_LOGGED_EVERY, REFUSALS_LOGGED_MAX};
 
     #[test]
     fn a_flood_of_refusals_is_counted_and_not_written() {
         sim::run(1, |context| async move {
-            let mut window = Window::default();
+            let mut limiter = RateLimiter::default();
             let now = context.clock.now();
-            let written = (0..1_000).filter(|_| window.take_line(now).is_some()).count();
+            let written = (0..1_000).filter(|_| limiter.take_line(now).is_some()).count();
             assert_eq!(written, REFUSALS_LOGGED_MAX as usize);
             let left_out = 1_000 - u64::from(REFUSALS_LOGGED_MAX);
-            assert_eq!(window.take_line(now + REFUSALS_LOGGED_EVERY), Some(left_out));
-            assert_eq!(window.take_line(now + REFUSALS_LOGGED_EVERY), Some(0));
+            assert_eq!(limiter.take_line(now + REFUSALS_LOGGED_EVERY), Some(left_out));
+            assert_eq!(limiter.take_line(now + REFUSALS_LOGGED_EVERY), Some(0));
         });
     }
 

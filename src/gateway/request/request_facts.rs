@@ -1,4 +1,4 @@
-//! Facts about a request. `access::conditions` turns them into the values that policy conditions test.
+//! Facts about a request. `access::conditions` turns them into values for a policy's conditions.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use http::request::Parts;
 
 use crate::entrance::Client;
 
-/// The facts that policy conditions test. An operation can replace `overrides` between two access checks.
+/// The facts about a request that a policy's conditions can test. An operation can replace `overrides` between two
+/// access checks.
 #[derive(Clone)]
 pub(crate) struct RequestFacts {
     pub(crate) parts: Arc<Parts>,
@@ -24,36 +25,39 @@ pub(crate) struct RequestFacts {
     pub(crate) overrides: ConditionOverrides,
 }
 
-/// Values that policy conditions test in place of headers. They come from the request's body or from a stored object.
+/// A policy's conditions normally read the request's headers. The values in this struct take precedence over the
+/// headers. They come from the request's body or from a stored object.
 #[derive(Clone, Default)]
 pub(crate) struct ConditionOverrides {
     /// The new tags of an object.
     pub(crate) tags: Option<TagSet>,
     pub(crate) retention: Option<Retention>,
     pub(crate) legal_hold: Option<LegalHold>,
-    /// The fields of a posted form, converted to the equivalent headers. The object is created from these fields; any
-    /// `x-amz-` headers of the HTTP request itself are ignored.
+    /// The fields of a posted form, converted to headers. Conditions read `x-amz-` headers from here instead of from
+    /// the HTTP request, because these fields describe the new object.
     pub(crate) form: Option<HeaderMap>,
-    /// Name prefixes of the request headers that the operation ignores, because it takes these values from a stored
-    /// object. Conditions treat these headers as absent.
+    /// Conditions treat a header as absent if its name begins with one of these. For example, an append keeps the
+    /// object's ACL, so its `x-amz-acl` has no effect and must not satisfy a condition.
     pub(crate) ignored_headers: Vec<&'static str>,
-    /// Attributes of a stored object, written as headers. Conditions treat these headers as sent.
+    /// Conditions treat these headers as if the client had sent them. For example, a rename presents the object's ACL
+    /// as `x-amz-acl`.
     pub(crate) stored_headers: Vec<(&'static str, String)>,
 }
 
-/// Says which parts of a request hold the values that policy conditions test, such as new tags.
+/// Says where a request carries the values for a policy's conditions, such as new tags.
 #[derive(Clone, Copy)]
 pub(crate) enum ConditionSource {
     /// In the headers and the query. The body is read only after the request is authorised.
     InHead,
-    /// Also in the document, which is therefore read before the access check. The function extracts the values. It
-    /// returns none for a malformed document. The operation reports that error later, so that only authorised callers
-    /// see it.
+    /// Also in the document, which is therefore read before the access check. This variant holds a function that
+    /// extracts the values from the document.
+    ///
+    /// The function ignores a malformed document. The operation reports that error after the access check.
     InDocument(fn(&[u8]) -> ConditionOverrides),
 }
 
 impl RequestFacts {
     pub(crate) fn head(&self) -> RequestHead<'_> {
-        RequestHead::new(&self.parts.method, &self.parts.uri, &self.parts.headers)
+        RequestHead::of(&self.parts)
     }
 }

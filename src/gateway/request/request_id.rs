@@ -48,8 +48,8 @@ impl RequestIdSource {
 impl RequestId {
     fn of(number: u64) -> Self {
         let mut digits = [0; 16];
-        for (place, digit) in digits.iter_mut().enumerate() {
-            let nibble = (number >> (60 - 4 * place)) as usize & 15;
+        for (index, digit) in digits.iter_mut().enumerate() {
+            let nibble = (number >> (60 - 4 * index)) as usize & 15;
             *digit = b"0123456789ABCDEF"[nibble];
         }
         Self(digits)

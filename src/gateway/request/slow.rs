@@ -26,7 +26,7 @@ use crate::limits::{KEEP_ALIVE_AFTER, KEEP_ALIVE_EVERY};
 
 type Work = Pin<Box<dyn Future<Output = Result<Response, S3Error>> + Send>>;
 
-/// Waits for `work` and returns its answer. If this takes long, returns a 200 answer whose body sends spaces
+/// Waits for `work` and returns its answer. If this takes long, returns status 200 early and sends spaces in the body
 /// until `work` is done. If the client disconnects, `work` is dropped, so it must be safe to cancel.
 pub(crate) async fn answer_slowly<T: IntoResponse>(
     exchange: &Exchange,
@@ -87,7 +87,7 @@ fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
         client: facts.client,
         error,
         head: Some(facts.head()),
-        operation: None,
+        operation: Some(exchange.operation),
         caller: Some(&exchange.caller),
     };
     log_refusal(&exchange.gateway, &request);

@@ -66,7 +66,7 @@ impl ResolvedAcl {
     /// Checks that the bucket accepts this ACL on a new object of `writer`.
     ///
     /// # Errors
-    /// As [`ResolvedAcl::stamp`].
+    /// As [`ResolvedAcl::apply_to`].
     pub(crate) fn check(&self, bucket: &BucketAccess, writer: &CanonicalId) -> Result<(), S3Error> {
         let owner = self.as_new_acl().object_owner(bucket.ownership, writer, &bucket.owner);
         self.for_object(bucket, owner).map(drop)
@@ -77,7 +77,7 @@ impl ResolvedAcl {
     /// # Errors
     /// `AccessControlListNotSupported` if the bucket has ACLs disabled; `AccessDenied` if the ACL is public and the
     /// bucket blocks public ACLs.
-    pub(crate) fn stamp(
+    pub(crate) fn apply_to(
         &self,
         bucket: &BucketAccess,
         writer: &CanonicalId,
@@ -93,7 +93,7 @@ impl ResolvedAcl {
     /// Returns the ACL to store with an object of `owner`; `None` if the request has none.
     ///
     /// # Errors
-    /// As [`ResolvedAcl::stamp`]; also `AccessDenied` for a document that names another owner.
+    /// As [`ResolvedAcl::apply_to`]; also `AccessDenied` for a document that names another owner.
     pub(crate) fn for_object(&self, bucket: &BucketAccess, owner: &CanonicalId) -> Result<Option<Acl>, S3Error> {
         if !self.is_accepted_by(bucket) {
             return Err(S3ErrorCode::AccessControlListNotSupported.into());
@@ -132,15 +132,14 @@ impl ResolvedAcl {
     }
 }
 
-/// Returns the headers that an upload would have to send to get the same ACL as this object: `x-amz-acl` if a canned
-/// ACL fits, otherwise `x-amz-grant-*`. A private object needs no header.
+/// Returns an object's ACL as the headers of an upload: `x-amz-acl` if a canned ACL fits, otherwise `x-amz-grant-*`. A
+/// private object needs no header.
 pub(crate) fn acl_headers(bucket: &BucketAccess, meta: &ObjectMeta) -> Result<Vec<(&'static str, String)>, S3Error> {
     let acl = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::AccessDenied))?;
     let Some(acl) = acl.filter(|acl| acl.grants_others(&meta.owner)) else { return Ok(Vec::new()) };
     let target = AclTarget::Object { owner: &meta.owner, bucket_owner: &bucket.owner };
-    if let Some(canned) =
-        CannedAcl::ALL.into_iter().find(|&canned| Acl::canned(canned, target).is_ok_and(|other| other == acl))
-    {
+    let fits = |&canned: &CannedAcl| Acl::canned(canned, target).is_ok_and(|other| other == acl);
+    if let Some(canned) = CannedAcl::ALL.into_iter().find(fits) {
         return Ok(vec![("x-amz-acl", canned.as_str().to_owned())]);
     }
     let mut grantees = BTreeMap::<_, Vec<_>>::new();
@@ -205,7 +204,7 @@ async fn resolve_grants(exchange: &Exchange, grants: &[RequestedGrant]) -> Resul
 
 async fn account_of_id(exchange: &Exchange, id: &str) -> Result<CanonicalId, S3Error> {
     let id = CanonicalId { digits: id.to_owned() };
-    if exchange.require_account().is_ok_and(|(own, _)| *own == id) {
+    if exchange.caller.principal().account().is_some_and(|(own, _)| *own == id) {
         return Ok(id);
     }
     match find_account(exchange, AccountIdentifier::Canonical(id.clone())).await? {
@@ -246,15 +245,15 @@ mod tests {
     fn a_new_object_stores_its_owner_and_the_given_acl() {
         let mut meta = ObjectMeta::default();
         ResolvedAcl::Nothing
-            .stamp(&bucket(ObjectOwnership::ObjectWriter), &id("b"), &mut meta)
+            .apply_to(&bucket(ObjectOwnership::ObjectWriter), &id("b"), &mut meta)
             .expect("the ACL is accepted");
         assert_eq!((&meta.owner, &meta.acl, &meta.uploader), (&id("b"), &None, &None));
         let private = ResolvedAcl::Canned(CannedAcl::Private);
-        private.stamp(&bucket(ObjectOwnership::ObjectWriter), &id("b"), &mut meta).expect("the ACL is accepted");
+        private.apply_to(&bucket(ObjectOwnership::ObjectWriter), &id("b"), &mut meta).expect("the ACL is accepted");
         assert_eq!(meta.acl.clone().map(|acl| Acl::decode(acl).expect("a list")), Some(Acl::private(&id("b"))));
         let handed_over = ResolvedAcl::Canned(CannedAcl::BucketOwnerFullControl);
         handed_over
-            .stamp(&bucket(ObjectOwnership::BucketOwnerPreferred), &id("b"), &mut meta)
+            .apply_to(&bucket(ObjectOwnership::BucketOwnerPreferred), &id("b"), &mut meta)
             .expect("the ACL is accepted");
         assert_eq!((&meta.owner, &meta.uploader), (&id("a"), &Some(id("b"))));
     }

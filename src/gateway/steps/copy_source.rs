@@ -7,11 +7,11 @@ use cairn_s3::limits::COPY_BYTES_MAX;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::facts::object_facts;
-use crate::access::{Admitted, AuthorisedBucket};
+use crate::access::{Admitted, AuthorisedBucket, WhenFound};
 
 /// Finds the version that a copy reads, and checks the source conditions.
 pub(crate) async fn find_source(
-    bucket: &mut AuthorisedBucket,
+    bucket: &mut AuthorisedBucket<WhenFound>,
     source: &CopySource,
     conditions: &ReadConditions,
 ) -> Result<Admitted, S3Error> {

@@ -1,4 +1,4 @@
-//! The steps that downloads share: the access that they need, and the headers and the bytes of their answer.
+//! The steps that downloads share: the headers and the bytes of their answer.
 
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::ObjectLock;
@@ -9,80 +9,46 @@ use cairn_s3::S3Error;
 use cairn_s3::checksum::ChecksumValue;
 use cairn_s3::header::WebsiteRedirect;
 use cairn_s3::lock::LegalHold;
-use cairn_s3::operation::{ChecksumMode, GetObjectOutput, ObjectRead, RequestedBytes, ResponseOverrides};
+use cairn_s3::operation::{ChecksumMode, GetObjectOutput, ObjectRead, RequestedBytes};
 use cairn_s3::range::{ByteRange, RequestRange};
 use cairn_s3::response::{PartFacts, ShownSettings};
-use cairn_types::{AccountId, ObjectKey};
+use cairn_types::ObjectKey;
 use futures::StreamExt;
 
 use super::facts::object_facts;
-use crate::access::{
-    Access, Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, READ_TAGS, Right, ServedIn,
-    retry_on_bucket_change,
-};
+use crate::access::{Admitted, AuthorisedBucket, READ_TAGS, Right, WhenFound, retry_on_change};
 use crate::encryption::shown_encryption;
 use crate::http1::{BodyCut, ResponseBody};
-use crate::request::{CallFailure, Caller, Exchange};
-
-/// The right to read a version. A request that overrides headers of its answer, for example with
-/// `response-content-type`, must also be signed.
-#[derive(Clone)]
-pub(crate) struct OnDownload {
-    pub(crate) version: DecidedWhenFound,
-    has_overrides: bool,
-}
-
-impl OnDownload {
-    pub(crate) fn of(read: &ObjectRead) -> Self {
-        let rights = vec![Right::on_version(READ, &read.key, read.version_id)];
-        let version = DecidedWhenFound { bucket: read.bucket.clone(), rights, served_in: ServedIn::AnyRegion };
-        Self { version, has_overrides: !read.overrides.is_empty() }
-    }
-}
-
-impl Access for OnDownload {
-    type Granted = AuthorisedBucket;
-    type Reply<T> = AdmittedReply<T>;
-
-    async fn authorise(
-        self,
-        exchange: &Exchange,
-        expected_owner: Option<AccountId>,
-    ) -> Result<AuthorisedBucket, S3Error> {
-        if self.has_overrides && matches!(exchange.caller, Caller::Anonymous) {
-            return Err(ResponseOverrides::anonymous_refusal());
-        }
-        self.version.authorise(exchange, expected_owner).await
-    }
-
-    fn is_charged(bucket: &AuthorisedBucket) -> bool {
-        bucket.is_charged()
-    }
-}
+use crate::request::CallFailure;
 
 /// Evaluates the request's conditions and range. Returns the head of the answer, and the range of bytes to send.
 pub(crate) async fn describe(
-    bucket: &mut AuthorisedBucket,
+    bucket: &mut AuthorisedBucket<WhenFound>,
     read: &ObjectRead,
     found: &Admitted,
 ) -> Result<GetObjectOutput, S3Error> {
     let part = part_facts(bucket, read, found).await?;
     let mut facts = object_facts(bucket.configuration(), found);
     facts.settings = shown_settings(bucket, read, found);
-    read.answer(&facts, |_| part)
+    // The closure can ignore its argument: `part_facts` has already looked up the one part that the request names.
+    read.answer(&facts, |_part_number| part)
 }
 
 /// Returns the byte range of the part that `partNumber` names. Returns `None` if the request has no `partNumber`, or
 /// the object has no such part. The part's checksum is looked up only if the request asks for checksums.
 async fn part_facts(
-    bucket: &mut AuthorisedBucket,
+    bucket: &mut AuthorisedBucket<WhenFound>,
     read: &ObjectRead,
     found: &Admitted,
 ) -> Result<Option<PartFacts>, S3Error> {
     let RequestedBytes::Part(number) = read.selection else { return Ok(None) };
-    // Part numbers begin at 1.
-    let index = u32::from(number.get()) - 1;
-    let Some(part) = found.parts().and_then(|_| found.part(index)) else { return Ok(None) };
+    let is_multipart = found.parts().is_some();
+    if !is_multipart {
+        return Ok(None);
+    }
+    // `partNumber` is a position, counted from 1. If an object was made from the uploaded parts 1, 5 and 9, then
+    // `partNumber=2` selects the part whose `part.number` is 5.
+    let Some(part) = found.part(u32::from(number.get()) - 1) else { return Ok(None) };
     let checksum = match read.checksum_mode {
         ChecksumMode::Enabled => part_checksum(bucket, &read.key, found, part.number).await?,
         ChecksumMode::Off => None,
@@ -92,29 +58,32 @@ async fn part_facts(
 
 /// Looks up the checksum of the part that was uploaded with `number`.
 async fn part_checksum(
-    bucket: &mut AuthorisedBucket,
+    bucket: &mut AuthorisedBucket<WhenFound>,
     key: &ObjectKey,
     found: &Admitted,
     number: u16,
 ) -> Result<Option<ChecksumValue>, S3Error> {
     let Some(upload) = found.upload_place() else { return Ok(None) };
-    // List one part, beginning after the number before it.
-    let (after, parts_max) = (number - 1, 1);
-    let page =
-        retry_on_bucket_change!(bucket, |view| bucket.objects().object_parts(&view, key, upload, after, parts_max))?;
+    // To get the part `number`, list one part after `number - 1`.
+    let after = number - 1;
+    let parts_max = 1;
+    let page = retry_on_change!(bucket, |view| bucket.objects().object_parts(&view, key, upload, after, parts_max))?;
     let Some(row) = page.parts.into_iter().find(|row| row.number == number) else { return Ok(None) };
     Ok(found.part_checksum(row.part).map_err(CallFailure::from)?)
 }
 
 /// Returns the settings that the caller may see. The tag count, the retention and the legal hold each need a right of
 /// their own. SSE-C details appear only if the request included the SSE-C key.
-fn shown_settings(bucket: &AuthorisedBucket, read: &ObjectRead, found: &Admitted) -> ShownSettings {
-    let (key, version) = (&read.key, found.version());
+fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found: &Admitted) -> ShownSettings {
+    let key = &read.key;
+    let version = found.version();
     let meta = &version.meta;
     let redirect = meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
     let may_read_tags = || bucket.may_on_version(&Right::on_version(READ_TAGS, key, read.version_id), version);
     let lock_if_allowed = |action| {
-        meta.lock.as_ref().filter(|_| bucket.may_on_version(&Right::on_object(action, key, read.version_id), version))
+        let lock = meta.lock.as_ref()?;
+        let right = Right::on_object(action, key, read.version_id);
+        if bucket.may_on_version(&right, version) { Some(lock) } else { None }
     };
     ShownSettings {
         encryption: shown_encryption(meta.encryption.as_ref(), read.customer_key.as_ref()),
@@ -138,8 +107,9 @@ fn shown_hold(lock: &ObjectLock) -> Option<LegalHold> {
     }
 }
 
-/// Returns the start of `range`. With it, the lookup of a version can also locate the first bytes to send.
-pub(crate) fn lookup_range(range: RequestRange) -> BodyRange {
+/// Returns the position of the first byte to send. The shard gets this position with the lookup, so that one call finds
+/// both the version and the blobs to read first.
+pub(crate) fn start_of(range: RequestRange) -> BodyRange {
     match range {
         RequestRange::FromTo(first, _) | RequestRange::From(first) => BodyRange::From(first),
         RequestRange::Last(count) => BodyRange::Tail(count),

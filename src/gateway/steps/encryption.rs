@@ -1,4 +1,6 @@
 //! Chooses how a new body is encrypted, and gets the encryption keys for writing and reading bodies.
+//!
+//! A *seal* (`BodySeal`) holds the keys that encrypt one body and its checksums.
 
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{PartSalt, SealingKey};
@@ -9,12 +11,24 @@ use cairn_types::AccountId;
 
 use crate::access::{Admitted, AuthorisedBucket};
 use crate::encryption::{KeyOwners, NewEncryption, check_part_key, choose};
-use crate::request::{Exchange, account_number, unreadable_default};
+use crate::request::{Exchange, unreadable_default};
 
-/// Chooses the encryption of a new object and creates its data key. The first of these that asks for encryption
-/// decides: the request's headers, the bucket's default, the cluster's setting. Returns `None` if the object is stored
-/// unencrypted.
+/// Chooses the encryption of a new object and creates its data key. The request's headers take precedence, then the
+/// bucket's default, then the cluster's setting. Returns `None` if the object is stored unencrypted.
 pub(crate) async fn new_encryption(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    requested: &RequestedEncryption,
+) -> Result<Option<NewEncryption>, S3Error> {
+    loop {
+        match try_new_encryption(exchange, bucket, requested).await {
+            Ok(encryption) => return Ok(encryption),
+            Err(refusal) => bucket.refuse_or_reload(refusal).await?,
+        }
+    }
+}
+
+async fn try_new_encryption(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,
     requested: &RequestedEncryption,
@@ -23,7 +37,7 @@ pub(crate) async fn new_encryption(
     let rule = bucket.configuration().encryption.as_ref().map_err(unreadable_default)?;
     let writer = caller_account(exchange);
     let needs_owner = matches!(rule.default, Some(DefaultEncryption::Kms { .. }));
-    let owner = if needs_owner { Box::pin(owner_of(exchange, bucket)).await? } else { None };
+    let owner = if needs_owner { Box::pin(bucket.owner_number()).await? } else { None };
     let owners = KeyOwners { writer, bucket: owner };
     match choose(requested, rule, gateway.settings().encrypt_all, owners)? {
         Some(chosen) => Box::pin(gateway.vault().encrypt(&chosen, writer)).await.map(Some),
@@ -36,34 +50,27 @@ fn caller_account(exchange: &Exchange) -> Option<AccountId> {
     exchange.caller.principal().account().map(|(_, number)| number)
 }
 
-async fn owner_of(exchange: &Exchange, bucket: &AuthorisedBucket) -> Result<Option<AccountId>, S3Error> {
-    match bucket.is_own() {
-        true => Ok(caller_account(exchange)),
-        false => account_number(exchange, &bucket.access().owner).await,
-    }
-}
-
 /// Returns the encryption keys for the body of an object that is written in a single request.
-pub(crate) fn whole_seal(new: Option<&NewEncryption>) -> Option<BodySeal> {
+pub(crate) fn seal_for_object(new: Option<&NewEncryption>) -> Option<BodySeal> {
     new.map(|new| seal(&new.key, new.row.mode, PartSalt::Whole))
 }
 
 /// Returns the encryption keys for one attempt to upload a part. Every attempt derives its own keys from a new random
 /// salt, so that no key encrypts two different bodies.
-pub(crate) async fn part_seal(
+pub(crate) async fn seal_for_part(
     exchange: &Exchange,
     upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> Result<Option<BodySeal>, S3Error> {
-    // Call `part_key` even for an unencrypted upload: it refuses a request that sends an SSE-C key for such an upload.
-    let key = part_key(exchange, upload_encryption, customer).await?;
+    // Call `upload_key` even for an unencrypted upload: it refuses an SSE-C key for such an upload.
+    let key = upload_key(exchange, upload_encryption, customer).await?;
     let Some((row, key)) = upload_encryption.zip(key) else { return Ok(None) };
     let salt = PartSalt::Part(exchange.gateway.context().entropy.bytes());
     Ok(Some(seal(&key, row.mode, salt)))
 }
 
 /// Returns the data key of an upload; `None` if the upload is not encrypted.
-pub(crate) async fn part_key(
+pub(crate) async fn upload_key(
     exchange: &Exchange,
     upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,

@@ -11,8 +11,8 @@ use super::facts::listed_checksum;
 use crate::buckets::Freshness;
 use crate::request::{Exchange, Owners};
 
-/// Returns whether a listing may use the bucket's cached configuration. A listing of zero entries never reaches a
-/// shard, so an outdated configuration would go unnoticed.
+/// Returns whether a listing may use the bucket's cached configuration. A request for zero entries (`max-keys=0`)
+/// never reaches a shard, so an outdated configuration would go unnoticed.
 pub(crate) fn freshness(entries_max: u32) -> Freshness {
     if entries_max == 0 { Freshness::Current } else { Freshness::Cached }
 }

@@ -1,4 +1,5 @@
-//! The attributes of a new object: its metadata, its owner and ACL, its lock, and the rights that setting them needs.
+//! The attributes of a new object: its metadata, its owner and ACL, its lock, and the rights needed to set them.
+//! [`Protection::publish`] makes the object visible.
 
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta};
@@ -15,7 +16,7 @@ use cairn_types::s3::StandardHeaders;
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::acl::ResolvedAcl;
-use crate::access::{AuthorisedBucket, Right, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, Right, retry_on_change};
 use crate::buckets::Bucket;
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
@@ -50,8 +51,8 @@ pub(crate) fn new_meta(
     with_settings(meta_of_headers(owner, headers, user), tags, settings)
 }
 
-/// Builds the metadata of a new object from the request's headers. User metadata that only controls the unpacking of an
-/// archive is not stored.
+/// Builds the metadata of a new object from the request's headers. Leaves out the user metadata that says how to unpack
+/// an archive.
 pub(crate) fn meta_of_headers(owner: &CanonicalId, headers: StandardHeaders, user: UserMetadata) -> ObjectMeta {
     ObjectMeta {
         owner: owner.clone(),
@@ -61,7 +62,7 @@ pub(crate) fn meta_of_headers(owner: &CanonicalId, headers: StandardHeaders, use
     }
 }
 
-/// Adds the request's storage class, redirect and tags to the metadata. [`NewLock::stamp`] adds the object lock
+/// Adds the request's storage class, redirect and tags to the metadata. [`Protection::apply_to`] adds the object lock
 /// separately, because the lock also depends on the bucket.
 pub(crate) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSettings) -> ObjectMeta {
     let redirect = settings.website_redirect.as_ref();
@@ -76,87 +77,23 @@ pub(crate) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSet
     }
 }
 
-/// Whether an object's bytes are protected by a checksum.
+/// Whether a checksum protects the bytes of a new object on their way from the client.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum BodyIntegrity {
-    /// The client sent a checksum, the bytes come from another object, or the request has no bytes to store
-    /// (CreateMultipartUpload).
-    Proved,
-    /// The bytes could be damaged without anybody noticing.
-    Unproved,
+pub(crate) enum SentChecksum {
+    Present,
+    /// The request uploads no bytes: it is a copy, or it only begins a multipart upload.
+    NoBody,
+    Missing,
 }
 
-impl BodyIntegrity {
+impl SentChecksum {
     pub(crate) fn of(put: &PutObject) -> Self {
-        if put.has_body_checksum() { Self::Proved } else { Self::Unproved }
+        if put.has_body_checksum() { Self::Present } else { Self::Missing }
     }
 }
 
-/// The object lock that a write asks for.
-#[derive(Clone, Copy)]
-pub(crate) struct NewLock {
-    wanted: RequestedLock,
-    integrity: BodyIntegrity,
-    /// The time from which the bucket's default retention counts.
-    now: UnixMillis,
-}
-
-impl NewLock {
-    pub(crate) fn new(exchange: &Exchange, wanted: RequestedLock, integrity: BodyIntegrity) -> Self {
-        Self { wanted, integrity, now: exchange.gateway.context().clock.wall() }
-    }
-
-    /// Checks the lock. A lock needs a bucket with object lock enabled, and its retention date must be in the future. A
-    /// locked object also needs a checksum, or damaged bytes could be kept for years.
-    ///
-    /// # Errors
-    /// `InvalidRequest`, `InvalidArgument`.
-    pub(crate) fn check(&self, bucket: &Bucket) -> Result<(), S3Error> {
-        if !self.wanted.is_none() && !bucket.settings.object_lock {
-            return Err(object_lock_off());
-        }
-        if let Some(retention) = self.wanted.retention {
-            check_retention_date(retention, self.now)?;
-        }
-        let default = bucket.retention.as_ref().map_err(unreadable_default)?;
-        let is_locked = !self.wanted.is_none() || default.is_some();
-        if is_locked && self.integrity == BodyIntegrity::Unproved {
-            Err(RequestedLock::unproved_body())
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Checks the lock. If the check fails, reloads the bucket and checks again, in case the cache was outdated.
-    pub(crate) async fn check_or_reload(&self, bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
-        if self.check(bucket.configuration()).is_ok() {
-            return Ok(());
-        }
-        bucket.reload_and_authorise().await?;
-        self.check(bucket.configuration())
-    }
-
-    /// Sets the lock in the metadata of a new object: the requested retention, or else the bucket's default.
-    ///
-    /// # Errors
-    /// `InternalError` if the bucket's default retention cannot be read.
-    pub(crate) fn stamp(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
-        let default = bucket.retention.as_ref().map_err(unreadable_default)?;
-        let retention = self.wanted.retention.or_else(|| default.as_ref().map(|default| default.from(self.now)));
-        if retention.is_some() || self.wanted.legal_hold.is_some() {
-            let legal_hold = self.wanted.legal_hold == Some(LegalHold::On);
-            meta.lock = Some(ObjectLock { retention, legal_hold, ..ObjectLock::default() });
-        }
-        Ok(())
-    }
-}
-
-/// The owner, the ACL and the lock of an uploaded object. All three depend on the bucket's configuration, which can
-/// change while the body arrives. So they are checked before the body is read, and applied when it is published.
-///
-/// A copy and the start of a multipart upload do not use this type. They receive no body, so they check the lock only
-/// once, and use [`NewLock`] and [`ResolvedAcl`] directly. An append does not use it either, because an append cannot
-/// have a lock.
+/// The owner, the ACL and the lock of a new object. All three depend on the bucket's configuration, which can change
+/// while the bytes are stored. So they are checked first, and applied when the object is published.
 pub(crate) struct Protection {
     pub(crate) writer: CanonicalId,
     acl: ResolvedAcl,
@@ -164,22 +101,19 @@ pub(crate) struct Protection {
 }
 
 impl Protection {
-    /// Looks up the accounts that the request's ACL names.
-    pub(crate) async fn resolve(exchange: &Exchange, acl: &RequestedAcl, lock: NewLock) -> Result<Self, S3Error> {
-        Ok(Self { writer: exchange.writer(), acl: ResolvedAcl::of(exchange, acl).await?, lock })
-    }
-
-    /// Returns the protection that `put` asks for, after checking that the bucket accepts the lock and the ACL.
+    /// Returns the protection that `settings` ask for, after checking that the bucket accepts the lock and the ACL.
     pub(crate) async fn checked(
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
-        put: &PutObject,
+        settings: &ObjectSettings,
+        checksum: SentChecksum,
     ) -> Result<Self, S3Error> {
-        let lock = NewLock::new(exchange, put.settings.lock, BodyIntegrity::of(put));
-        lock.check_or_reload(bucket).await?;
-        let protection = Self::resolve(exchange, &put.settings.acl, lock).await?;
-        protection.acl.check(bucket.access(), &protection.writer)?;
-        Ok(protection)
+        let lock = NewLock { wanted: settings.lock, checksum, now: exchange.gateway.context().clock.wall() };
+        bucket.check_configuration(|bucket| lock.check(bucket)).await?;
+        let writer = exchange.writer();
+        let acl = ResolvedAcl::of(exchange, &settings.acl).await?;
+        bucket.check_configuration(|bucket| acl.check(&bucket.access, &writer)).await?;
+        Ok(Self { writer, acl, lock })
     }
 
     /// Makes staged bytes visible as a version with this protection. If the bucket's configuration has changed, repeats
@@ -190,16 +124,59 @@ impl Protection {
         request: &PutRequest,
         staged: &Staged,
     ) -> Result<Published, S3Error> {
-        retry_on_bucket_change!(bucket, |view| async {
+        retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.apply(bucket.configuration(), &mut request.meta)?;
+            self.apply_to(bucket.configuration(), &mut request.meta)?;
             bucket.objects().put(&view, request, staged).await.map_err(CallFailure::from)
         })
     }
 
-    fn apply(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+    /// Sets the owner, the ACL and the lock in `meta`. Call it for each attempt, because `bucket` may have changed.
+    pub(crate) fn apply_to(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
         self.lock.check(bucket)?;
-        self.acl.stamp(&bucket.access, &self.writer, meta)?;
-        self.lock.stamp(bucket, meta)
+        self.acl.apply_to(&bucket.access, &self.writer, meta)?;
+        self.lock.apply_to(bucket, meta)
+    }
+}
+
+/// The object lock that a write asks for.
+struct NewLock {
+    wanted: RequestedLock,
+    checksum: SentChecksum,
+    /// The time from which the bucket's default retention counts.
+    now: UnixMillis,
+}
+
+impl NewLock {
+    /// Checks the lock. A lock needs a bucket with object lock enabled, and its retention date must be in the future. A
+    /// locked object also needs a checksum, or damaged bytes could be kept for years.
+    ///
+    /// # Errors
+    /// `InvalidRequest`, `InvalidArgument`.
+    fn check(&self, bucket: &Bucket) -> Result<(), S3Error> {
+        if !self.wanted.is_none() && !bucket.settings.object_lock {
+            return Err(object_lock_off());
+        }
+        if let Some(retention) = self.wanted.retention {
+            check_retention_date(retention, self.now)?;
+        }
+        let bucket_rule = bucket.retention.as_ref().map_err(unreadable_default)?;
+        let is_locked = !self.wanted.is_none() || bucket_rule.is_some();
+        if is_locked && self.checksum == SentChecksum::Missing { Err(RequestedLock::unproved_body()) } else { Ok(()) }
+    }
+
+    /// Sets the lock in the metadata of a new object: the requested retention, or else the bucket's default.
+    ///
+    /// # Errors
+    /// `InternalError` if the bucket's default retention cannot be read.
+    fn apply_to(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+        let bucket_rule = bucket.retention.as_ref().map_err(unreadable_default)?;
+        let by_default = || bucket_rule.as_ref().map(|rule| rule.starting_at(self.now));
+        let retention = self.wanted.retention.or_else(by_default);
+        if retention.is_some() || self.wanted.legal_hold.is_some() {
+            let legal_hold = self.wanted.legal_hold == Some(LegalHold::On);
+            meta.lock = Some(ObjectLock { retention, legal_hold, ..ObjectLock::default() });
+        }
+        Ok(())
     }
 }

@@ -16,7 +16,7 @@ pub(crate) fn delete_conditions(wanted: DeletePreconditions) -> Result<DeleteCon
 }
 
 /// Converts an ETag condition. A list of several ETags gets `NotImplemented`: a catalog command can compare only one
-/// ETag, and S3 clients do not send more.
+/// ETag, and S3 clients never send more than one.
 pub(crate) fn etag_condition(wanted: ETagMatch, header: &'static str) -> Result<ETagCondition, S3Error> {
     match wanted {
         ETagMatch::Any => Ok(ETagCondition::Any),

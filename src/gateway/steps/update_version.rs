@@ -1,14 +1,16 @@
 //! Changes one attribute of a version, such as its tags, without creating a new version.
 
-use cairn_catalog::command::{TagsChange, VersionChange};
+use cairn_catalog::command::{RetentionChange, TagsChange, VersionChange};
 use cairn_objects::UpdateRequest;
 use cairn_s3::S3Error;
+use cairn_s3::lock::GovernanceBypass;
 use cairn_s3::operation::ObjectTarget;
 use cairn_s3::tagging::TagSet;
 use cairn_types::VersionId;
-use cairn_types::s3::VersionSelector;
+use cairn_types::s3::{Retention, VersionSelector};
 
-use crate::access::{AuthorisedBucket, name_missing_key, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, name_missing_key, retry_on_change};
+use crate::request::CallFailure;
 
 /// Applies `change` to a version. Returns the version's id as answers show it.
 ///
@@ -20,14 +22,24 @@ pub(crate) async fn update_version(
     object: &ObjectTarget,
     change: VersionChange,
 ) -> Result<Option<VersionId>, S3Error> {
-    let (key, target) = (object.key.clone(), VersionSelector::from(object.version_id));
-    let request = UpdateRequest { key, target, changes: vec![change], decided: None };
-    let changed = retry_on_bucket_change!(bucket, |view| {
-        let decided = bucket.checked_version(&object.key, object.version_id);
-        bucket.objects().update(&view, UpdateRequest { decided, ..request.clone() })
-    });
-    let changed = changed.map_err(|error| name_missing_key(error, &object.key, object.version_id))?;
-    Ok(bucket.shown_id(changed.id()))
+    retry_on_change!(bucket, try_update(bucket, object, change.clone()))
+}
+
+/// Sets or removes the retention of a version.
+///
+/// # Errors
+/// As [`update_version`].
+pub(crate) async fn replace_retention(
+    bucket: &mut AuthorisedBucket,
+    object: &ObjectTarget,
+    retention: Option<Retention>,
+    bypass: GovernanceBypass,
+) -> Result<(), S3Error> {
+    retry_on_change!(bucket, async {
+        let bypass_governance = bucket.may_bypass(bypass, &object.key, object.version_id).await?;
+        let change = RetentionChange { retention, bypass_governance, ..RetentionChange::default() };
+        try_update(bucket, object, VersionChange::Retention(change)).await.map(drop)
+    })
 }
 
 /// Replaces all tags of a version. Returns the version's id as answers show it.
@@ -38,4 +50,23 @@ pub(crate) async fn replace_tags(
 ) -> Result<Option<VersionId>, S3Error> {
     let tags = TagsChange { tags: tags.into_pairs(), ..TagsChange::default() };
     update_version(bucket, object, VersionChange::Tags(tags)).await
+}
+
+/// Makes one attempt to change the version that the last access check is valid for.
+async fn try_update(
+    bucket: &AuthorisedBucket,
+    object: &ObjectTarget,
+    change: VersionChange,
+) -> Result<Option<VersionId>, CallFailure> {
+    let request = UpdateRequest {
+        key: object.key.clone(),
+        target: VersionSelector::from(object.version_id),
+        changes: vec![change],
+        decided: bucket.checked_version(&object.key, object.version_id).for_shard(),
+    };
+    match bucket.objects().update(&bucket.view(), request).await.map_err(CallFailure::from) {
+        Ok(changed) => Ok(bucket.shown_id(changed.id())),
+        Err(CallFailure::Final(error)) => Err(name_missing_key(error, &object.key, object.version_id).into()),
+        Err(failure) => Err(failure),
+    }
 }

@@ -62,9 +62,11 @@ fn bit_rot_in_a_flush_that_is_known_to_be_synced_is_reported() {
             }
             drop(journal);
             disk.crash(CrashPolicy::LoseUnsynced);
-            // Damage a random byte in any record except the last. Such a record is known to be synced, because another
-            // flush follows it.
+            // Damage a random byte in any record except the last. Such a record is known to be synced, because the
+            // journal began another write after it.
             let place = places[random.index(places.len() - 1)];
+            // The journal's own record header has 48 bytes, and `head` has 4. Padding can follow them, and no digest
+            // covers it.
             let at = place.position.offset + random.below(48 + 4 + u64::from(place.payload_len));
             let in_padding = at >= place.position.offset + 52 && at < place.payload_offset;
             let name = format!("log/{:016x}.journal", place.position.file.0);
@@ -84,6 +86,7 @@ fn a_damaged_flush_header_before_the_last_flush_is_reported() {
         let mut starts = Vec::new();
         for _ in 0..4 {
             let places = journal.append(vec![record(5_000)], Reserve::Use).await.expect("durable");
+            // Each write begins with a header of 64 bytes, just before its first record.
             starts.push(places[0].position.offset - 64);
         }
         drop(journal);
@@ -93,8 +96,8 @@ fn a_damaged_flush_header_before_the_last_flush_is_reported() {
             disk.flip_bit("log/0000000000000001.journal", *start + 9, 0).expect("the file is there");
             let (damage, whole) = look(&disk).await;
             assert_eq!(whole, 3);
-            // A damaged header of the very last flush looks like a write that a crash interrupted. So the journal
-            // reports no damage, and only its user can notice the loss.
+            // A damaged header of the very last flush (synced write) looks like a write that a crash interrupted. So
+            // the journal reports no damage, and only the calling code can notice the loss.
             assert_eq!(damage.is_empty(), index == 3, "{damage:?}");
         }
     });
@@ -159,10 +162,10 @@ fn a_full_device_refuses_appends_that_may_not_use_the_reserve() {
         let full = journal.append(vec![record(70_000)], Reserve::Keep).await;
         assert!(matches!(full, Err(AppendError::Full)), "the next file would come from the reserve");
         journal.append(vec![record(100)], Reserve::Keep).await.expect("the first file has room");
-        journal.append(vec![record(70_000)], Reserve::Use).await.expect("the reserve is for this");
+        journal.append(vec![record(70_000)], Reserve::Use).await.expect("this append may use the reserve");
         let full = journal.append(vec![record(100)], Reserve::Keep).await;
         assert!(matches!(full, Err(AppendError::Full)), "free space is below the reserve");
-        journal.append(vec![record(118_000)], Reserve::Use).await.expect("a whole file, and the last one");
+        journal.append(vec![record(118_000)], Reserve::Use).await.expect("one more file fits on the device");
         let full = journal.append(vec![record(118_000)], Reserve::Use).await;
         assert!(matches!(full, Err(AppendError::Full)));
         journal.release(FileId(1)).await.expect("sealed");
@@ -242,7 +245,7 @@ async fn look_past(disk: &SimDisk) -> (Vec<Damage>, usize) {
     while let Some(step) = replay.next().await.expect("continues past unreadable bytes") {
         whole += usize::from(matches!(step, ReplayStep::Record(record) if record.payload.is_some()));
     }
-    journal.append(vec![record(1)], Reserve::Use).await.expect("the journal is written");
+    journal.append(vec![record(1)], Reserve::Use).await.expect("the journal still accepts appends");
     (recovered.damage, whole)
 }
 

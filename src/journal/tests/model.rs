@@ -1,5 +1,5 @@
-//! Cuts the power of a journal's disk at every disk operation, and tries every subset of the unsynced writes as the
-//! ones that survive.
+//! Cuts the power of a journal's disk at every disk operation. Each crash is repeated several times, and each time
+//! another subset of the unsynced writes survives.
 //!
 //! The tests check three invariants of `docs/architecture.md`. S1: the recovered records are a prefix of the appended
 //! ones. The prefix consists of complete appends and contains all acknowledged ones. S3: a recovery that crashes can be
@@ -22,9 +22,9 @@ const SUBSETS_SAMPLED: u64 = 300;
 enum Op {
     /// One append of records with these payload sizes. Size 0 means a record without payload.
     Append(Vec<usize>),
-    /// Several appends at once, which share one flush.
+    /// Several appends at once, which share one write and one sync.
     Together(Vec<usize>),
-    /// Releases all files but the newest.
+    /// Gives up all files but the newest, so that the journal can reuse their space.
     Release,
 }
 
@@ -35,7 +35,8 @@ struct Seen {
     appends: Vec<usize>,
     /// Number of acknowledged appends.
     acknowledged: usize,
-    /// The number of the last record that may have been released. Records are numbered from 1.
+    /// Records up to this number are allowed to be missing, because the test released their files. Records are numbered
+    /// from 1.
     released: u64,
     places: Vec<RecordPlace>,
 }
@@ -136,7 +137,7 @@ async fn numbers(journal: &Journal) -> Vec<u64> {
 
 fn check(seen: &Seen, found: &[u64]) {
     let first = found.first().copied().unwrap_or(1);
-    assert!(first == 1 || first <= seen.released + 1, "records from {first} on, released {}", seen.released);
+    assert!(first == 1 || first <= seen.released + 1, "first record {first}, released {}", seen.released);
     assert!(found.windows(2).all(|pair| pair[0] + 1 == pair[1]), "a hole in {found:?}");
     let last = found.last().copied().unwrap_or(seen.released);
     let mut ends = vec![0];

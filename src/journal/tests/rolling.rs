@@ -1,4 +1,5 @@
-//! How files are created, enlarged, sealed and reused.
+//! Tests how the journal creates, enlarges, seals (ends) and reuses its files. A *spare* is a file that the caller has
+//! released, and that the journal keeps for reuse.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,10 +110,10 @@ fn appends_are_refused_while_the_file_cannot_grow_and_resume_when_space_is_free(
         disk.set_capacity(3 * MIB);
         let journal = open(&disk, JournalOptions::for_logs()).await;
         disk.mount().create("other", 2 * MIB - 8 * KIB).await.expect("there is space");
-        journal.append(vec![record(500_000)], Reserve::Use).await.expect("fits what is allocated first");
+        journal.append(vec![record(500_000)], Reserve::Use).await.expect("fits the file's initial size");
         let full = journal.append(vec![record(600_000)], Reserve::Use).await;
         assert!(matches!(full, Err(AppendError::Full)), "{full:?}");
-        journal.append(vec![record(400_000)], Reserve::Use).await.expect("fits what is allocated");
+        journal.append(vec![record(400_000)], Reserve::Use).await.expect("fits the file's present size");
         disk.mount().remove("other").await.expect("it is there");
         journal.append(vec![record(600_000)], Reserve::Use).await.expect("the file grows");
         assert_eq!(journal.files(), [FileId(1)]);
@@ -133,7 +134,7 @@ fn on_a_nearly_full_device_a_file_grows_only_as_much_as_an_append_needs() {
         // Another program fills the device almost completely.
         disk.mount().create("other", free - 600 * KIB).await.expect("there is space");
         for _ in 0..50 {
-            journal.append(vec![record(8_000)], Reserve::Use).await.expect("a little is enough");
+            journal.append(vec![record(8_000)], Reserve::Use).await.expect("a small append still fits");
         }
     });
 }
@@ -177,7 +178,7 @@ fn records_acknowledged_before_a_failure_survive_the_lifting_of_the_fence() {
                 journal.append(vec![record(9_000)], Reserve::Use).await.expect("durable");
                 acknowledged += 1;
             }
-            // The failed write may reach the disk only in part. Often even its flush header is lost.
+            // The failed write may reach the disk only in part. Often even its header is lost.
             if seed % 2 == 0 {
                 disk.fail_writes(1)
             } else {
@@ -215,11 +216,12 @@ fn a_journal_whose_writer_panicked_is_not_writable() {
         let disk = SimDisk::new("disk", 1);
         let journal = open(&disk, JournalOptions::for_logs()).await;
         let panics = |_| panic!("a bug in the caller");
-        journal.append_with(vec![record(1)], Reserve::Use, panics).expect("it is taken");
+        journal.append_with(vec![record(1)], Reserve::Use, panics).expect("the append is queued");
         let context = Context::current();
         let next = context.clock.within(Duration::from_secs(20), journal.append(vec![record(1)], Reserve::Use)).await;
         next.expect("gets an answer").expect_err("nobody writes it");
-        // Callers learn of the panic first. The journal itself is fenced only once the writer has finished unwinding.
+        // Callers learn of the panic first. The journal is marked as unwritable (fenced) only once the writer has
+        // finished unwinding.
         let fenced = async {
             while journal.fenced().is_none() {
                 context.clock.sleep(Duration::from_millis(1)).await;

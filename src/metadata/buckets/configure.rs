@@ -22,8 +22,9 @@ pub async fn set_bucket_document(
     record(session, lookup, deadline).await
 }
 
-/// Records the current configuration version of a bucket in every shard of the bucket. This completes a creation or
-/// change whose caller crashed. A shard that knows this version or a newer one is not changed.
+/// Records the current configuration version of a bucket in every shard of the bucket. This finishes the work of a
+/// caller that crashed while it was creating or changing the bucket. If a shard already has this version or a newer
+/// one, nothing changes there.
 pub async fn record_configuration(
     session: &WriterSession,
     bucket: BucketId,
@@ -35,8 +36,9 @@ pub async fn record_configuration(
 
 /// Records a configuration version in every shard of the bucket.
 ///
-/// Shards eventually forget deleted buckets. If `lookup` is older than a deletion that a shard has forgotten, the shard
-/// cannot tell whether this bucket still exists, and refuses. This function then looks the bucket up again and retries.
+/// This must not bring back a bucket that was deleted after `lookup` was read from the root shard. A shard remembers
+/// deleted buckets only for a while. So if `lookup` is too old, the shard cannot tell whether the bucket was deleted in
+/// the meantime. It refuses with `LookupTooOld`. This function then looks the bucket up again and retries.
 pub(super) async fn record(
     session: &WriterSession,
     mut lookup: BucketLookup,

@@ -34,8 +34,8 @@ pub(crate) async fn delete_with(
                 reopen(submitter, bucket, deadline).await?;
                 return Err(MetadataError::Refused(refusal));
             }
-            // The reply of the root shard is too old: the data shard can no longer tell whether the bucket was deleted
-            // since then. Start again, to get a newer reply.
+            // `seal` passes on `closing`, the root shard's reply. That reply is so old that the bucket's shard can no
+            // longer tell whether the bucket has been deleted since. Start again, to get a newer reply.
             Err(MetadataError::Refused(Refusal::LookupTooOld(_))) => {}
             Err(error) => return Err(error),
         }
@@ -56,8 +56,8 @@ async fn seal(submitter: Submitter<'_>, closing: BucketLookup, deadline: Instant
     set_seals(submitter, closing, true, deadline).await
 }
 
-/// Reopens the bucket in the root shard, then uses the new configuration version to remove the seals in the data
-/// shards.
+/// Cancels a deletion. Marks the bucket as active in the root shard, which gives it a new configuration version. Then
+/// sends this version to the bucket's shards, so that they accept writes again.
 async fn reopen(submitter: Submitter<'_>, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
     let open = set_state(submitter, bucket, BucketState::Active, deadline).await?;
     set_seals(submitter, open, false, deadline).await
@@ -92,7 +92,7 @@ async fn finish(submitter: Submitter<'_>, bucket: BucketId, deadline: Instant) -
 pub(crate) enum Submitter<'a> {
     /// A gateway's session: every command takes effect at most once.
     Session(&'a WriterSession),
-    /// The leader of the root shard. It has no session, so it may only send commands that are safe to repeat.
+    /// The leader of the root shard. It has no session, so all its commands must be safe to repeat.
     Internal(&'a MetadataClient),
 }
 

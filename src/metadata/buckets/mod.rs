@@ -2,13 +2,13 @@
 //! holds keys of a bucket must know the bucket's configuration version.
 //!
 //! # Invariants
-//! E5: a change is acknowledged once every shard of the bucket has recorded it. C6: a bucket is deleted only after
-//! every shard has found it empty and sealed it.
+//! A change is acknowledged once every shard of the bucket has recorded it (E5 in docs/architecture.md). A bucket is
+//! deleted only after every shard has found it empty and has stopped accepting writes to it (C6).
 //!
 //! # Crash
-//! Every step may be repeated. A caller may crash while it creates or changes a bucket. The work is then completed by
-//! the next caller that finds a shard without the new configuration ([`record_configuration`]). The leader of the root
-//! shard completes interrupted deletions.
+//! Every step may be repeated. If a caller crashes while it creates or changes a bucket, some shards may lack the new
+//! configuration. The next caller that notices this completes the work ([`record_configuration`]). The leader of the
+//! root shard completes interrupted deletions.
 
 mod configure;
 mod create;

@@ -1,5 +1,5 @@
-//! Adds, removes and lists the readers of a bucket's feed, in every shard of the bucket. Each call may be repeated
-//! after a failure.
+//! Adds, removes and lists the readers of a bucket's feed (its list of changes), in every shard of the bucket. A feed
+//! has one reader for each destination of replication. Each call may be repeated after a failure.
 
 use cairn_catalog::command::{AddReader, OpenGap, RemoveReader};
 use cairn_catalog::query::ListedReader;
@@ -12,8 +12,8 @@ use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 
 impl MetadataClient {
-    /// Adds a reader. When the call returns, every later change of the bucket is recorded for the reader. The field
-    /// `known_at` of `add` is ignored.
+    /// Adds a reader. When the call returns, every later change of the bucket is recorded for the reader. The caller
+    /// need not set `add.known_at`: this function overwrites it.
     pub async fn add_reader(&self, mut add: AddReader, deadline: Instant) -> Result<(), MetadataError> {
         add.known_at = look_up(self, add.bucket, deadline).await?.at;
         for shard in self.shards_of_bucket(add.bucket, deadline).await? {
@@ -44,8 +44,8 @@ impl MetadataClient {
         Ok(())
     }
 
-    /// Opens a gap for a reader. The gap records that the feed alone cannot bring the reader's destination up to date,
-    /// so the two buckets must be compared.
+    /// Marks a reader as having a *gap*: the feed alone cannot bring the reader's destination up to date. The source
+    /// bucket must then be compared with the destination.
     pub async fn open_gap(&self, open: OpenGap, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(open.bucket, deadline).await? {
             self.submit(Route::Shard(shard), open, deadline).await?;

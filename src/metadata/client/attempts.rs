@@ -1,4 +1,5 @@
-//! The attempts of one call: deadlines, pauses, and the final error.
+//! Decides how a call to a shard is retried: the deadline of each attempt, the pauses between attempts, and the final
+//! error.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ impl Attempts {
         Self { shard, begun, deadline, count: 0, pause: RETRY_PAUSE_MIN, may_have_happened: false }
     }
 
-    /// Returns whether an attempt without an answer may have taken effect.
+    /// Returns whether an earlier attempt got no answer, and so might have taken effect.
     pub(super) fn may_have_happened(&self) -> bool {
         self.may_have_happened
     }
@@ -34,7 +35,7 @@ impl Attempts {
     }
 
     /// Returns the deadline of the next attempt. `search_end` is the time at which to stop looking for a new leader. It
-    /// is `None` unless the shard has lost its leader.
+    /// is set only if the shard has lost its leader.
     pub(super) fn attempt_deadline(&self, now: Instant, search_end: Option<Instant>) -> Instant {
         let timeout = if search_end.is_some() { SEARCH_TIMEOUT } else { ATTEMPT_TIMEOUT };
         self.end(search_end).min(now + timeout)

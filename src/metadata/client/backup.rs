@@ -3,8 +3,11 @@
 //! # Invariants
 //! Each shard is copied from one *view*: a frozen state of its rows, which includes every command that was acknowledged
 //! before the backup began. The view of the root shard is taken last. So it has every placement group, encryption key
-//! and bucket that the other views refer to, unless one was deleted in between. If a bucket was deleted, all views are
-//! taken again.
+//! and bucket that the other views refer to, unless one was deleted in between.
+//!
+//! A deletion could make the views disagree: a data shard's view has objects of a bucket, but the bucket is emptied and
+//! deleted before the root shard's view is taken. So the backup checks whether the deletion of a bucket has begun. If
+//! it has, all views are taken again.
 
 use std::sync::Arc;
 

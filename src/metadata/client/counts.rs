@@ -1,4 +1,4 @@
-//! Counts of blobs, read from one shard.
+//! Asks the shards how many blobs they have in each placement group.
 
 use cairn_catalog::query::GroupCounts;
 use cairn_catalog::rows::GroupCount;

@@ -1,4 +1,5 @@
-//! Calls about the feeds of buckets and about their readers. Each call goes to a single shard.
+//! The calls about feeds and their readers, used by replication. A feed is the list of a bucket's changes, and has one
+//! reader for each destination. Each call goes to a single shard.
 
 use bytes::Bytes;
 use cairn_catalog::command::{AdvanceReader, NoteComparison};
@@ -23,7 +24,7 @@ impl MetadataClient {
         Ok(self.shard_map(deadline).await?.shards_of(bucket).map(|shard| shard.id).collect())
     }
 
-    /// Returns the buckets of a shard whose readers have work to do.
+    /// Asks a shard which of its buckets have a reader with work to do.
     pub async fn news(&self, shard: ShardId, deadline: Instant) -> Result<Vec<BucketNews>, MetadataError> {
         let (mut buckets, mut after) = (Vec::new(), None);
         loop {
@@ -90,7 +91,8 @@ impl MetadataClient {
         self.query(Route::Shard(shard), list, deadline).await
     }
 
-    /// Returns a shard's records (*shares*) of the buckets that have removal rows or arriving uploads in that shard.
+    /// Returns the *shares* of a shard that might need cleaning up. A share is the shard's record of one bucket. It is
+    /// listed if the bucket has removal rows, or unfinished transfers from another bucket.
     pub async fn untidy_shares(&self, shard: ShardId, deadline: Instant) -> Result<Vec<ListedShare>, MetadataError> {
         let (mut shares, mut after) = (Vec::new(), None);
         loop {

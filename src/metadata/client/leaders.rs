@@ -21,10 +21,10 @@ struct LeaderState {
     /// trying until their deadline.
     was_led: bool,
     lost: Option<LeaderLoss>,
-    /// Start of the first failed attempt since a leader last answered. Unlike `lost`, this time is not reset after a
-    /// long pause between calls.
+    /// Start of the first failed attempt after the last answer from a leader. Unlike `lost`, this field is not reset by
+    /// a long pause between calls.
     failing_since: Option<Instant>,
-    /// The last member that failed. It may hang, so it is not asked twice in a row.
+    /// The member that was asked in the last failed attempt. It might be hanging, so it is not asked twice in a row.
     failed: Option<NodeId>,
     /// Number of failed attempts since a leader last answered. It selects the member to ask next. So a new call
     /// continues where the last one stopped, and one hanging member does not use up the time of every call.
@@ -41,7 +41,7 @@ struct LeaderLoss {
 }
 
 impl LeaderState {
-    /// Returns the start of the first failed attempt. Returns `None` unless the last failed attempt began at most
+    /// Returns the start of the first failed attempt. Returns `None` if the most recent failed attempt began more than
     /// `LEADERLESS_MAX` before `now`.
     fn lost_since(&self, now: Instant) -> Option<Instant> {
         self.lost.filter(|lost| now <= lost.last + LEADERLESS_MAX).map(|lost| lost.first)
@@ -92,14 +92,17 @@ impl Leaders {
         }
     }
 
-    /// Returns whether all attempts to reach the leader have failed for longer than an election takes.
+    /// Returns whether the attempts to reach the leader have kept failing for longer than an election takes.
     pub(super) fn is_leaderless(&self, shard: ShardId) -> bool {
         let state = self.0.lock().get(&shard).copied().unwrap_or_default();
         state.failing_since.zip(state.lost).is_some_and(|(since, lost)| lost.last >= since + LEADERLESS_MAX)
     }
 
-    /// Returns the time until which a call looks for a lost leader. Returns `None` if there is a leader, or if the
-    /// cluster may still be starting. The cluster counts as started if any shard had a leader and has recently lost it.
+    /// Returns the time at which a call stops looking for a lost leader. Returns `None` if no attempt has failed after
+    /// the last answer from the shard's leader.
+    ///
+    /// Also returns `None` if the cluster might still be starting, so that the call keeps trying until its deadline.
+    /// The cluster counts as started if any shard had a leader and has recently lost it.
     pub(super) fn search_end(&self, shard: ShardId, attempts: &Attempts) -> Option<Instant> {
         let leaders = self.0.lock();
         let lost = leaders.get(&shard)?.lost?;
@@ -136,7 +139,7 @@ mod tests {
             assert_eq!(leaders.search_end(shard, &late), Some(later + LEADERLESS_SEARCH));
         }
 
-        // After a while without calls the loss is forgotten.
+        // If there are no calls for a while, the loss is forgotten.
         let much_later = now + 10 * LEADERLESS_MAX;
         leaders.failed(SHARD, Some(NodeId(1)), &ServiceError::Unreachable, much_later);
         let fresh = Attempts::new(SHARD, much_later, much_later + 10 * LEADERLESS_MAX);

@@ -1,8 +1,10 @@
-//! Client of the catalog: finds the member that leads a shard, and repeats a call until a member answers.
+//! Client of the catalog (the metadata of all shards). It finds the member that leads a shard, and repeats a call until
+//! a member answers.
 //!
 //! # Invariants
-//! E1: a command keeps its request number in every attempt, so the shard applies it at most once. E4: when a shard
-//! answers that a key belongs to another shard, the client looks the shard map up again.
+//! A command keeps its request number in every attempt, so the shard applies it at most once (E1 in
+//! docs/architecture.md). The *shard map* assigns each key to a shard. When a shard answers that a key belongs to
+//! another shard, the client fetches this map again (E4).
 //!
 //! # Cancel safety
 //! Dropping a call loses its answer; the command may still take effect.
@@ -62,7 +64,7 @@ impl<'a> Route<'a> {
         Self::Key(scope.bucket, scope.key.as_bytes())
     }
 
-    /// Returns the route to the shard that holds the run row named by `label`.
+    /// Returns the route to the shard that holds the row of a run. `label` names the run's bucket and object key.
     pub fn of_label(label: &'a Label) -> Self {
         Self::Key(label.bucket, label.key.as_bytes())
     }
@@ -79,7 +81,7 @@ pub struct AnswerAt<A> {
 /// The answer of a member, and what is known about the earlier attempts of the call.
 struct CallOutcome<T> {
     value: T,
-    /// Whether an earlier attempt without an answer may have taken effect.
+    /// Whether an earlier attempt got no answer, and so might have taken effect.
     may_have_happened: bool,
 }
 
@@ -93,8 +95,8 @@ impl MetadataClient {
         &self.0.directory
     }
 
-    /// Returns whether this client's calls have found no leader of the root shard for longer than an election takes.
-    /// Makes no call itself.
+    /// Returns whether this client has been unable to find a leader of the root shard for longer than an election
+    /// takes. This function makes no call itself.
     pub fn is_root_leaderless(&self) -> bool {
         self.0.leaders.is_leaderless(ShardId::ROOT)
     }
@@ -137,8 +139,8 @@ impl MetadataClient {
         }
     }
 
-    /// Proposes a command without a session. Only for commands that may be applied any number of times. A refusal is an
-    /// error.
+    /// Proposes a command without a session. A retry can then apply the command again, so use this only for commands
+    /// that are safe to repeat. A refusal is an error.
     pub async fn submit<C: TypedCommand>(
         &self,
         route: Route<'_>,
@@ -190,7 +192,7 @@ impl MetadataClient {
         }
     }
 
-    /// Renews a session's lease; returns `false` if the session is over.
+    /// Renews a session, so that it is not fenced. Returns `false` if the session has already ended.
     pub(crate) async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<bool, MetadataError> {
         let renew = |service: Arc<dyn MetadataService>, until| {
             let call = call.clone();
@@ -200,8 +202,9 @@ impl MetadataClient {
         Ok(answer.value.is_open)
     }
 
-    /// Returns, for each shard, the log index of the oldest read that any session has open. Garbage created at or after
-    /// this index must not be collected yet.
+    /// Finds the oldest unfinished read in each shard, among all sessions. Returns the log index at which that read
+    /// began. Data that became garbage at or after this index must not be deleted yet, because that read might still
+    /// need it.
     pub async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, MetadataError> {
         let ask = |service: Arc<dyn MetadataService>, until| async move { service.oldest_reads(until).await };
         self.call(ShardId::ROOT, deadline, ask).await.map(|outcome| outcome.value).map_err(nothing_happened)
@@ -246,7 +249,7 @@ impl MetadataClient {
         Ok(self.cluster_row(deadline).await?.is_some_and(|row| row.unfinished_restore().is_some()))
     }
 
-    /// Returns the shard map; looks it up only if it is not known yet.
+    /// Returns the cached shard map. Fetches the map from the root shard only if none is cached.
     pub async fn shard_map(&self, deadline: Instant) -> Result<Arc<ShardMap>, MetadataError> {
         let known = self.0.map.lock().clone();
         match known {
@@ -255,7 +258,7 @@ impl MetadataClient {
         }
     }
 
-    /// Looks the shard map up, even if one is known.
+    /// Fetches the shard map from the root shard, and updates the cache.
     pub async fn refresh_shard_map(&self, deadline: Instant) -> Result<Arc<ShardMap>, MetadataError> {
         let found = self.maps(deadline).await?;
         let row = found.shards.ok_or(MetadataError::Unavailable { shard: ShardId::ROOT })?;
@@ -361,8 +364,8 @@ impl MetadataClient {
         }
     }
 
-    /// Returns the nodes that may lead `shard`. Its members according to the shard map come first. All other nodes
-    /// follow, because a member may have moved since the map was read.
+    /// Returns the nodes that might be the leader of `shard`. Its members according to the shard map come first. All
+    /// other nodes follow, because a member may have moved after the map was read.
     fn candidates(&self, shard: ShardId) -> Vec<NodeId> {
         let known = self.0.map.lock().clone();
         let members = known.as_ref().and_then(|map| map.members(shard)).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Calls about replication that concern the whole cluster: the roster of replicators, region documents, and the
-//! recovery mark.
+//! Calls about replication that concern the whole cluster: the list of running replicators, region documents, and
+//! `recovery_mark`. A *region document* is a named row in the root shard with facts about linked regions.
 
 use bytes::Bytes;
 use cairn_catalog::command::{PutRegionDocument, ReportReplicator, VersionCheck};
@@ -22,8 +22,8 @@ impl MetadataClient {
         self.submit(Route::ROOT, report, deadline).await
     }
 
-    /// Returns the list of replicators. Only a report removes dead replicators from the list, so if all have died, they
-    /// are still listed.
+    /// Returns the list of replicators. Dead replicators are removed from the list only when a live one reports. So if
+    /// all have died, they are still listed.
     pub async fn replicators(&self, deadline: Instant) -> Result<ReplicatorRoster, MetadataError> {
         self.query(Route::ROOT, GetReplicators, deadline).await
     }
@@ -55,8 +55,8 @@ impl MetadataClient {
         }
     }
 
-    /// Returns a number that changes whenever a shard is recovered or restored, and so may have lost commands. It is 0
-    /// if that has never happened. Asks every shard, because a recovery may concern only some of them.
+    /// A shard may lose commands when it is recovered or restored. Returns a number that changes each time this
+    /// happens, or 0 if it has never happened. Asks every shard, because a recovery may concern only some of them.
     pub async fn recovery_mark(&self, deadline: Instant) -> Result<u64, MetadataError> {
         let row_of = |shard| self.query(Route::Shard(shard), GetShard, deadline);
         let shards = self.data_shards(deadline).await?.into_iter().chain([ShardId::ROOT]);
@@ -66,7 +66,8 @@ impl MetadataClient {
 }
 
 impl WriterSession {
-    /// Creates or replaces a region document, if `check` holds. Returns the document's new version.
+    /// Creates or replaces a region document, if its current version passes `check`. Returns the document's new
+    /// version.
     pub async fn put_region_document(
         &self,
         name: &str,
@@ -79,7 +80,7 @@ impl WriterSession {
         version.ok_or(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })
     }
 
-    /// Removes a region document, if `check` holds. Succeeds even if the document does not exist.
+    /// Removes a region document, if its current version passes `check`. Succeeds even if the document does not exist.
     pub async fn delete_region_document(
         &self,
         name: &str,

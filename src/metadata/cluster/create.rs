@@ -35,17 +35,17 @@ pub struct Founder {
 pub struct NewCluster {
     /// The cluster id, the region, and the first account with its access key.
     pub init: InitCluster,
-    /// The first metadata nodes. The three with the lowest ids become the initial voters of all shards. The leader of
-    /// the root shard later spreads the shards over the other nodes.
+    /// The first metadata nodes. The three with the lowest ids become the first voting members of all shards. The
+    /// leader of the root shard later spreads the shards over the other nodes.
     pub founders: Vec<Founder>,
-    /// Number of data shards; see [`crate::limits::DATA_SHARDS`].
+    /// Number of shards besides the root shard; see [`crate::limits::DATA_SHARDS`].
     pub data_shards: u32,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum CreateClusterError {
     /// There is no founder, or a founder appears twice.
-    #[error("a new cluster needs at least one metadata node, and each only once")]
+    #[error("a new cluster needs at least one metadata node, and no node may be listed twice")]
     Founders,
     #[error("metadata node {node} did not join")]
     Join {
@@ -54,7 +54,7 @@ pub enum CreateClusterError {
         source: ServiceError,
     },
     /// The nodes joined, but the shards do not answer.
-    #[error("the first commands of the cluster failed")]
+    #[error("cannot write the initial metadata of the new cluster")]
     Commands(#[from] MetadataError),
 }
 
@@ -97,7 +97,8 @@ pub async fn create_cluster(
     for founder in &new.founders {
         register(client, &new, founder, deadline).await?;
     }
-    // Use the stored region number. An earlier attempt may have stored one that differs from the number in `new`.
+    // Every shard needs the region number, which is part of each version id. Use the number that the root shard has
+    // stored. An earlier attempt may have stored one that differs from the number in `new`.
     let region = client.cluster_row(deadline).await?.map_or(new.init.region, |cluster| cluster.region);
     for shard in &map.shards {
         client.submit(Route::Shard(shard.id), SetRegionNumber(region), deadline).await?;

@@ -22,7 +22,7 @@ pub enum MemberError {
     },
     #[error("there is no cluster yet")]
     NoCluster,
-    #[error("shard {} would keep one voter: add a node first", shard.0)]
+    #[error("shard {} would be left with too few voters: add a node first", shard.0)]
     LastVoters { shard: ShardId },
     /// The wait timed out, but the leader of the root shard continues the removal. Call again to keep waiting.
     #[error("shard {shard} still has a member on metadata node {node}: its replacement is not up to date yet")]
@@ -43,9 +43,9 @@ impl HasKind for MemberError {
     }
 }
 
-/// Adds a metadata node to the hosts of the shard map. From now on the node may hold members of shards; the leader of
-/// the root shard decides which. `client.directory()` must list the node under the id that it got from the command
-/// `RegisterNode`. This call may be repeated.
+/// Adds a metadata node to `ShardMap::hosts`, the list of nodes that are allowed to hold members of shards. The leader
+/// of the root shard then decides which shards the node gets. `client.directory()` must list the node under the id that
+/// the command `RegisterNode` assigned. This call may be repeated.
 pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     let cluster = cluster_row(client, deadline).await?;
     let failed = |source| MemberError::Join { node, source };
@@ -62,15 +62,15 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     .await
 }
 
-/// Takes a node out of every shard, and returns once no shard has a member there. The leader of the root shard first
-/// creates replacement members on other nodes, if any are available. This call may be repeated, and the node may be
+/// Takes a node out of every shard, and returns once no shard has a member there. If other nodes are available, the
+/// leader of the root shard first creates replacement members on them. This call may be repeated, and the node may be
 /// added again later.
 pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     remove_member_keeping(client, node, 2, deadline).await
 }
 
-/// Works like [`remove_member`], but needs `others_min` other working nodes instead of two. A shard shrinks to a single
-/// voter only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter) was called.
+/// Like [`remove_member`], but at least `others_min` other working nodes must remain, instead of two. A shard shrinks
+/// to a single voter only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter) was called.
 pub async fn remove_member_keeping(
     client: &MetadataClient,
     node: NodeId,
@@ -111,7 +111,8 @@ async fn cluster_row(client: &MetadataClient, deadline: Instant) -> Result<Clust
     client.cluster_row(deadline).await?.ok_or(MemberError::NoCluster)
 }
 
-/// Changes the metadata nodes on the shard map; tries again if somebody else changed the map meanwhile.
+/// Applies `change` to `ShardMap::hosts` and stores the new map. Tries again if somebody else changed the map
+/// meanwhile.
 async fn change_hosts(
     client: &MetadataClient,
     deadline: Instant,

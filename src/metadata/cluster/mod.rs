@@ -1,4 +1,4 @@
-//! Creates a cluster, and adds or removes its metadata members. Every step may be repeated.
+//! Creates a cluster, and adds or removes its metadata nodes. Every step may be repeated.
 
 mod create;
 mod members;

@@ -1,7 +1,7 @@
 //! Changes the two numbers that every shard stores: the format number and the region number.
 //!
-//! The region number is part of every version id. Linked clusters must have different numbers, or both could give the
-//! same id to different versions.
+//! The region number is part of every version id. Linked clusters must have different numbers, because otherwise they
+//! could give the same id to different versions.
 
 use cairn_catalog::command::{RaiseFormat, RequireRelease, SetRegionNumber};
 use cairn_catalog::query::GetFormat;
@@ -19,7 +19,8 @@ impl MetadataClient {
         self.query(Route::Shard(shard), GetFormat, deadline).await
     }
 
-    /// Rules out a rollback: from now on, processes that do not know the format of `release` are refused.
+    /// Makes a rollback to an older release impossible: from now on, processes that do not know the format of `release`
+    /// are refused.
     pub async fn require_release(&self, release: ReleaseInfo, deadline: Instant) -> Result<(), MetadataError> {
         self.submit(Route::ROOT, RequireRelease(release), deadline).await
     }

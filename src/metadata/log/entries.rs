@@ -10,8 +10,8 @@ use openraft::EntryPayload;
 
 use crate::raft::{Entry, LogId, Proposal};
 
-/// Memory overhead that is counted for each entry, in addition to the size of its command. It remains when the command
-/// is dropped from memory.
+/// Memory overhead that is counted for each entry, in addition to the size of its command. The overhead still counts
+/// after the command is dropped from memory.
 pub(crate) const ENTRY_BYTES: u64 = 192;
 
 /// Consecutive entries.
@@ -20,7 +20,8 @@ pub(super) struct Entries {
     list: VecDeque<Entry>,
     /// The location of each durable entry in the journal, by log index.
     places: BTreeMap<u64, RecordPlace>,
-    /// Index of the first entry whose command is in memory. For earlier entries, `list` has an empty command.
+    /// Index of the first entry whose command is in memory. Earlier entries are still in `list`, but their commands are
+    /// empty.
     in_memory_from: u64,
     bytes: u64,
 }
@@ -38,7 +39,7 @@ impl Entries {
         self.list.push_back(entry);
     }
 
-    /// Notes where an entry is stored. Changes nothing if another entry has taken its index meanwhile.
+    /// Notes where an entry is stored. Changes nothing if the entry was removed or replaced while it was being written.
     pub(super) fn stored(&mut self, id: LogId, place: RecordPlace) {
         if self.get(id.index()).is_some_and(|entry| entry.log_id == id) {
             self.places.insert(id.index(), place);

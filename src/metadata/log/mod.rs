@@ -1,15 +1,16 @@
 //! The Raft log of a node: one log on disk for all shards.
 //!
 //! # Invariants
-//! R7: a vote is durable before it is given. Appends complete in order, and each only after it is synced. So a leader
-//! counts only durable entries.
+//! A vote is durable before it is given (R7 in docs/architecture.md). Appends complete in order, and each only after it
+//! is synced. So a member counts towards the majority for an entry only when its copy of the entry is durable.
 //!
-//! R8: damage in the synced part of the log, or a missing entry, quarantines the node. An entry that was refused
-//! because the device was full does not count as missing: the refusal stops the shard, so no later entry is
-//! acknowledged.
+//! If the synced part of the log is damaged or lacks an entry, the node is quarantined: it no longer votes or answers
+//! (R8). A full device can refuse an entry. Such an entry does not count as missing: the refusal stops the shard, so no
+//! later entry is acknowledged.
 //!
-//! A file is deleted only when no shard needs its entries. Before that, a *checkpoint* record in a later file saves the
-//! other contents: each shard's vote and last purged entry, and the generation of each node.
+//! A file is deleted only when no shard needs its entries. A file also holds other facts: each shard's vote and last
+//! purged entry, and each node's *generation* (a counter of the node's starts). Before the file is deleted, a
+//! *checkpoint* record saves these facts in a later file.
 //!
 //! # Concurrency
 //! The journal has a single writer, which keeps the order of the calls. It writes the appends, votes, truncations and

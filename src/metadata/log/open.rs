@@ -1,4 +1,5 @@
-//! Opens a node's log: replays its records, and detects faults that make the log untrustworthy.
+//! Opens a node's Raft log: reads all its records in order (the *replay*), and detects faults that make the log
+//! untrustworthy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +30,8 @@ pub enum OpenLogError {
     Read(#[from] ReadJournalError),
 }
 
-/// A reason why a log cannot be trusted. A single fault is enough to quarantine the node.
+/// A reason why a log cannot be trusted. A single fault is enough to quarantine the node, which then neither votes nor
+/// answers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LogFault {
     #[error("the log is damaged: {0}")]
@@ -57,7 +59,8 @@ impl OpenedLog {
     }
 }
 
-/// Opens the log of a node. With [`OnFence::Lift`], a log that was fenced after a failed sync can be written again.
+/// Opens the log of a node. After a failed sync a log is *fenced*: it accepts no more writes. With [`OnFence::Lift`],
+/// such a log can be written again.
 pub(crate) async fn open_log(
     context: &Context,
     disk: Arc<dyn Disk>,
@@ -91,9 +94,10 @@ struct LogContents {
     files: Vec<FileId>,
     tails: BTreeMap<ShardId, Tail>,
     generations: BTreeMap<NodeId, GenerationRecord>,
-    /// For each shard, the entries that precede its first hole (a gap in the log indexes). They are needed again if the
-    /// missing entries turn out to be lost. If a later purge covers the hole, nothing is lost: the missing entries were
-    /// in files that were deleted on purpose.
+    /// For each shard, the entries that precede its first hole (a gap in the log indexes). A hole is harmless if a
+    /// later record says that the missing entries were purged (deleted because they were no longer needed). Otherwise
+    /// the missing entries are lost. `check_beginnings` then drops the entries after the hole and restores the entries
+    /// from this map.
     before_holes: BTreeMap<ShardId, Entries>,
     faults: Vec<LogFault>,
 }

@@ -1,5 +1,8 @@
 //! Records in the journal of a metadata node (docs/formats/raft.md). Each has a kind, a *head* with its fields, and
 //! possibly a payload.
+//!
+//! A *truncation* removes the newest entries of a shard's log, and a *purge* removes the oldest. A node's *generation*
+//! is a number that grows with each start of the node.
 
 use bytes::Bytes;
 use cairn_journal::{JournalRecord, RecordPayload};
@@ -20,7 +23,7 @@ pub(crate) const PURGE: u16 = 4;
 /// A checkpoint: the vote and last purged entry of every shard, and the generation of every known node. The head is a
 /// [`CheckpointHead`].
 pub(crate) const CHECKPOINT: u16 = 5;
-/// Records that the process of a peer, or of this node, has started. The head is a [`GenerationRecord`].
+/// A start of this node or of a peer. The head is a [`GenerationRecord`].
 pub(crate) const GENERATION: u16 = 6;
 /// Cancels all earlier entries and purges of a shard that the node no longer hosts. The head is a [`ForgetHead`].
 pub(crate) const FORGET: u16 = 7;

@@ -1,4 +1,8 @@
 //! Writes the log of a node, and keeps the state of each shard's log in memory.
+//!
+//! A *truncation* removes the newest entries of a shard, and a *purge* removes the oldest. A node's *generation* grows
+//! with each start of the node. A *checkpoint* is a record that repeats the current votes, purges and generations, so
+//! that older files can be deleted.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -40,9 +44,9 @@ pub(crate) struct ShardLog {
 #[derive(Default)]
 struct OnlyVoter {
     marked: AtomicBool,
-    /// Counts the votes, truncations and membership changes, each of which clears `marked`. A caller reads the count
-    /// before it checks that the member is the only voter. `mark_only_voter` does nothing if the count has changed
-    /// since, because the check may then be out of date.
+    /// Counts the votes, truncations and membership changes. Each of these events sets `marked` to `false`. A caller
+    /// reads the count before it checks that the member is the only voter. If the count has changed in the meantime,
+    /// the check might be out of date, and `mark_only_voter` does nothing.
     changes: Mutex<u64>,
 }
 
@@ -143,7 +147,7 @@ impl LogStore {
     /// Removes the entries up to `upto`. Normally the call returns before the purge is synced.
     ///
     /// After a snapshot from the leader, `upto` may lie beyond the end of the log. In that case the call waits for the
-    /// sync. Otherwise a crash could lose the purge and leave a gap before the next entries.
+    /// sync, because a crash could otherwise lose the purge and leave a gap before the next entries.
     pub(super) async fn purge(&self, shard: ShardId, log: &ShardLog, upto: LogId) -> io::Result<()> {
         let record = head_record(PURGE, &CutHead { shard, at: Some(LogIdRecord::of(upto)) });
         let pending = {
@@ -199,8 +203,8 @@ impl LogStore {
             return Ok(());
         }
         let checkpoint = self.write_checkpoint().await?;
-        // Compute the oldest needed file again. The file of an entry is known only once its append has completed, and
-        // all earlier appends have completed now that the checkpoint is durable.
+        // Compute the oldest needed file again. The file of an entry is known only after its append has completed. The
+        // checkpoint is durable now, so all earlier appends have completed.
         let keep = self.oldest_needed().unwrap_or(checkpoint).min(checkpoint);
         for file in self.journal.files().into_iter().filter(|file| *file < keep) {
             if self.journal.is_sealed(file) {
@@ -210,7 +214,8 @@ impl LogStore {
         Ok(())
     }
 
-    /// Writes the entries of `shard` again at the end of the log, if they keep the oldest file from being deleted.
+    /// If the oldest file holds entries of `shard`, copies all entries of that shard to the end of the log. The shard
+    /// then no longer keeps that file from being deleted.
     pub(crate) async fn free_oldest_file_of(&self, shard: ShardId) -> io::Result<()> {
         let log = self.shard(shard);
         let oldest = log.tail.lock().oldest_file();
@@ -333,9 +338,9 @@ impl LogStore {
 }
 
 impl ShardLog {
-    /// Returns whether this member is known to be the only voter and the leader, and to have applied an entry of its
-    /// term. In that case a read needs no heartbeats to confirm the leadership. Every vote, truncation or membership
-    /// change resets the result to `false` before its record is appended.
+    /// Returns whether a read can skip the heartbeats that confirm the leadership. Three facts must be known for that:
+    /// this member is the only voter, it is the leader, and it has applied an entry of its own term. Every vote,
+    /// truncation or membership change resets the result to `false` before its record is appended.
     pub(crate) fn is_only_voter(&self) -> bool {
         self.only_voter.marked.load(Ordering::Acquire)
     }
@@ -346,8 +351,8 @@ impl ShardLog {
         *self.only_voter.changes.lock()
     }
 
-    /// Marks the member as the only voter. Does nothing if the count has changed since `voter_changes` returned
-    /// `changes`.
+    /// Marks the member as the only voter. `changes` is an earlier result of `voter_changes`. Does nothing if that
+    /// count is out of date.
     pub(crate) fn mark_only_voter(&self, changes: u64) {
         let now = self.only_voter.changes.lock();
         if *now == changes {
@@ -360,8 +365,8 @@ impl ShardLog {
         self.tail.lock().last_membership().cloned()
     }
 
-    /// Notes that the entries up to `upto` should be purged. They are no longer sent to other members, so that Raft
-    /// stops using them and allows the purge. `None` withdraws the request.
+    /// Notes that the entries up to `upto` should be purged. From now on they are not sent to other members, because
+    /// Raft does not purge entries while it is sending them. `None` withdraws the request.
     pub(crate) fn want_cut(&self, upto: Option<LogId>) {
         self.tail.lock().want_cut(upto);
     }

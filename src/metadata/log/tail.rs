@@ -1,4 +1,5 @@
-//! The state of a shard's log in memory: its vote, and the entries that are not purged.
+//! The state of a shard's log in memory: its vote, and the entries that are not yet purged (deleted from the front of
+//! the log).
 
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
@@ -9,16 +10,17 @@ use openraft::EntryPayload;
 use super::entries::{Entries, Found};
 use crate::raft::{Entry, LogId, Membership, Vote};
 
-/// A shard's log in memory. Its entries are consecutive. After the replay at startup, the first entry directly follows
-/// the last purged one.
+/// A shard's log in memory. Its entries are consecutive. Once the log has been read from disk at startup (the
+/// *replay*), the first entry directly follows the last purged one.
 #[derive(Default)]
 pub(crate) struct Tail {
     vote: Option<Vote>,
     purged: Option<LogId>,
-    /// The last entry that should be purged as soon as possible, with all entries before it. Set when space is short.
+    /// The last entry that should be purged as soon as possible, with all entries before it. It is set when space is
+    /// short.
     cut_wanted: Option<LogId>,
     entries: Entries,
-    /// Files that hold entries, each with the highest index written there.
+    /// The files that hold entries of this shard, each with the highest log index that was written to it.
     files: BTreeMap<FileId, u64>,
 }
 

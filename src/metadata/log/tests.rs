@@ -16,7 +16,7 @@ use crate::raft::{Entry, LogId, Proposal, Vote};
 
 const SHARD: ShardId = ShardId(1);
 const OTHER: ShardId = ShardId(2);
-/// Size of a log file. Half of it is allocated at first.
+/// Size of a log file. A new file starts at half this size and grows.
 const FILE_BYTES: u64 = 2 * MIB;
 
 fn entry(term: u64, index: u64, bytes: u64) -> Entry {

@@ -1,12 +1,12 @@
 //! Tracks the copies of a shard's rows (snapshots) that the leader is sending, and the log entries that their receivers
 //! will need.
 //!
-//! A member that has received the rows also needs all entries since the copy began. Under load, these are more than the
-//! log usually keeps. So these entries are not purged until the member is up to date.
+//! A member that has received the rows also needs all entries that were added after the copy began. Under load, these
+//! are more than the log usually keeps. So the leader keeps them in its log until the member is up to date.
 //!
 //! A member that receives entries more slowly than writers add them would never catch up. So writers may add only
-//! `CATCH_UP_BURST_ENTRIES` entries at full speed. After that they may add one entry for every two that the member
-//! receives.
+//! `CATCH_UP_BURST_ENTRIES` entries at full speed. After that, writers may add one entry for every two entries that the
+//! member receives.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,8 @@ pub(crate) struct Copies(Mutex<BTreeMap<NodeId, Copy>>);
 struct Copy {
     /// The last log entry that had been applied to the copied rows. The member needs all entries after this one.
     rows: LogId,
-    /// Index of the log's last entry when the member had received all rows; `None` while the rows are being sent.
+    /// Index of the last entry in the leader's log, at the moment when the member received the last row; `None` while
+    /// the rows are being sent.
     last_after_rows: Option<u64>,
     /// Number of entries that the member has received after the rows.
     received: u64,
@@ -33,7 +34,7 @@ struct Copy {
 }
 
 impl Copies {
-    /// Notes that rows are being sent.
+    /// Notes that a copy to `member` begins. `rows` is the last log entry that was applied to the copied rows.
     pub(crate) fn begin(&self, member: NodeId, rows: LogId, now: Instant) {
         self.0.lock().insert(member, Copy { rows, last_after_rows: None, received: 0, last_heard: now });
     }
@@ -47,7 +48,7 @@ impl Copies {
         true
     }
 
-    /// Notes that the member has all rows. `last` is the last entry of the log.
+    /// Notes that the member has all rows. `last` is the last index of the leader's log.
     pub(crate) fn rows_sent(&self, member: NodeId, last: u64, now: Instant) {
         if let Some(copy) = self.0.lock().get_mut(&member) {
             copy.last_after_rows = Some(last);
@@ -55,7 +56,7 @@ impl Copies {
         }
     }
 
-    /// Notes that the member has all entries up to `matched`. `last` is the last entry of the log.
+    /// Notes that the member has all entries up to `matched`. `last` is the last index of the leader's log.
     pub(crate) fn entries_sent(&self, member: NodeId, matched: u64, last: u64, now: Instant) {
         let mut copies = self.0.lock();
         let Some(copy) = copies.get_mut(&member) else { return };
@@ -77,7 +78,7 @@ impl Copies {
         moving.filter_map(allowed).any(|allowed| last() > allowed)
     }
 
-    /// Returns whether the receiver of some copy has received something lately.
+    /// Returns whether any receiver has made progress within the last `MEMBER_SILENCE_MAX`.
     pub(crate) fn has_live_receiver(&self, now: Instant) -> bool {
         self.0.lock().values().any(|copy| now < copy.last_heard + MEMBER_SILENCE_MAX)
     }

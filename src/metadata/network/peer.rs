@@ -149,7 +149,7 @@ pub(super) fn rpc_error(error: &ServiceError) -> RPCError<RaftTypes> {
     }
 }
 
-/// Returns the time that the commands of `entries` take to send at `APPEND_BYTES_PER_SECOND_MIN`.
+/// Returns the time needed to send the commands of `entries` at `APPEND_BYTES_PER_SECOND_MIN`.
 fn sending_time(entries: &[Entry]) -> Duration {
     let command_bytes = |entry: &Entry| match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.0.len() as u64,
@@ -187,16 +187,16 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftTypes>, RPCError<RaftTypes>> {
         if !request.entries.is_empty() && self.parts.log.is_cut_at(request.prev_log_id.as_ref()) {
-            // The member needs entries that are waiting to be purged. Raft does not purge entries while it is sending
-            // them, so a member that always lags could block the purge forever. This error makes Raft stop sending
-            // them, and the member gets a snapshot instead.
+            // The member needs entries that are waiting to be purged (deleted from the log). Raft does not purge
+            // entries while it is sending them, so a member that always lags could block the purge forever. This error
+            // makes Raft stop sending them, and the member gets a snapshot instead.
             let behind = io::Error::other("the member is too far behind: it gets a snapshot instead of entries");
             return Err(RPCError::Network(NetworkError::new(&behind)));
         }
         let sent = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let call = self.append_call(&request);
-        // Raft suggests the same timeout for every call, whatever its size. A call with entries may take longer,
-        // because Raft enforces its timeout only for heartbeats.
+        // Raft suggests the same timeout for every call, whatever its size. Add the time needed to send the entries.
+        // This works because Raft itself enforces its timeout only for heartbeats.
         let limit = option.soft_ttl() + sending_time(&request.entries);
         let answer = self.call(limit, |peer, until| async move { peer.append(call, until).await }).await;
         if let Ok(answer) = &answer {

@@ -1,4 +1,4 @@
-//! Sends a snapshot in pieces.
+//! Sends a snapshot (a copy of all rows of a shard) to another member, in pieces.
 
 use std::future::Future;
 use std::io;
@@ -68,7 +68,9 @@ impl Peer {
             // up after this copy, and would need another one. The exception is a snapshot without a last entry, for
             // which no entries were kept in the first place.
             if !is_log_kept && meta.last_log_id.is_some() {
-                let error = io::Error::other("the log is no longer kept for this copy of the rows");
+                let error = io::Error::other(
+                    "cannot finish sending the snapshot: the log entries that follow it are no longer kept",
+                );
                 return Err(StreamingError::Network(NetworkError::new(&error)));
             }
             call.piece += 1;

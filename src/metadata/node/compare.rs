@@ -23,7 +23,8 @@ pub(super) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Asks every peer once and compares. Quarantines this node if most members agree on another digest.
+/// Asks every peer once and compares. If a majority of a shard's members agrees on a digest that differs from this
+/// node's, this node is quarantined: it no longer votes or answers.
 pub(crate) async fn compare_once(node: &Node) {
     let shards = node.all_shards();
     if shards.iter().all(|shard| shard.state.digests().is_empty()) {
@@ -34,7 +35,7 @@ pub(crate) async fn compare_once(node: &Node) {
         let theirs: Vec<BTreeMap<LogIndex, Digest128>> =
             statuses.iter().filter_map(|status| digests_of(status, &shard)).collect();
         if contradicts(&shard.state.digests(), &theirs, shard.membership().nodes().count()) {
-            node.quarantine_for("its rows differ from those of most members").await;
+            node.quarantine_for("this node's copy of a shard differs from the copies of most other members").await;
             return;
         }
     }

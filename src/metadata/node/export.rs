@@ -30,7 +30,7 @@ struct Export {
 
 impl Exports {
     /// Performs one step of an export, such as opening the view or reading the next piece. A step that fails or is
-    /// cancelled drops the view, so a backup never misses a piece unnoticed.
+    /// cancelled drops the view. The next read then fails too, so a backup cannot silently skip a piece.
     pub(super) async fn step(
         &self,
         shard: &Shard,
@@ -79,8 +79,8 @@ impl Exports {
     }
 }
 
-/// Returns whether the deletion of a bucket has begun since the view `earlier` was taken: the bucket's `ShareRow` is
-/// now sealed or gone. Only buckets that have content in `earlier` count.
+/// Returns whether a bucket has content in the view `earlier`, but is now deleted or being deleted. In that case the
+/// shard's record of the bucket (`ShareRow`) is gone, or is *sealed* (closed to writes).
 async fn has_sealed_bucket(shard: &Shard, earlier: Arc<dyn KvRead>) -> io::Result<bool> {
     let id = shard.id;
     kv::read(shard.state.parts.kv.as_ref(), move |present| {

@@ -1,11 +1,12 @@
-//! Limits the disk space that feeds take. A feed grows while one of its readers makes no progress, for example while
-//! the link to another region is down. When the feeds take too much space, the leader of a shard drops the oldest
-//! changes of its largest feed. A reader that had not read those changes is marked as having a *gap*, and a later
-//! comparison of the two buckets finds the missed versions.
+//! Limits the disk space that feeds take. A feed is the list of a bucket's changes, which replication reads. A feed
+//! grows while one of its readers makes no progress, for example while the link to another region is down. When the
+//! feeds take too much space, the leader of a shard drops the oldest changes of its largest feed. A reader that had not
+//! read those changes is marked as having a *gap*, and a later comparison of the two buckets finds the missed versions.
 //!
 //! # Limits
-//! Each leader computes the limit from its own disk size and its own setting, so these should be equal on all metadata
-//! nodes. The space is divided among the shards that have feed rows on this node. So one busy bucket can use all of it.
+//! Each leader computes the limit from its own disk size and its own setting, so all metadata nodes should have the
+//! same disk size and the same setting. A shard gets a part of the space only if it has feed rows on this node. So if
+//! only one bucket has a feed, that feed can use all the space.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -34,7 +35,7 @@ pub(super) async fn run(node: Arc<Node>) {
             return;
         }
         if let Err(error) = check(&node, &client).await {
-            tracing::warn!(%error, "the space of the feeds could not be checked; the next check tries again");
+            tracing::warn!(%error, "cannot check the size of the replication feeds; the next check tries again");
         }
     }
 }
@@ -62,7 +63,8 @@ async fn check(node: &Node, client: &MetadataClient) -> io::Result<()> {
             client.submit(Route::Shard(shard.id), cut, deadline).await.map_err(io::Error::other)?;
             tracing::warn!(
                 shard = %shard.id, bucket = %cut.bucket,
-                "a feed outgrew its space and was cut; a comparison will bring the destination up to date"
+                "a bucket's replication feed outgrew its space and was cut; a comparison of both \
+                 buckets will bring the destination up to date"
             );
         }
     }
@@ -124,7 +126,8 @@ fn bytes_per_shard(mut sizes: Vec<u64>, mut space: u64) -> Option<u64> {
 }
 
 /// Halves the largest feed until all feeds fit into `allowed` bytes. The newer half stays, so a reader that keeps up
-/// loses nothing. Assumes that all rows of a feed have the same size; the next check corrects the error.
+/// loses nothing. Assumes that all rows of a feed have the same size; if too little is cut as a result, the next check
+/// cuts again.
 fn plan_cuts(mut feeds: Vec<FeedSize>, allowed: u64) -> Vec<CutFeed> {
     let mut cuts = BTreeMap::new();
     while feeds.iter().map(|feed| feed.bytes).sum::<u64>() > allowed

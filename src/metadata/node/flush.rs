@@ -1,5 +1,8 @@
-//! Flushes the rows of a node, so that the log can be purged. Also detects a failed log, failed shards and low disk
-//! space, and limits the memory of the log entries that are kept for copies of the rows.
+//! Flushes the rows of a node to disk, so that old log entries can be purged (deleted). Also detects a failed log,
+//! failed shards and low disk space.
+//!
+//! While a leader sends a *copy* of a shard's rows (a snapshot) to another member, it keeps the log entries that this
+//! member will need afterwards. This module limits the memory that those entries take.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -45,7 +48,10 @@ impl Node {
     async fn stop_failed_shards(&self) {
         for shard in self.all_shards() {
             let Some(failure) = shard.failure() else { continue };
-            tracing::error!(shard = %shard.id, failure, "a shard has stopped on this node until the next start");
+            tracing::error!(
+                shard = %shard.id, failure,
+                "a shard has stopped on this node: fix the failure, then restart the node"
+            );
             self.failed.lock().insert(shard.id, failure);
             self.shards.write().remove(&shard.id);
             shard.stop().await;
@@ -57,7 +63,7 @@ impl Node {
             Ok(free) => match self.space.note(free) {
                 Some(true) => tracing::warn!(
                     free,
-                    "little space for the metadata log: only deletes are accepted until more is free"
+                    "the metadata disk is nearly full: only deletes are accepted until space is free"
                 ),
                 Some(false) => tracing::info!(free, "the metadata log has space again"),
                 None => {}
@@ -75,16 +81,16 @@ impl Node {
         self.all_shards().iter().map(|shard| shard.bytes_kept_for_copies()).sum()
     }
 
-    /// Gives up the copies of the shard that keeps the most entries, if the kept entries take more than
-    /// `COPY_BUDGETS_MAX` times their budget. They can grow that far because deletes are still accepted when the budget
-    /// is exceeded.
+    /// The log entries that are kept for copies have a memory budget. If they grow beyond `COPY_BUDGETS_MAX` times the
+    /// budget, cancels the copies of the shard that keeps the most entries. The entries can outgrow the budget: a shard
+    /// that is over budget refuses new data, but each delete still adds an entry.
     fn limit_copies(&self) {
         if self.bytes_kept_for_copies() > self.settings.log_bytes_before_flush.saturating_mul(COPY_BUDGETS_MAX)
             && let Some(shard) = self.all_shards().into_iter().max_by_key(|shard| shard.bytes_kept_for_copies())
         {
             tracing::warn!(
                 shard = %shard.id,
-                "the log outgrew its memory during a copy of the rows, so the copy starts again; \
+                "the log outgrew its memory while a shard was being copied, so the copy starts again; \
                  raise `metadata-log-memory` if this repeats"
             );
             shard.copies.give_up();
@@ -123,30 +129,35 @@ impl Node {
         }
     }
 
-    /// Writes the logs of stopped shards again at the end of the node's log. Their entries are never purged, so they
-    /// would otherwise keep old files from being deleted.
+    /// Copies the entries of stopped shards to the end of the node's log. These entries are never purged, so they would
+    /// otherwise keep old files from being deleted.
     async fn move_failed_logs(&self) {
         let failed: Vec<ShardId> = self.failed.lock().keys().copied().collect();
         for shard in failed {
             if let Err(error) = self.log.free_oldest_file_of(shard).await {
-                tracing::warn!(%shard, %error, "the log of a stopped shard could not be written again");
+                tracing::warn!(
+                    %shard, %error,
+                    "cannot move the log entries of a stopped shard, so an old log file cannot be deleted yet"
+                );
             }
         }
     }
 }
 
 impl Shard {
-    /// Returns the memory of the log entries that are kept for members which are receiving a copy of the rows. Their
-    /// commands do not count, because they can be dropped from memory.
+    /// Returns the size in memory of the log entries that are kept for copies of the rows. The commands in these
+    /// entries do not count, because commands can be dropped from memory.
     fn bytes_kept_for_copies(&self) -> u64 {
         let Some(rows) = self.copies.oldest(self.clock().now()) else { return 0 };
         let kept_after = self.log.purged().map_or(rows, |purged| purged.max(rows));
         self.log.last().map_or(0, |last| last.index().saturating_sub(kept_after.index())) * ENTRY_BYTES
     }
 
-    /// Purges the log entries whose changes to the rows are on disk, except those that the receiver of a copy still
-    /// needs. The newest `entries_kept` of the purgeable entries are kept too, unless the log is short of memory or
-    /// disk space (`is_pressed`). Then flushes the rows that were changed since the last flush.
+    /// Purges the log entries that were applied before the last flush. Then flushes the rows that have changed in the
+    /// meantime.
+    ///
+    /// Entries that the receiver of a copy still needs are not purged. Of the others, the newest `entries_kept` stay
+    /// too, unless the log is short of memory or disk space (`is_pressed`).
     async fn flush(&self, is_pressed: bool, space: &LogSpace, entries_kept: u64) {
         let flushed = self.state.flushed();
         // While space is short, new data is refused, and the entries for snapshot receivers are still kept. They are
@@ -166,7 +177,7 @@ impl Shard {
     }
 }
 
-/// The free bytes for the log at the last check, and the reserve: the number of bytes that should stay free.
+/// The log's free space at the last check, and its reserve. The reserve is the number of bytes that should stay free.
 pub(super) struct LogSpace {
     free: AtomicU64,
     reserve: u64,
@@ -185,13 +196,13 @@ impl LogSpace {
         Some(self.is_short()).filter(|is_short| *is_short != was_short)
     }
 
-    /// Returns whether free space is below the reserve. The log then accepts only commands that release space.
+    /// Returns whether free space is below the reserve. The log then refuses commands that add data.
     pub(super) fn is_short(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve
     }
 
-    /// Returns whether less than half of the reserve is left. The log then refuses all entries, before the disk is
-    /// really full: a failed append would stop its shard, and votes need some space too.
+    /// Returns whether less than half of the reserve is left. The log then refuses all entries. The disk must never
+    /// become really full: a failed append would stop a shard, and votes need some space too.
     pub(super) fn is_used_up(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve / 2
     }

@@ -1,4 +1,5 @@
-//! Sends a leader's heartbeats, and switches openraft's timer off while a member does not need it.
+//! Sends a leader's heartbeats. Also switches off the timer of openraft (the Raft library) while a member does not need
+//! that timer.
 //!
 //! That timer wakes each member ten times a second, to see whether a heartbeat or an election is due. With 27 members
 //! in one process (three for each of nine shards), that would be most of an idle server's work. So the timer runs only

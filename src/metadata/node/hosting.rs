@@ -1,10 +1,10 @@
-//! Starts and stops hosting members of shards while the node runs, as instructed by each shard's leader.
+//! Lets a running node start or stop hosting a member of a shard. The shard's leader tells the node when to do so.
 //!
 //! # Crash
 //! To start hosting a shard, the node first adds the shard to its identity file. To stop hosting it, the node deletes
-//! the shard's log and rows, and only then removes the shard from that file. So a retry after a crash finds the
-//! leftovers. Until the retry, the member may start without its log or its rows. This is harmless, because the member
-//! has already been removed from the shard's Raft group.
+//! the shard's log and rows, and only then removes the shard from that file. So after a crash the file still lists the
+//! shard, and a retry deletes the remaining data. Until that retry, a restart can start the member without its log or
+//! its rows. This is harmless, because the member has already been removed from the shard's Raft group.
 
 use std::io;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ impl Node {
             (Some(hosted), true) => self.note_since(identity, hosted.shard, hosted.since.max(call.at)).await.map(drop),
         };
         done.map_err(|error| {
-            tracing::error!(shard = %call.shard, %error, "a member of a shard could not be taken on or given up");
+            tracing::error!(shard = %call.shard, %error, "cannot add or remove this node's copy of a shard");
             ServiceError::Unknown
         })
     }
@@ -58,13 +58,14 @@ impl Node {
         let state = Arc::new(ShardState::open(self.state_parts(&identity, shard)).await?);
         let member = Shard::start(self, &identity, hosted, state).await?;
         self.shards.write().insert(shard, Arc::new(member));
-        tracing::info!(%shard, "the node holds a member of another shard");
+        tracing::info!(%shard, "this node has become a member of a shard");
         Ok(())
     }
 
     /// Stops the member, and deletes its log and rows. Only the vote stays.
     async fn give_up_shard(&self, identity: IdentityRecord, shard: ShardId, at: Option<LogIdRecord>) -> io::Result<()> {
-        // From now on, a restart does not initialise the shard as a new Raft group, even if its log is gone.
+        // Store `since` before deleting anything: a restart never initialises a shard with a `since` as a new Raft
+        // group, even if its log is gone.
         let mut identity = self.note_since(identity, shard, at).await?;
         let member = self.shards.write().remove(&shard);
         let state = match member {
@@ -80,10 +81,12 @@ impl Node {
         self.failed.lock().remove(&shard);
         identity.shards.retain(|hosted| hosted.shard != shard);
         self.set_identity(&identity).await?;
-        tracing::info!(%shard, "the node has given up its member of a shard");
+        tracing::info!(%shard, "this node has left a shard and deleted its copy");
         Ok(())
     }
 
+    /// Stores `since` for the shard in the identity file. `since` is the log position that the leader sent with its
+    /// call. `set_host` compares it with later calls, to recognise outdated ones.
     async fn note_since(
         &self,
         mut identity: IdentityRecord,

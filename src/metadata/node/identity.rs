@@ -17,7 +17,7 @@ use crate::raft::{LogId, LogIdRecord};
 const NAME: &str = "metadata.identity";
 const MAGIC: &[u8; 8] = b"CAIRNMID";
 const VERSION: u16 = 1;
-/// Magic, version, length and digest.
+/// Size of the file's header: magic bytes, format version, and the length and digest of the record.
 const HEAD_BYTES: usize = 8 + 2 + 4 + 16;
 
 /// Identity of a node.
@@ -25,7 +25,7 @@ const HEAD_BYTES: usize = 8 + 2 + 4 + 16;
 pub struct NodeIdentity {
     pub cluster: ClusterId,
     pub node: NodeId,
-    /// Generation of the running process.
+    /// A number that grows with each start of the node.
     pub generation: Generation,
 }
 
@@ -34,8 +34,8 @@ record! {
     #[derive(Copy, Eq)]
     pub struct HostedShard without unknown {
         1 => pub shard: ShardId,
-        /// The last entry that the leader had applied when it told this node to host the shard. Absent if the node
-        /// founded the shard.
+        /// The last entry that the leader had applied when it told this node to host the shard. Absent if the node was
+        /// one of the shard's first members.
         2 => pub since: Option<LogIdRecord>,
     }
 }
@@ -52,10 +52,11 @@ record! {
         5 => pub shards: Vec<HostedShard>,
         /// The first voters of the cluster, also called its founders. Empty if this node is not a founder.
         6 => pub founders: Vec<NodeId>,
-        /// Reason for the quarantine; empty if the node is not quarantined.
+        /// Reason why the node is quarantined (neither votes nor answers); empty if it is not.
         7 => pub quarantine: String,
-        /// Members that an operator gave up for good. If their directories turn up again, they must not be opened
-        /// together with this directory: two given-up members could elect a second leader.
+        /// Members that an operator *gave up*: declared lost, and excluded from the cluster for good. If their
+        /// directories turn up again, they must not be opened together with this directory: two given-up members could
+        /// elect a second leader.
         8 => pub given_up: Vec<NodeId>,
         /// After a restore from a backup: all metadata nodes with lower ids are given up.
         9 => pub given_up_below: NodeId,
@@ -63,14 +64,15 @@ record! {
 }
 
 impl HostedShard {
-    /// Returns whether a member whose last entry is `last` has finished its first copy of the shard.
+    /// Returns whether the member has finished copying the shard. That is the case when its last entry, `last`, has
+    /// reached `self.since`.
     pub(crate) fn is_copied(self, last: Option<LogId>) -> bool {
         last.map(LogIdRecord::of) >= self.since
     }
 }
 
 impl IdentityRecord {
-    /// Returns the first voters of a shard; empty if this node did not found it.
+    /// Returns the first voters of a shard; empty if this node is not one of the shard's founders.
     pub(crate) fn first_voters(&self, hosted: HostedShard) -> BTreeSet<NodeId> {
         let is_founded = hosted.since.is_none();
         self.founders.iter().copied().filter(|_| is_founded).collect()

@@ -1,4 +1,7 @@
-//! Makes a node a metadata node of a cluster, and records the starts of its peers.
+//! Lets a metadata node join a cluster, records the starts of its peers, and quarantines the node.
+//!
+//! Each start of a node has a higher *generation* number than the one before. A peer that announces an old generation
+//! is running on an old copy of its directory, and so might have forgotten votes and log entries.
 
 use std::sync::Arc;
 
@@ -24,8 +27,9 @@ impl Node {
             let answer = JoinClusterAnswer { generation: known.generation, ..JoinClusterAnswer::default() };
             return if is_same { Ok(answer) } else { Err(ServiceError::Foreign) };
         }
-        // A founder must be given both the shards and the list of founders; any other node must be given neither. A
-        // node with shards but without founders would wait forever for a leader.
+        // A founder (one of the first voters of the cluster) must be given both the shards and the list of founders;
+        // any other node must be given neither. A node with shards but without founders would wait forever for a
+        // leader.
         let is_founder = call.founders.contains(&call.node);
         if call.node.0 == 0 || is_founder == call.shards.is_empty() || is_founder == call.founders.is_empty() {
             return Err(ServiceError::Invalid);
@@ -50,8 +54,8 @@ impl Node {
     }
 
     /// Durably records that a peer has started with a new generation. Refuses the peer if this node already knows of a
-    /// later start, or of a different start with the same generation. Also refuses a peer that was given up for good.
-    /// Otherwise several given-up members that return together could elect a second leader.
+    /// later start, or of a different start with the same generation. Also refuses a peer that was *given up* (declared
+    /// lost for good), because several such members could return together and elect a second leader.
     pub(super) async fn record_hello(&self, call: HelloCall) -> Result<HelloAnswer, ServiceError> {
         let _changing = self.changing.lock().await;
         let identity = self.identity.lock().clone().ok_or(ServiceError::NotMember)?;
@@ -69,7 +73,7 @@ impl Node {
         if !is_repeat && call.generation <= known.generation {
             return Err(ServiceError::StaleGeneration);
         }
-        // A repeat is recorded again: the first record may have failed, or may not be durable yet.
+        // A repeated call is recorded again: the first write might have failed, or might not be durable yet.
         let start = GenerationRecord {
             node: call.node,
             generation: call.generation,
@@ -96,7 +100,10 @@ impl Node {
         if let Some(identity) = identity
             && let Err(error) = write_identity(&self.disk, &identity).await
         {
-            tracing::error!(%error, "the quarantine could not be recorded: a restart would end it");
+            tracing::error!(
+                %error,
+                "cannot record the quarantine on disk: a restart would end the quarantine, so replace this member"
+            );
         }
     }
 

@@ -20,8 +20,8 @@ use crate::service::{HostCall, MemberChange, ServiceError, VoterChange};
 type ChangeError = RaftError<RaftTypes, ClientWriteError<RaftTypes>>;
 
 impl Shard {
-    /// Changes the members. Fails with [`ServiceError::Busy`] while the change is not possible; the caller then looks
-    /// at the members again.
+    /// Changes the members. Fails with [`ServiceError::Busy`] if the change is not possible now. The caller should then
+    /// read the current members again before it retries.
     pub(super) async fn change_members(
         &self,
         node: &Node,
@@ -48,7 +48,7 @@ impl Shard {
         self.clock().until(deadline, work).await.unwrap_or(Err(ServiceError::Unknown))
     }
 
-    /// Adds a learner. Does not wait until it is up to date.
+    /// Adds a learner: a member that receives the log but does not vote. Does not wait until the learner is up to date.
     async fn add(&self, node: &Node, member: NodeId) -> Result<(), ServiceError> {
         // Give the node the id of the last applied entry. That entry is committed, so every later leader has it too.
         let at = self.state.progress().applied.map(LogIdRecord::of);
@@ -60,7 +60,8 @@ impl Shard {
         added.map(|_| ()).map_err(|error| change_error(&error))
     }
 
-    /// Removes a learner, or tells a node that it is no longer a member.
+    /// Removes a learner from the shard. If `member` was already removed, tells its node to delete its copy of the
+    /// shard.
     async fn remove(&self, node: &Node, member: NodeId) -> Result<(), ServiceError> {
         let membership = self.membership();
         if membership.voter_ids().any(|voter| voter == member) {
@@ -86,6 +87,8 @@ impl Shard {
         told
     }
 
+    /// Replaces the voters `change.from` by `change.to`. Fails with `Busy` if the current voters differ from
+    /// `change.from`, or if a new voter is not up to date yet.
     async fn set_voters(&self, node: &Node, change: VoterChange) -> Result<(), ServiceError> {
         let present = self.membership();
         let from: BTreeSet<NodeId> = change.from.into_iter().collect();
@@ -110,7 +113,7 @@ impl Shard {
     }
 
     /// Commits a membership change, then notifies the removed nodes. A node that misses the message is told again when
-    /// the root's leader notices that it still has a copy of the shard.
+    /// the leader of the root shard notices that the node still has a copy of the shard.
     async fn change(&self, node: &Node, change: ChangeMembers<NodeId, EmptyNode>) -> Result<(), ServiceError> {
         let before = self.membership();
         let changed = self.raft.change_membership(change, false).await.map_err(|error| change_error(&error))?;

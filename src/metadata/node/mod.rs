@@ -1,10 +1,15 @@
 //! A metadata node: members of some shards, with one log and one key-value engine for all of them.
 //!
 //! # Invariants
-//! A quarantined node neither votes nor answers, even after a restart (invariant R8 in docs/architecture.md). In each
-//! shard, a restarted node votes and acknowledges only after a majority of the shard has recorded its generation. A
-//! member that an operator gave up is refused by the remaining ones, and quarantines itself. A node with an empty
-//! directory waits to be invited; it never forms a cluster by itself.
+//! A quarantined node neither votes nor answers, even after a restart (invariant R8 in docs/architecture.md).
+//!
+//! Each start of a node has a higher *generation* number. A restarted node takes part in a shard only after a majority
+//! of that shard has recorded the new generation. So peers notice if a node runs on an old copy of its directory.
+//!
+//! An operator can *give up* a member, which declares it lost for good. If that member returns, the others refuse it,
+//! and it quarantines itself.
+//!
+//! A node with an empty directory waits to be invited; it never forms a cluster by itself.
 //!
 //! # Crash
 //! A node whose log cannot be written stops answering until it is restarted. If the entries of one shard cannot be
@@ -138,8 +143,8 @@ impl MetadataNode {
         Arc::clone(&self.0) as Arc<dyn MetadataService>
     }
 
-    /// Returns the board with the reports of the storage nodes and the plan of the healer. It is empty while another
-    /// node leads the root shard.
+    /// Returns the state that this node shares with the healer: the reports of the storage nodes, and the work that the
+    /// healer has planned. It is empty while another node leads the root shard.
     pub fn health_board(&self) -> Arc<HealthBoard> {
         Arc::clone(&self.0.health)
     }
@@ -148,8 +153,8 @@ impl MetadataNode {
         self.0.present_status()
     }
 
-    /// Notes whether this process has a directory in which it can start another node, as `cairn server` does. The
-    /// healer's summary then counts that directory as a free node.
+    /// Notes whether this process has an unused directory in which it can start another metadata node. A `cairn server`
+    /// can have such a directory. The healer's summary counts it as a free node.
     pub fn set_has_free_directory(&self, has_one: bool) {
         self.0.has_free_directory.store(has_one, Ordering::Relaxed);
     }
@@ -160,7 +165,7 @@ impl MetadataNode {
     }
 
     /// Notes the format number that the process has durably written to the node's directory. The node shows the number
-    /// in its status, where an upgrade waits for it.
+    /// in its status, so that an upgrade can wait until the number is written.
     pub fn set_directory_format(&self, format: FormatNumber) {
         *self.0.directory_format.lock() = format;
     }
@@ -171,7 +176,7 @@ impl MetadataNode {
         let changing = self.0.changing.lock().await;
         if self.quarantine().is_none() && self.identity().is_some_and(|own| members.contains(&own.node)) {
             let reason = "a peer knows that this node was given up: the directory is an old copy";
-            // Set under the lock, so that no shard starts afterwards.
+            // Set the quarantine while the lock is held, so that no shard starts afterwards.
             *self.0.quarantine.lock() = Some(reason.to_owned());
             drop(changing);
             self.0.quarantine_for(reason).await;
@@ -207,8 +212,8 @@ impl MetadataNode {
 
     /// Stops the node: its shards, then its log, then its tasks.
     pub async fn stop(&self) {
-        // Remove the node from the directory first. On a slow disk, the node may be opened again before this stop ends,
-        // and a later removal would then remove the new node.
+        // Remove the node from `directory` (the list of the nodes' services) first. On a slow disk, the node may be
+        // opened again before this stop ends, and a later removal would then remove the new node.
         if let Some(identity) = self.identity() {
             self.0.directory.remove(identity.node);
         }

@@ -1,4 +1,5 @@
-//! Opens a metadata directory, and decides whether its node may take part or is quarantined.
+//! Opens a metadata directory, and decides whether it can be trusted. If not, its node is *quarantined*: it neither
+//! votes nor answers.
 
 use std::io;
 use std::sync::atomic::AtomicBool;
@@ -70,8 +71,9 @@ pub(super) async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Arc
 #[derive(Clone, Debug)]
 pub struct StoppedMember {
     pub identity: IdentityRecord,
-    /// Shards that the member has finished copying. This cannot be read from a damaged log. So for a quarantined
-    /// member, the list has all its shards, and the recovery later checks whether each one is complete.
+    /// Shards that the member has finished copying from their leaders. The list is computed from the log. The log
+    /// of a quarantined member might be damaged, so for such a member the list has all its shards. The recovery later
+    /// checks whether each shard is complete.
     pub copied: Vec<ShardId>,
     /// Reason why the node would be quarantined if it ran; `None` if it would not be.
     pub quarantine: Option<String>,
@@ -100,10 +102,12 @@ fn quarantine_of(identity: &IdentityRecord, opened: &OpenedLog) -> Option<String
     if let Some(fault) = opened.faults.first() {
         return Some(fault.to_string());
     }
-    // Each start is written to the log first, then to the identity file. So a log that lacks the last start is not the
-    // one that belongs to this identity.
+    // Each start raises the generation number of the node. The number is written to the log first, then to the identity
+    // file. So a log with a lower generation than the identity file is an old copy, or has lost records.
     let known = opened.store.generation(identity.node).map(|start| start.generation).unwrap_or_default();
-    (known < identity.generation).then(|| "the log is older than the identity, or lost".to_owned())
+    (known < identity.generation).then(|| {
+        "the metadata log is older than the identity file: the log is an old copy, or has lost records".to_owned()
+    })
 }
 
 #[allow(clippy::too_many_arguments, reason = "the one place that puts the node together")]

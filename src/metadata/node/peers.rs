@@ -42,9 +42,9 @@ struct Caller {
 }
 
 impl Node {
-    /// Returns the shard that a peer calls. Refuses the call if the caller has an old generation, or if an operator has
-    /// given the caller up for good. Also refuses calls meant for another node: the caller would count our answer as
-    /// the answer of that node.
+    /// Checks a peer's call, and returns this node's member of `shard`. Refuses the call if it comes from an earlier
+    /// start (generation) of the peer, or if an operator has declared the peer lost for good. Also refuses calls meant
+    /// for another node: the caller would count our answer as the answer of that node.
     fn called(&self, shard: ShardId, caller: Caller, recipient: NodeId) -> Result<Arc<Shard>, ServiceError> {
         let shard = self.running(shard)?;
         if recipient != shard.node() {
@@ -81,8 +81,9 @@ impl Node {
         Ok(answer)
     }
 
-    /// Refuses a candidate whose log lacks entries that were already committed when this node joined the shard. A
-    /// member whose log is still empty would otherwise vote for a node that missed the membership change.
+    /// Refuses a candidate whose log lacks entries that were already committed when this node joined the shard. Raft's
+    /// own check compares the candidate's log with this member's log, which is still empty in a new member. So without
+    /// this function, a new member could vote for a node that missed the membership change.
     fn refuse_old_candidate(&self, call: &VoteCall) -> Result<(), ServiceError> {
         let identity = self.identity.lock();
         let since = identity.as_ref().and_then(|identity| identity.hosted(call.shard)).and_then(|hosted| hosted.since);
@@ -110,7 +111,8 @@ impl Node {
         response.map_err(|_| ServiceError::Busy)
     }
 
-    /// Receives a piece of a snapshot. After the last piece, the snapshot replaces the shard's rows.
+    /// Receives a piece of a snapshot (a copy of the leader's rows). After the last piece, the snapshot replaces the
+    /// shard's rows.
     pub(super) async fn take_snapshot(&self, mut call: SnapshotCall) -> Result<SnapshotAnswer, ServiceError> {
         let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
         if call.cluster != shard.state.parts.cluster {
@@ -139,7 +141,8 @@ impl Node {
         install(&shard, &call, incoming).await
     }
 
-    /// Removes this piece's transfer from `receiving` and returns it. The first piece starts a new transfer.
+    /// Takes the transfer that this piece belongs to out of `receiving`, and returns the transfer. The first piece
+    /// starts a new transfer.
     async fn incoming(
         &self,
         receiving: &mut BTreeMap<ShardId, Incoming>,
@@ -209,6 +212,6 @@ fn vote_answer(response: &VoteResponse<RaftTypes>) -> VoteAnswer {
 }
 
 fn refused_rows(error: &std::io::Error) -> ServiceError {
-    tracing::warn!(%error, "the engine refused rows of a snapshot");
+    tracing::warn!(%error, "cannot write the rows of a received snapshot to the metadata database");
     ServiceError::Unknown
 }

@@ -2,13 +2,14 @@
 //! survivor's directory, and only on an operator's request.
 //!
 //! # Invariants
-//! Everything in the survivor's log is kept. Commands that only the other members have are lost; the report names the
-//! last entry that is kept. Ids that lost entries may have allocated are never allocated again, and version numbers
-//! never decrease.
+//! Everything in the survivor's log is kept. If the survivor lacks a command, that command is lost; the report names
+//! the last entry that is kept. The lost commands might have allocated ids. Such ids are never allocated again, and
+//! version numbers never decrease.
 //!
 //! # Crash
-//! All entries of the log are durably applied to the rows before the old log files are deleted. Clearing the quarantine
-//! in the identity file is the last step. So recovery may be repeated after a crash at any step.
+//! All entries of the log are durably applied to the rows before the old log files are deleted. The last step rewrites
+//! the identity file, which ends a quarantine (the state in which a node neither votes nor answers). So recovery may be
+//! repeated after a crash at any step.
 
 use std::io;
 use std::sync::Arc;
@@ -160,9 +161,9 @@ impl Survivor {
         Ok(Self { log, state, membership, report: RecoveredShard { shard, last, lost_members } })
     }
 
-    /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes:
-    /// sessions, garbage and versions are numbered by log index, and the lost members may have used some of those
-    /// indexes. In the root shard, the counters for ids and versions are advanced as well.
+    /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes, because
+    /// the lost members might have used some of them. An index must not be used twice, because the ids of sessions,
+    /// garbage rows and versions contain it. In the root shard, the counters for ids and versions are advanced as well.
     pub(super) async fn continue_alone(
         &self,
         store: &LogStore,

@@ -1,13 +1,13 @@
-//! Recovers a cluster with more than three metadata nodes, in which no survivor has all shards. Works offline, on the
-//! directories of all survivors at once.
+//! Recovers a cluster in which no surviving node has all shards. That can happen with more than three metadata nodes.
+//! Works offline, on the directories of all survivors at once.
 //!
 //! # Invariants
 //! A shard that still has a majority stays as it is. In each other shard, the survivor with the newest log continues
 //! alone. All survivors refuse the lost nodes from then on.
 //!
 //! # Crash
-//! The lost nodes are given up first, and log entries are purged only after their changes to the rows are durable. So
-//! the recovery may be repeated after a crash at any step.
+//! The first step records in each directory that the lost nodes are *given up* (excluded for good). A log entry is
+//! deleted only after the rows that it changed are durable. So the recovery may be repeated after a crash at any step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,8 +41,8 @@ pub struct RecoveredShards {
     pub given_up: BTreeSet<NodeId>,
 }
 
-/// Gives every shard a majority among `survivors`. They must be distinct nodes of one cluster, and none of them may be
-/// quarantined.
+/// Changes the shards so that `survivors` form a majority in each of them. The survivors must be distinct nodes of one
+/// cluster, and none of them may be quarantined.
 pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> Result<RecoveredShards, RecoverError> {
     let context = Context { tasks: context.tasks.child(), ..context.clone() };
     let mut nodes = Vec::new();
@@ -60,7 +60,8 @@ pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> R
         for alone in recovered.alone.get(&node.id).into_iter().flatten() {
             node.shards[&alone.shard].continue_alone(&node.log, node.id, context.clock.wall()).await?;
         }
-        // These two steps also finish an earlier recovery that crashed between them.
+        // Make the rows durable, then the new start of the log. Do this even if nothing changed above: an earlier
+        // recovery might have crashed between these two steps.
         node.files.kv.flush().await.map_err(RecoverError::Rows)?;
         node.log.write_checkpoint().await.map_err(RecoverError::Write)?;
         node.log.close().await;

@@ -1,9 +1,10 @@
 //! Advances the root shard's counters (ids, epochs and configuration versions) when one surviving member continues
-//! alone, and gives each recovered shard a new recovery mark.
+//! alone after the other members were lost. Also gives each recovered shard a new *recovery mark*: when this number
+//! changes, replication knows that the shard might have lost commands.
 //!
 //! The lost members may have allocated numbers that the survivor never saw, and these must not be reused. Shards and
-//! gateways remember the highest version they have seen of each bucket configuration and map, and they refuse or ignore
-//! older versions. Node and disk ids are stored on the disks themselves.
+//! gateways remember the newest version of each bucket configuration and map. They refuse or ignore older versions.
+//! Nodes and disks also remember their ids, because each id is stored on the disk itself.
 
 use std::io;
 
@@ -38,8 +39,8 @@ pub(super) async fn raised_numbers(kv: &dyn Kv, shard: ShardId, now: UnixMillis)
     .await?
 }
 
-/// Returns the write that raises a shard's recovery mark to at least the present time. Using the time makes the new
-/// mark differ from any mark that only the lost members knew, and from the mark of an earlier restore of the same
+/// Returns the write that raises a shard's recovery mark to at least the present time. A simple counter would not
+/// be enough. It could repeat a mark that only the lost members knew, or the mark of an earlier restore of the same
 /// backup.
 pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMillis) -> io::Result<KvWrite> {
     let row = view.get(&shard_key(shard))?.map(ShardRow::from_value).transpose().map_err(io::Error::other)?;
@@ -48,8 +49,8 @@ pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMill
     Ok(KvWrite::Put(shard_key(shard), row.to_value()))
 }
 
-/// Returns the write that empties the roster of replicators. The recovered roster may have a lower epoch than
-/// destinations have already seen, and they would then refuse every replicated version. With an empty roster, the next
+/// Returns the write that empties the list of running replicators. Destinations might already have seen a higher epoch
+/// than that of the recovered list. They would then refuse every replicated version. With an empty list, the next
 /// report of a replicator starts a new epoch, which is taken from the clock.
 pub(super) fn forget_replicators() -> KvWrite {
     KvWrite::Delete(replicators_key())
@@ -75,7 +76,7 @@ fn raise_configurations(view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Res
     Ok(())
 }
 
-/// Raises the epoch of a map, which is stored both in its row and in the map itself.
+/// Raises the epoch of a map. The epoch is stored twice: in the map's row and in the map itself.
 fn raise_map<M: Record>(
     view: &dyn KvRead,
     kind: MapKind,

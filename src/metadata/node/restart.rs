@@ -1,7 +1,7 @@
 //! Lets a node restart without a pause for clients. Before the node stops, it lets other voters take over the shards
 //! that it leads. After the restart, it reports when it has caught up.
 //!
-//! The module `step_down` uses the same hand-over while the node keeps running.
+//! The module `step_down` hands leadership over in the same way, but for a node that keeps running.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::service::{NodeStatus, ShardStatus};
 
 impl MetadataNode {
     /// Passes the leadership of each shard to another voter, so that no shard has to wait for an election timeout when
-    /// this node stops. The node keeps a shard if no other voter runs. Call [`MetadataNode::stop`] next.
+    /// this node stops. If no other voter is running, this node stays the leader. Call [`MetadataNode::stop`] next.
     pub async fn hand_over(&self) {
         self.0.is_leaving.send_replace(true);
         let client = MetadataClient::new(self.0.context.clone(), self.0.directory.clone());
@@ -40,9 +40,9 @@ impl MetadataNode {
 }
 
 impl Node {
-    /// Runs background work of a leader until this node begins to hand its leaderships over for a stop. The work is
-    /// then dropped, as in a crash, and the next leader begins it again. If the work went on, its calls would only fail
-    /// and delay the stop.
+    /// Runs a leader's background work until this node prepares to stop (`MetadataNode::hand_over`). The work is then
+    /// dropped, as in a crash, and the next leader begins it again. If the work went on, its calls would only fail and
+    /// delay the stop.
     pub(super) async fn run_until_leaving(self: Arc<Self>, work: impl Future<Output = ()>) {
         let leaving = async {
             // The wait cannot fail: `self` holds the sender.
@@ -67,8 +67,9 @@ pub(super) struct Successor<'a> {
 }
 
 impl Shard {
-    /// Asks the best of `successors` to lead, and waits for its election, which may need the vote of this member. The
-    /// best one has caught up, has the most space, and has the longest log, in this order of importance.
+    /// Asks the best of `successors` to lead, and waits until it is elected. The election might need the vote of this
+    /// member.
+    /// Successors are ranked first by whether they have caught up, then by free space, then by the length of their log.
     pub(super) async fn hand_over(&self, successors: Vec<Successor<'_>>) {
         let rank = |next: &Successor<'_>| (!next.member.is_behind, next.host.space(), next.member.last);
         let Some(successor) = successors.into_iter().max_by_key(rank).map(|next| next.host.node) else { return };
@@ -84,7 +85,8 @@ impl Shard {
         }
     }
 
-    /// Returns the other voters that run and store entries. Nodes that are stopping do not count as started.
+    /// Returns the other voters that are running and have space for entries. A node that is stopping is left out,
+    /// because its status has `is_started` set to `false`.
     pub(super) fn successors<'a>(&self, peers: &'a [NodeStatus]) -> Vec<Successor<'a>> {
         let others: Vec<NodeId> = self.membership().voter_ids().filter(|voter| *voter != self.node()).collect();
         let running = peers.iter().filter(|peer| peer.is_started && !peer.is_full && others.contains(&peer.node));

@@ -1,10 +1,10 @@
-//! Fills an empty metadata directory from a backup. As after a recovery, its node is then the only member of all
-//! shards, and new members copy the rows from it.
+//! Fills an empty metadata directory from a backup. Its node is then the only member of all shards, and new members
+//! copy the rows from it.
 //!
 //! # Invariants
 //! No id, epoch or version is given out twice, even if one backup is restored twice. A restore makes all these counters
 //! skip ahead. If they skipped by a fixed amount, both restores would continue with the same numbers. So the amount
-//! grows with the time since the backup (docs/decisions/1051-numbers-after-a-restore.md).
+//! grows with the age of the backup (docs/decisions/1051-numbers-after-a-restore.md).
 //!
 //! # Crash
 //! The identity file is written last. After a crash before that step, the directory is unusable, and the caller must
@@ -39,13 +39,13 @@ pub enum RestoreError {
     CutOff(ShardId),
     #[error("the backup was taken at {taken}, but the clock of this machine says {now}: set the clock")]
     Clock { taken: UnixMillis, now: UnixMillis },
-    #[error("the log of the metadata directory could not be made")]
+    #[error("cannot create the log in the metadata directory")]
     Log(#[from] OpenLogError),
-    #[error("the metadata directory could not be filled")]
+    #[error("cannot write the restored metadata to the metadata directory")]
     Files(#[from] io::Error),
 }
 
-/// How the restored node is registered in the cluster.
+/// The data under which the restored node is registered in the root shard.
 #[derive(Clone)]
 pub struct RestoredMember {
     pub profile: NodeProfile,
@@ -96,6 +96,8 @@ impl Restore {
         let highest = states.iter().filter_map(ShardState::applied).map(|id| id.index()).max().unwrap_or_default();
         let now = context.clock.wall();
         let number = first_number(&self.header, highest, now)?;
+        // The new node id is about the current time in milliseconds, so it is above every id that was given out after
+        // the backup.
         let node = NodeId(number / RESTORE_NUMBERS_PER_MILLI).max(cluster.next_node);
         let start = NewStart { number, node, member, backup_taken: self.header.taken, now };
 
@@ -115,7 +117,8 @@ impl Restore {
 }
 
 /// Returns a number above every log index, epoch and version that the cluster can have reached by `now`. `highest` is
-/// the highest log index in the backup. It affects the result only if the clock was ahead during an earlier restore.
+/// the highest log index in the backup. `highest` affects the result only if the clock was ahead during an earlier
+/// restore.
 fn first_number(header: &BackupHeader, highest: u64, now: UnixMillis) -> Result<u64, RestoreError> {
     let taken = header.taken;
     if now <= taken || now.0 >= i64::MAX as u64 / RESTORE_NUMBERS_PER_MILLI {

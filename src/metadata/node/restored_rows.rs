@@ -1,7 +1,7 @@
 //! Changes the rows of a backup so that the cluster can continue from them.
 //!
-//! Gateways and disks remember sessions, configurations and epochs from after the backup. All of those must count as
-//! outdated from now on.
+//! Gateways and disks might remember sessions, configurations and epochs that are newer than the backup. All of those
+//! must count as outdated from now on.
 
 use std::io;
 
@@ -91,7 +91,8 @@ impl NewStart {
         Ok(())
     }
 
-    /// Postpones the scheduled deletions of KMS keys. An administrator may have cancelled one after the backup.
+    /// Postpones the scheduled deletions of KMS keys. An administrator might have cancelled a deletion after the backup
+    /// was taken, and needs time to cancel it again.
     fn postpone_key_deletions(&self, view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {
         let earliest = UnixMillis(self.now.0 + RESTORED_KEYS_KEPT.as_millis() as u64);
         let prefix = identity_document_key(&cluster_row(view)?.root_account, KMS_KEY_KIND, "");
@@ -105,11 +106,14 @@ impl NewStart {
         Ok(())
     }
 
-    /// Makes the shard's record of each bucket (`ShareRow`) agree with the root shard, which the backup copied a moment
-    /// later. A missing `ShareRow` is left missing: the first request to its bucket creates it.
+    /// Makes the shard's record of each bucket (`ShareRow`) agree with the root shard. They can differ, because the
+    /// backup copied the root shard a moment later than the other shards. A missing `ShareRow` is left missing: the
+    /// first request to its bucket creates it.
     fn renew_shares(&self, view: &dyn KvRead, shard: ShardId, writes: &mut Vec<KvWrite>) -> io::Result<()> {
         for (key, share) in rows::<ShareRow>(view, Table::Share, shard)? {
-            let id = key.last_chunk().ok_or_else(|| io::Error::other("the key of a share is too short"))?;
+            let id = key
+                .last_chunk()
+                .ok_or_else(|| io::Error::other("the backup has a row of bucket counters whose key is too short"))?;
             let bucket = row::<BucketRow>(view, &bucket_key(BucketId(u64::from_be_bytes(*id))))?;
             let state = match bucket.map(|bucket| bucket.state) {
                 Some(BucketState::Active) => ShareState::Open,
@@ -132,7 +136,7 @@ fn map<M: Record>(view: &dyn KvRead, kind: MapKind) -> io::Result<M> {
 }
 
 pub(super) fn cluster_row(view: &dyn KvRead) -> io::Result<ClusterRow> {
-    row(view, &cluster_key())?.ok_or_else(|| io::Error::other("the backup lacks the row of the cluster"))
+    row(view, &cluster_key())?.ok_or_else(|| io::Error::other("the backup lacks the row that identifies the cluster"))
 }
 
 pub(super) fn row<R: Row>(view: &dyn KvRead, key: &[u8]) -> io::Result<Option<R>> {

@@ -1,4 +1,5 @@
-//! Implements the metadata service. Callers in this process use it directly, others through the handler.
+//! Implements the metadata service. Callers in this process use it directly, and other processes call it through
+//! `MetadataHandler`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -11,11 +11,11 @@ use crate::limits::{FLUSH_INTERVAL, HEARTBEAT, LEASE, LOG_BYTES_BEFORE_FLUSH, PR
 pub struct NodeSettings {
     /// Size of each file of the log.
     pub log_file_bytes: u64,
-    /// The node flushes its rows early when the log entries in memory exceed this many bytes.
+    /// The node flushes its rows to disk early when the log entries in memory exceed this many bytes.
     pub log_bytes_before_flush: u64,
     /// Time between two flushes of a node that writes little.
     pub flush_interval: Duration,
-    /// Number of entries that the log keeps although their changes to the rows are already flushed.
+    /// Number of entries that stay in the log although the rows that they changed are already on disk.
     pub entries_kept: u64,
     /// Maximum total size of the commands that are accepted but not answered yet.
     pub proposed_bytes_max: u64,

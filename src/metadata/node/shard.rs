@@ -3,7 +3,7 @@
 //! # Invariants
 //! Reads are linearizable. Before it answers, the leader confirms its leadership with a round of heartbeats. Concurrent
 //! reads share a round. Only one round runs at a time, and a read joins only a round that begins after the read
-//! arrived. The only voter of a shard needs no rounds once it has applied an entry of its own term.
+//! arrived. If a shard has only one voter, that voter needs no rounds once it has applied an entry of its own term.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -61,8 +61,8 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
-    /// Starts the member. In a new shard that has no members yet, the founder with the lowest id also sets the first
-    /// voters.
+    /// Starts the member. The Raft log of a new shard names no voters yet. So if this node has the lowest id among the
+    /// first voters, this function writes the list of voters to the log.
     pub(super) async fn start(
         node: &Node,
         identity: &IdentityRecord,
@@ -127,9 +127,11 @@ impl Shard {
         }
     }
 
-    /// Proposes a command and waits for its reply. A command that adds data fails with `Busy` in three cases: the logs
-    /// have little space, too many entries are kept in memory for a copy of the rows, or a member that has received
-    /// such a copy cannot catch up with the writers.
+    /// Proposes a command and waits for its reply.
+    ///
+    /// A command that adds data fails with `Busy` while the logs have little space. Sending a snapshot (a copy of the
+    /// rows) to another member can cause `Busy` too: either the log entries that are kept for that member take too much
+    /// memory, or the member cannot catch up with the writers.
     pub(super) async fn submit(
         &self,
         node: &Node,
@@ -157,8 +159,8 @@ impl Shard {
         }
     }
 
-    /// Returns a refusal if members that run an older release could not apply the command. Such a command must stay out
-    /// of the log, because these members would stop when they reach it.
+    /// Returns a refusal if a member with an older release would be unable to apply the command. Such a command must
+    /// stay out of the log, because that member would stop when it reaches the command.
     async fn refusal_by_format(&self, body: &CommandBody, deadline: Instant) -> Result<Option<Refusal>, ServiceError> {
         if let CommandBody::RaiseFormat(format) | CommandBody::RequireRelease(ReleaseInfo { format, .. }) = body
             && *format > self.state.parts.release.format()
@@ -169,7 +171,7 @@ impl Shard {
         if needed == FIRST_FORMAT || needed <= self.applied_format().await? {
             return Ok(None);
         }
-        // A new leader may still have to apply the command that raised the format.
+        // A new leader might not yet have applied the command that raised the format.
         self.linearize(deadline).await?;
         Ok((needed > self.applied_format().await?).then_some(Refusal::FormatNotReached(needed)))
     }
@@ -269,7 +271,7 @@ impl Shard {
         Err(ServiceError::NotLeader { hint })
     }
 
-    /// Returns the current time, or that of the last command if the clock has gone back.
+    /// Returns the current time. If the clock has gone back, returns the time of the last command instead.
     fn next_time(&self) -> UnixMillis {
         let now = self.clock.wall().0;
         let last = self.proposed.fetch_max(now, Ordering::Relaxed);
@@ -329,6 +331,9 @@ fn adds_data(body: &CommandBody) -> bool {
             | CommandBody::RenameObject(_)
             | CommandBody::CreateUpload(_)
             | CommandBody::PublishPart(_)
+            | CommandBody::Arrive(_)
+            | CommandBody::BeginArrivingUpload(_)
+            | CommandBody::ArrivePart(_)
             | CommandBody::CreateBucket(_)
             | CommandBody::SetBucketDocument(_)
     )

@@ -1,5 +1,9 @@
-//! Starts a node. Before it votes or acknowledges anything in a shard, a majority of the shard must know the node's new
-//! generation.
+//! Starts a node. Each start has a higher *generation* number than the one before. The node votes and acknowledges
+//! entries in a shard only after a majority of that shard has recorded the new generation.
+//!
+//! This rule detects a node that runs on an old copy of its directory. Such a node might have forgotten votes and
+//! entries. A peer refuses the node if the peer has seen a later start of it. The node is then *quarantined*: it
+//! neither votes nor answers.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -91,7 +95,7 @@ struct WaitingShard {
 }
 
 /// Starts each shard in which a majority knows the node's new generation, and removes it from `waiting`. Also removes
-/// shards that the node has stopped hosting in the meantime, even if it now hosts them again.
+/// shards that the node no longer hosts, and shards whose member is already running.
 async fn start_known(node: &Node, announcement: &Announcement, waiting: &mut Vec<WaitingShard>) -> io::Result<()> {
     let _changing = node.changing.lock().await;
     let identity = node.identity.lock().clone().expect("only a node with an identity starts");
@@ -111,8 +115,9 @@ async fn start_known(node: &Node, announcement: &Announcement, waiting: &mut Vec
     Ok(())
 }
 
-/// Updates the voters of each waiting shard from a peer that has applied more of the shard's log than this node. The
-/// voters that this node has stored may all have been replaced while it was down.
+/// Asks the peers for the voters of each waiting shard. An answer counts only if the peer has applied entries that this
+/// node lacks. This node's own list of voters might be outdated: perhaps all the other voters were replaced while the
+/// node was down.
 async fn learn_voters(node: &Node, announcement: &mut Announcement, waiting: &mut [WaitingShard]) {
     let own = announcement.call.node;
     let mut peers = compare::peer_statuses(node).await;
@@ -152,8 +157,8 @@ async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, Bytes)> {
     Ok((identity, start))
 }
 
-/// Returns the voters of a shard, from the log or the rows. If neither has a membership yet, returns the initial voters
-/// if this node is a founder of the shard, and an empty set otherwise.
+/// Returns the voters of a shard, from the log or the rows. In a new member, both might still be empty. Then returns
+/// the shard's first voters, or an empty set if this node is not one of them.
 fn majorities(node: &Node, identity: &IdentityRecord, hosted: HostedShard, state: &ShardState) -> Majorities {
     let logged = node.log.shard(hosted.shard).last_membership();
     let membership = logged.unwrap_or_else(|| state.progress().membership.membership().clone());
@@ -181,8 +186,8 @@ impl Announcement {
         Self { call, missing: voters.filter(|voter| *voter != identity.node).collect() }
     }
 
-    /// Keeps trying to reach the remaining peers. One of them may be the only node that knows that this directory is an
-    /// old copy, or that an operator has given this node up.
+    /// Keeps trying to reach the remaining peers. This node must not run if its directory is an old copy, or if an
+    /// operator has declared it lost for good. A remaining peer might be the only one that knows this.
     async fn finish(mut self, node: Arc<Node>) {
         while !self.missing.is_empty() && !is_over_after(&node, LATE_HELLO_PAUSE).await {
             self.missing.retain(|peer| !node.has_given_up(*peer));
@@ -206,7 +211,9 @@ impl Announcement {
                     node.quarantine_for(reason).await;
                     return false;
                 }
-                Err(error) => tracing::debug!(%peer, %error, "a peer does not know of the start yet"),
+                Err(error) => {
+                    tracing::debug!(%peer, %error, "another metadata node has not recorded this node's start yet")
+                }
             }
         }
         true

@@ -34,7 +34,7 @@ impl Node {
         }
     }
 
-    /// Adds the use of this node's limits, and the state of Raft for each shard on this node.
+    /// Adds metrics to `samples`: how much of each limit this node uses, and the state of Raft in each of its shards.
     pub(super) fn read_gauges(&self, samples: &mut Samples) {
         self.leases.read_gauges(samples);
         samples.add("cairn_limit_capacity", &[("limit", &"metadata_log_bytes")], self.settings.log_bytes_before_flush);
@@ -45,8 +45,8 @@ impl Node {
             let labels: [(_, &dyn Display); 2] = [("shard", &shard.shard.0), ("node", &status.node.0)];
             samples.add("cairn_raft_is_leader", &labels, u64::from(shard.leader == Some(status.node)));
             samples.add("cairn_raft_term", &labels, shard.term);
-            // After a restore, the index is so large that a float cannot show an increase by 1. So report only its low
-            // bits.
+            // After a restore from a backup, the log index is so large that a float cannot show an increase by 1. So
+            // report only its low bits.
             samples.add("cairn_raft_applied_entries_total", &labels, shard.applied.0 % (1 << f64::MANTISSA_DIGITS));
             samples.add("cairn_raft_unapplied_entries", &labels, shard.last.0.saturating_sub(shard.applied.0));
             samples.add("cairn_raft_log_entries", &labels, shard.last.0.saturating_sub(shard.purged.0));

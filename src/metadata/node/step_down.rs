@@ -1,11 +1,14 @@
 //! Hands the leadership of shards to other voters while this node is short of space, or cannot apply entries. Raft
-//! would keep such a leader, because its heartbeats need no disk. One device would then stop a whole shard.
+//! itself would not replace such a leader, because sending heartbeats needs no disk. One full or hanging disk would
+//! then stop a whole shard.
 //!
-//! Each leader decides for itself. The root's leader cannot decide for all, because it may be the node in trouble.
+//! Each leader decides for itself. The leader of the root shard cannot decide for all, because it may be the node in
+//! trouble.
 //!
 //! # Invariants
-//! A leader hands over only to a member that has more space or, if the leader is stalled, has applied more entries. So
-//! if all nodes have the same problem, the leader stays.
+//! A leader hands over only to a member that is better off. If the leader lacks space, that member must have more
+//! space. If the leader cannot apply entries, that member must have applied more of them. So if all nodes have the same
+//! problem, the leader stays.
 
 use std::sync::Arc;
 
@@ -19,7 +22,7 @@ use crate::client::MetadataClient;
 use crate::limits::FITNESS_CHECK_INTERVAL;
 use crate::service::NodeStatus;
 
-/// Runs until shutdown. Makes no calls while the node is fit to lead.
+/// Runs until shutdown. Calls other nodes only while this node is short of space or stalled (cannot apply entries).
 pub(super) async fn run(node: Arc<Node>) {
     let context = node.context.clone();
     let client = MetadataClient::new(context.clone(), node.directory.clone());

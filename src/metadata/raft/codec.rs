@@ -1,4 +1,4 @@
-//! Encodes openraft's values as records (docs/formats/raft.md).
+//! Encodes the values of openraft (the Raft library) as records (docs/formats/raft.md).
 
 use std::collections::BTreeSet;
 
@@ -59,7 +59,7 @@ record! {
     #[derive(Eq)]
     pub struct MembershipRecord {
         1 => pub voters: Vec<VoterSet>,
-        /// All members, learners included.
+        /// All members, including those that do not vote (learners).
         2 => pub members: Vec<NodeId>,
     }
 }

@@ -1,4 +1,6 @@
-//! Messages between the members of a shard (docs/formats/raft.md). Each names its shard and its sender.
+//! Messages between the members of a shard (docs/formats/raft.md). Each call names its shard and its sender. It also
+//! carries the sender's *generation*, a number that grows with each start of a node, so that calls from an earlier
+//! start can be refused.
 
 use cairn_types::record::record;
 use cairn_types::{Generation, NodeId, ShardId};
@@ -6,7 +8,7 @@ use cairn_types::{Generation, NodeId, ShardId};
 use super::codec::{EntryRecord, LogIdRecord, VoteRecord};
 
 record! {
-    /// Raft's AppendEntries.
+    /// Raft's AppendEntries: the leader sends log entries, or none as a heartbeat.
     pub struct AppendCall {
         1 => pub shard: ShardId,
         2 => pub from: NodeId,
@@ -19,7 +21,7 @@ record! {
         /// The last entry that the leader knows to be committed.
         6 => pub committed: Option<LogIdRecord>,
         7 => pub entries: Vec<EntryRecord>,
-        /// The member for which the call is meant. Another node at its address refuses the call.
+        /// The member for which the call is meant. If a different node receives the call, it refuses.
         8 => pub recipient: NodeId,
     }
 }
@@ -33,7 +35,7 @@ record! {
         2 => pub stored_to: Option<LogIdRecord>,
         /// This member's log does not contain the entry `previous`.
         3 => pub conflict: bool,
-        /// This member knows a higher vote.
+        /// This member has seen a newer vote than the sender's, so the sender is no longer the leader.
         4 => pub higher_vote: Option<VoteRecord>,
         /// The member has little space for its log: the leader should accept only commands that free space.
         5 => pub short_of_space: bool,
@@ -41,7 +43,7 @@ record! {
 }
 
 record! {
-    /// Raft's RequestVote, also used for the pre-vote.
+    /// Raft's RequestVote, also used for the pre-vote: a trial election that changes no term.
     pub struct VoteCall {
         1 => pub shard: ShardId,
         2 => pub from: NodeId,

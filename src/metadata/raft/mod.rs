@@ -1,4 +1,4 @@
-//! Adapts openraft: its types, the runtime on which it runs, and the encoding of its messages.
+//! Adapts openraft, the Raft library: its types, the runtime on which it runs, and the encoding of its messages.
 
 mod codec;
 mod messages;

@@ -1,7 +1,9 @@
-//! The runtime on which openraft runs: the same type in production and in simulation.
+//! Gives openraft (the Raft library) its tasks, timers and random numbers. Production and the simulator use the same
+//! type.
 //!
-//! openraft asks for its runtime through static functions. They use the node whose task is being polled
-//! ([`Context::current`]). Timers and channels are tokio's, whose clock the simulator controls.
+//! openraft asks for its runtime through static functions. These functions get no argument that names a node, so they
+//! use the node whose task is being polled ([`Context::current`]). Timers and channels come from tokio. The simulator
+//! controls tokio's clock.
 
 use std::fmt;
 use std::future::Future;
@@ -116,7 +118,8 @@ impl AsyncRuntime for RaftRuntime {
         self.0.block_on(future)
     }
 
-    /// Runs the work at once. Our code never blocks here, because disks and engines have threads of their own.
+    /// Runs the work at once, on the calling thread. No extra thread is needed, because disks and key-value engines do
+    /// their blocking work on threads of their own.
     async fn spawn_blocking<F, T>(work: F) -> Result<T, io::Error>
     where
         F: FnOnce() -> T + Send + 'static,

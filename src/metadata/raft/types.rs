@@ -1,4 +1,4 @@
-//! The types with which openraft is instantiated, and its configuration.
+//! The types with which openraft (the Raft library) is instantiated, and its configuration.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -11,7 +11,8 @@ use openraft::{Config, EmptyNode, SnapshotPolicy};
 use super::runtime::RaftRuntime;
 use crate::limits::{APPEND_ENTRIES_MAX, ELECTION_MAX, ELECTION_MIN, HEARTBEAT, RAFT_QUEUE_MAX, SNAPSHOT_TIMEOUT};
 
-/// A command on its way through the log. The proposer encodes it once; members decode it when they apply it.
+/// A command on its way through the log. The leader encodes the command once. Each member decodes it in order to apply
+/// it.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Proposal(pub(crate) Bytes);
 

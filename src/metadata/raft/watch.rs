@@ -1,5 +1,6 @@
-//! Implements openraft's watch channels with those of `cairn_runtime`. These wake their waiting tasks in a fixed order,
-//! so a simulation with the same seed gives the same run.
+//! Gives openraft (the Raft library) the watch channels of `cairn_runtime`. A watch channel holds one value, and wakes
+//! its receivers when the value changes. Our channels wake their waiting tasks in a fixed order, so a simulation with
+//! the same seed gives the same run.
 
 use cairn_runtime::watch::{Receiver, Ref, Sender, channel};
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};

@@ -1,4 +1,5 @@
-//! Completes abandoned bucket deletions, and lets shards forget deleted buckets.
+//! Completes bucket deletions that their caller has abandoned, for example by crashing. Also tells the shards to drop
+//! their records of deleted buckets. Runs on the leader of the root shard.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +13,13 @@ use crate::buckets::{Submitter, delete_with};
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 
-/// Remembers the deletions in progress at the last check. A deletion that is still in progress at the next check counts
-/// as abandoned.
+/// Remembers which deletions were in progress at the last check. A deletion that is still in progress at the next check
+/// counts as abandoned.
 #[derive(Default)]
 pub(super) struct BucketDeletions {
     seen: BTreeSet<BucketId>,
-    /// The last deletion that was tried. The next check begins after it, so that a deletion that keeps failing does not
-    /// block the others.
+    /// The last deletion that was tried. The next check begins with the bucket after this one, so that a deletion that
+    /// keeps failing does not block the others.
     tried: BucketId,
 }
 
@@ -31,6 +32,8 @@ impl BucketDeletions {
     }
 
     async fn finish(&mut self, client: &MetadataClient, closing: BTreeSet<BucketId>, deadline: Instant) {
+        // Complete only the deletions that were already in progress at the last check. Begin after `tried`, and wrap
+        // around.
         let (earlier, later): (Vec<BucketId>, _) =
             closing.intersection(&self.seen).partition(|bucket| **bucket <= self.tried);
         for bucket in later.into_iter().chain(earlier) {
@@ -53,7 +56,7 @@ impl BucketDeletions {
     }
 }
 
-/// Lets shards forget the deleted buckets. Returns the buckets whose deletion is in progress.
+/// Tells the shards to drop their records of deleted buckets. Returns the buckets whose deletion is in progress.
 async fn find_deletions(client: &MetadataClient, deadline: Instant) -> Result<BTreeSet<BucketId>, MetadataError> {
     let mut closing = BTreeSet::new();
     let mut after = BucketId::default();
@@ -105,7 +108,10 @@ async fn forget(
     let mut forgotten: BTreeSet<BucketId> = deleted.keys().copied().collect();
     for (shard, buckets) in by_shard {
         if let Err(error) = client.submit(Route::Shard(shard), forget(&buckets), deadline).await {
-            tracing::warn!(%shard, %error, "a shard did not forget deleted buckets; the next check tries again");
+            tracing::warn!(
+                %shard, %error,
+                "cannot remove the records of deleted buckets from a shard; the next check tries again"
+            );
             forgotten.retain(|bucket| !buckets.contains(bucket));
         }
     }

@@ -1,5 +1,5 @@
-//! Fences sessions whose lease has expired. First removes them from the root shard's list of open sessions, then makes
-//! every data shard refuse them.
+//! Fences sessions that were not renewed in time. First removes them from the root shard's list of open sessions, then
+//! makes every data shard (every shard other than the root) refuse them.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::node::Node;
 
-/// The horizon that this leader has sent to each shard. A shard fences every session below the horizon that is not
-/// listed as live.
+/// The horizon that this leader has sent to each shard. The horizon is a session id. A shard fences every session with
+/// a lower id, unless the session is listed as live.
 #[derive(Default)]
 pub(super) struct Fencing {
     sent: BTreeMap<ShardId, SessionId>,
@@ -25,7 +25,7 @@ impl Fencing {
     /// received this horizon yet.
     pub(super) async fn turn(&mut self, node: &Node, client: &MetadataClient, deadline: Instant) {
         if let Err(error) = self.try_turn(node, client, deadline).await {
-            tracing::warn!(%error, "sessions could not be fenced; the next check tries again");
+            tracing::warn!(%error, "cannot end (fence) expired sessions; the next check tries again");
         }
     }
 
@@ -35,7 +35,10 @@ impl Fencing {
         let mut open = open_sessions(&root, deadline).await.map_err(unavailable)?;
         let expired = node.leases().expired(&open, node.context().clock.now());
         if !expired.is_empty() {
-            tracing::warn!(sessions = expired.len(), "sessions were not renewed and are fenced");
+            tracing::warn!(
+                sessions = expired.len(),
+                "ending (fencing) expired sessions: their processes have stopped or cannot reach the metadata nodes"
+            );
             let command = FenceSessions { sessions: expired, ..FenceSessions::default() };
             client.submit(Route::ROOT, command, deadline).await?;
             open = open_sessions(&root, deadline).await.map_err(unavailable)?;

@@ -1,9 +1,11 @@
-//! Health data that the root's leader keeps in memory: the reports of the storage nodes, the work assigned to them, the
-//! healer's summary, and the list of shards with too few live voters.
+//! Health data that the leader of the root shard keeps in memory: the reports of the storage nodes, the work assigned
+//! to them, the healer's summary, and the list of shards with too few live voters (members that count for the
+//! majority).
 //!
 //! # Invariants
-//! All content belongs to one term. When the term ends, the content is gone, even if the same node leads again. A node
-//! counts as silent only if it sent no report for a full `SILENCE_MAX` while this leader was reachable.
+//! All content belongs to one Raft term (the period from one election to the next). When the term ends, the content is
+//! gone, even if the same node leads again. A node counts as silent only if it sent no report for a full `SILENCE_MAX`
+//! while this leader was reachable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use crate::limits::{
 use crate::service::{Health, PlaceName, ReportAnswer, ReportCall, ServiceError};
 
 /// State shared by the metadata service and the healer. The healer reads the reports of the storage nodes here, and
-/// posts their work and its summary.
+/// stores two results: the work for each node, and a summary of the cluster's health.
 pub struct HealthBoard {
     clock: Clock,
     led_term: Box<dyn Fn() -> Option<u64> + Send + Sync>,
@@ -97,13 +99,13 @@ impl HealthBoard {
         self.with_content(|content| content.lacking_voters.clone()).flatten()
     }
 
-    /// Makes the number of voters unknown until the next check of the members. Call this when a member has just
-    /// stopped.
+    /// Forgets which shards lack voters. The next check of the members finds that out again. Call this when a member
+    /// has just stopped.
     pub fn forget_voters(&self) {
         self.with_content(|content| content.lacking_voters = None);
     }
 
-    /// Takes a report, and answers with the node's work.
+    /// Stores the report of a storage node, and returns the places that the storage node must fill.
     pub fn take_report(&self, report: ReportCall) -> Result<ReportAnswer, ServiceError> {
         if report.encode().len() > REPORT_BYTES_MAX {
             return Err(ServiceError::Invalid);
@@ -132,7 +134,7 @@ impl HealthBoard {
     }
 
     /// Runs `use_it` on the content of the present term; returns `None` if this node does not lead. The term is read
-    /// under the lock. Otherwise a slow caller could bring back the content of an older term.
+    /// under the lock. Otherwise a slow caller with an outdated term could replace the content of the present term.
     fn with_content<T>(&self, use_it: impl FnOnce(&mut Content) -> T) -> Option<T> {
         let mut content = self.content.lock();
         let Some(term) = (self.led_term)() else {

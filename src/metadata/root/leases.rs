@@ -1,4 +1,6 @@
-//! Leases of sessions, in the memory of the root's leader.
+//! The *lease* of a session is the time for which the session stays open without a renewal. The leader of the root
+//! shard keeps the leases in memory only. With each renewal, a session also reports its oldest open reads, so that the
+//! garbage collector keeps their data.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,14 +41,14 @@ impl Leases {
         Self { lease, table: Mutex::new(None) }
     }
 
-    /// Adds the number of open sessions, if this node leads the root shard.
+    /// Adds the number of open sessions and its limit to the metrics, if this node leads the root shard.
     pub(crate) fn read_gauges(&self, samples: &mut Samples) {
         let Some(open) = self.table.lock().as_ref().map(|table| table.sessions.len()) else { return };
         samples.add("cairn_limit_capacity", &[("limit", &"sessions")], SESSIONS_MAX as u64);
         samples.add("cairn_limit_used", &[("limit", &"sessions")], open as u64);
     }
 
-    /// Drops all leases when the node no longer leads.
+    /// Drops all leases. Called when the node no longer leads.
     pub(crate) fn end(&self) {
         *self.table.lock() = None;
     }
@@ -106,7 +108,8 @@ impl Leases {
         table.sessions.iter().filter(|(_, lease)| lease.ends <= now).map(|(session, _)| session.0).collect()
     }
 
-    /// Returns for each shard the log index of the oldest read that any session has open.
+    /// Finds the oldest unfinished read in each shard, among all sessions. Returns the log index at which that read
+    /// looked up its object.
     ///
     /// # Errors
     /// `Busy` until every session has had time to report its reads. This error makes callers wait for this leader

@@ -1,9 +1,11 @@
-//! Keeps three live voters in every shard: asks all metadata nodes which shards they host, and tells the shard leaders
-//! to carry out the steps that [`plan`](super::plan) decides. Active only on the root's leader.
+//! Keeps three live voters (members that count for the majority) in every shard. Asks all metadata nodes which shards
+//! they host, and lets [`plan`](super::plan) choose the next steps. Then tells the leaders of the shards to carry out
+//! these steps. Active only on the leader of the root shard.
 //!
 //! # Crash
-//! The next leader sees the same members and continues the work. It counts silence only from its own election, so it
-//! waits the full [`REPLACE_AFTER`](crate::limits::REPLACE_AFTER) again before it replaces a silent voter.
+//! The next leader sees the same members and continues the work. It does not know how long a voter was silent before
+//! the election, so it waits the full [`REPLACE_AFTER`](crate::limits::REPLACE_AFTER) again before it replaces a silent
+//! voter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +27,7 @@ use crate::limits::{BACKGROUND_TIMEOUT, HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL};
 use crate::node::Node;
 use crate::service::{ChangeMembersCall, NodeStatus, ServiceError, ShardStatus};
 
-/// Runs on every node until shutdown, but is active only on the root's leader.
+/// Runs on every node until shutdown, but is active only on the leader of the root shard.
 pub(crate) async fn run_members(node: Arc<Node>) {
     let context = node.context().clone();
     let client = MetadataClient::new(context.clone(), node.directory().clone());
@@ -72,7 +74,7 @@ async fn turn(node: &Node, client: &MetadataClient, heard: &mut Heard) -> Result
 }
 
 /// Returns the status if the node can hold members. Returns `None` if the call failed, if another node answered at the
-/// address, or if the node is quarantined.
+/// address, or if the node is quarantined (its stored state cannot be trusted).
 pub(crate) fn of_host(node: NodeId, status: Result<NodeStatus, ServiceError>) -> Option<NodeStatus> {
     status.ok().filter(|status| status.node == node && status.quarantine.is_empty())
 }
@@ -103,8 +105,9 @@ impl Heard {
     }
 
     fn note(&mut self, statuses: &[NodeStatus], now: Instant) {
-        // A full node stores no entries, so its members count as silent. So does a stalled member: Raft stops
-        // storing its entries once too many of them wait to be applied.
+        // A node with a full disk stores no log entries, so its members count as silent. A stalled member (one that
+        // cannot apply entries) counts as silent too: it stops storing new entries once too many entries wait to be
+        // applied.
         for status in statuses.iter().filter(|status| !status.is_full) {
             for shard in status.shards.iter().filter(|shard| shard.failure.is_empty() && !shard.is_stalled) {
                 self.last.insert(Seat { shard: shard.shard, node: status.node }, now);
@@ -135,9 +138,9 @@ fn hosts(map: &ShardMap, registered: &Members, statuses: &[NodeStatus], wall: Un
 /// Returns whether a node's key-value engine seems to hang. There are two signs: a member is stalled, or the node holds
 /// a member for which it reports no status.
 ///
-/// The second sign remains after the stalled members were removed from their shards, because the node cannot delete
-/// them. A healthy node shows it only briefly, while it starts or deletes a member. If a member does not start, the
-/// planner tells the node to delete it.
+/// The second sign matters after the stalled members were removed from their shards: the node has stopped them, but
+/// cannot delete their rows. A healthy node shows this sign only briefly, while it starts or deletes a member. If a
+/// member never starts, the node is told to delete that member, so the sign disappears in this case too.
 fn is_stuck(status: &NodeStatus) -> bool {
     let is_reported = |hosted: &ShardId| status.shards.iter().any(|shard| shard.shard == *hosted);
     status.is_stalled() || !status.hosted.iter().all(is_reported)
@@ -174,13 +177,13 @@ fn members(status: &ShardStatus, hosts: &[NodeStatus], heard: &Heard, now: Insta
 /// Asks a shard's leader to carry out a step. If the step fails, the next check plans again.
 async fn take(node: &Node, step: Step, deadline: Instant) {
     let Some(service) = node.directory().get(step.leader) else { return };
-    tracing::info!(shard = %step.shard, change = ?step.change, "the members of a shard change");
+    tracing::info!(shard = %step.shard, change = ?step.change, "changing the members of a shard");
     let call = ChangeMembersCall { shard: step.shard, change: step.change, ..ChangeMembersCall::default() };
     let answer = node.context().clock.until(deadline, service.change_members(call, deadline)).await;
     if let Err(error) = answer.unwrap_or(Err(ServiceError::Unknown)) {
         tracing::info!(
             shard = %step.shard, %error,
-            "the members of a shard did not change; the next check decides anew"
+            "cannot change the members of a shard; the next check plans the change again"
         );
     }
 }

@@ -1,13 +1,14 @@
-//! Additional duties of the root shard's leader: it keeps the leases of sessions, fences expired sessions in every
-//! shard, completes abandoned bucket deletions, and keeps three live voters in every shard. It also keeps the reports
-//! of storage nodes for the healer.
+//! Additional duties of the root shard's leader: it tracks the *lease* of each session (the time left until the session
+//! must be renewed), fences expired sessions in every shard, completes abandoned bucket deletions, and keeps three live
+//! voters (members that count for the majority) in every shard. It also keeps the reports of storage nodes for the
+//! healer.
 //!
 //! # Invariants
 //! Leases only decide when to fence. Safety comes from the shards, which refuse the work of fenced sessions. A new
 //! leader gives every session a full lease before it fences any.
 //!
 //! # Crash
-//! The next leader starts over from the stored rows. Every command may be repeated.
+//! The next leader begins again from the stored rows. Repeating any of these commands does no harm.
 
 mod deletions;
 mod fence;
@@ -33,7 +34,7 @@ use crate::client::MetadataClient;
 use crate::limits::{BACKGROUND_TIMEOUT, DELETION_CHECK_INTERVAL, LEASE_CHECK_INTERVAL};
 use crate::node::Node;
 
-/// Runs on every node until shutdown, but is active only on the root's leader.
+/// Runs on every node until shutdown, but is active only on the leader of the root shard.
 pub(crate) async fn run(node: Arc<Node>) {
     let context = node.context().clone();
     let client = MetadataClient::new(context.clone(), node.directory().clone());

@@ -1,9 +1,13 @@
-//! Decides how the members of the shards change: a pure function over what the root's leader sees.
+//! Decides how the members of the shards change. This is a pure function of a `Survey`, which the leader of the root
+//! shard collects.
+//!
+//! A *voter* is a member that counts for the majority. A new member starts as a *learner*, which only receives data.
+//! Once the learner is up to date, it becomes a voter, usually in place of another one.
 //!
 //! # Invariants
 //! A shard takes one step at a time. No step reduces a shard to a single voter, except in a `cairn server` with fewer
-//! than three disks. Nothing is remembered between two decisions. If a shard has a learner, a member is being moved to
-//! the learner's node. So any leader of the root shard can see the move and continue it.
+//! than three disks. Nothing is remembered between two decisions: a learner is the only sign that a member is being
+//! moved to another node. So any leader of the root shard can continue such a move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,9 +23,9 @@ use crate::service::{MemberChange, VoterChange};
 pub(super) struct Survey {
     /// How long this node has been the root's leader.
     pub(super) led_for: Duration,
-    /// Silence after which a voter is replaced.
+    /// Time without a sign of life after which a voter is replaced.
     pub(super) replace_after: Duration,
-    /// Whether `cairn server` can start another node when a voter must be replaced.
+    /// Whether `cairn server` has an unused directory, in which it can start another metadata node to replace a voter.
     pub(super) has_free_directory: bool,
     /// Whether a shard may shrink from two voters to one.
     pub(super) allows_one_voter: bool,
@@ -34,9 +38,10 @@ pub(super) struct Survey {
 pub(super) struct Host {
     /// Whether the node may hold members: it is on the shard map, and neither drained nor removed.
     pub(super) is_wanted: bool,
-    /// Whether the node has just answered, and has space in its log for new entries.
+    /// Whether the node answered in this survey, and has space in its log for new entries.
     pub(super) is_up: bool,
-    /// Whether the node is under planned maintenance, during which its voters are not replaced for being silent.
+    /// Whether the node is under planned maintenance. During that time, its voters are not replaced even if they are
+    /// silent.
     pub(super) is_held: bool,
     /// Whether the node's key-value engine seems to hang, so that a new member on the node could not work.
     pub(super) is_stuck: bool,
@@ -51,7 +56,7 @@ pub(super) struct ShardView {
     /// Whether a change of the voters has begun and is not finished.
     pub(super) is_joint: bool,
     pub(super) members: BTreeMap<NodeId, Member>,
-    /// Nodes that have just reported a copy of the shard, but are not members.
+    /// Nodes that are not members, but reported a copy of the shard in this survey.
     pub(super) strays: BTreeSet<NodeId>,
 }
 
@@ -60,10 +65,10 @@ pub(super) struct Member {
     pub(super) is_voter: bool,
     /// Number of entries by which the member is behind the leader.
     pub(super) lag: u64,
-    /// Time since the member was last seen running.
+    /// How long ago the member was last seen running.
     pub(super) silence: Duration,
-    /// Whether the member's node is short of space or stalled, so that the member, if made leader, would step down
-    /// again.
+    /// Whether the member's node is short of space, or is stalled (cannot apply log entries). If such a member became
+    /// the leader, it would step down again.
     pub(super) is_unfit_to_lead: bool,
 }
 
@@ -137,8 +142,8 @@ impl Survey {
         seats
     }
 
-    /// Returns the next step towards the shard's target state: three live voters on nodes that may hold members, with
-    /// no learners or stray copies.
+    /// Returns the next step towards the shard's target state: three live voters on nodes that are allowed to hold
+    /// members, no learners, and no copies of the shard on other nodes.
     fn repair(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         if shard.is_joint && !Bug::JointConfigurationKept.is_planted() {
             return shard.step(MemberChange::FinishChange);
@@ -152,6 +157,8 @@ impl Survey {
         let learner = shard.learners().next();
         let is_ready = |(node, member): &(&NodeId, &Member)| member.lag <= VOTER_LAG_MAX && self.host(**node).is_up;
         let ready = learner.filter(is_ready).map(|(node, _)| *node);
+        // The three values are: whether a voter is missing, whether there is a learner, and the learner if it is ready
+        // to vote.
         let change = match (live < VOTERS_MAX, learner.is_some(), ready) {
             (true, _, Some(ready)) => return shard.replace(lost, Some(ready)),
             (true, false, None) => match (self.free_node(shard, seats), lost) {
@@ -176,8 +183,8 @@ impl Survey {
         shard.voters().find(|(node, member)| self.is_silent(**node, **member)).map(|(node, _)| *node)
     }
 
-    /// Returns whether a member must be replaced, because it was silent for too long or its node may no longer hold
-    /// members.
+    /// Returns whether a member must be replaced, because it was silent for too long or its node is no longer allowed
+    /// to hold members.
     fn is_lost(&self, node: NodeId, member: Member) -> bool {
         let host = self.host(node);
         let is_silent = match member.is_voter {
@@ -187,9 +194,13 @@ impl Survey {
         is_silent || !host.is_wanted
     }
 
-    /// Returns whether a voter may be removed without a replacement. Its node must have been removed from the shard
-    /// map; a node that is merely draining keeps its voter until another node is free. At least two live voters must
-    /// remain, or the shard would stop. Where a single voter is allowed, one of two voters may leave too.
+    /// Returns whether a voter may be removed without a replacement. There are two conditions.
+    ///
+    /// First, its node must have been removed from the shard map. A node that is only being drained keeps its voter
+    /// until another node is free.
+    ///
+    /// Second, at least two live voters must remain, or the shard would stop. With `allows_one_voter`, a shard with two
+    /// voters may shrink to one live voter.
     fn can_leave(&self, shard: &ShardView, voter: NodeId) -> bool {
         let remains = |(node, member): &(&NodeId, &Member)| **node != voter && member.silence < MEMBER_SILENCE_MAX;
         let has_heir =
@@ -199,8 +210,8 @@ impl Survey {
     }
 
     /// Makes a learner a voter. The learner replaces a silent voter if there is one, otherwise the voter whose node
-    /// holds the most members. If the learner's node now holds even more members than that, the move is cancelled and
-    /// the learner is removed.
+    /// holds the most members. If the learner's node now holds more members than that voter's node, the move is
+    /// cancelled and the learner is removed.
     fn finish_move(&self, shard: &ShardView, learner: NodeId, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         if let Some(silent) = self.silent_voter(shard) {
             return shard.replace(Some(silent), Some(learner));
@@ -214,7 +225,7 @@ impl Survey {
         }
     }
 
-    /// Returns the node that should get the next member of a shard: the one that holds the fewest.
+    /// Returns the node that should get the next member of a shard: the node that holds the fewest members.
     fn free_node(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<NodeId> {
         let is_free = |(node, host): &(&NodeId, &Host)| {
             host.is_wanted && host.is_up && !host.is_stuck && !shard.members.contains_key(*node)
@@ -223,7 +234,8 @@ impl Survey {
         free.min_by_key(|node| seats.get(node).copied().unwrap_or_default())
     }
 
-    /// Begins to move a member from the node that holds the most to one that holds at least two fewer.
+    /// Begins to move a member away from the node with the most members. The target node must have at least two members
+    /// fewer.
     fn spread_members(&self, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         let moving = self.shards.iter().filter(|shard| shard.learners().next().is_some()).count();
         if moving >= MOVES_MAX || self.shards.iter().any(|shard| shard.leader.is_none()) {
@@ -241,8 +253,9 @@ impl Survey {
         shard.step(MemberChange::Add(free))
     }
 
-    /// Moves the leader of one shard from the node that leads the most shards to one that leads at least two fewer. The
-    /// root's leader stays: a new leader would have to find out again which nodes are missing.
+    /// Moves the leadership of one shard to a less busy node. That node must lead at least two shards fewer than the
+    /// current leader's node. The leadership of the root shard is never moved, because a new leader would have to find
+    /// out again which nodes are missing.
     fn spread_leaders(&self) -> Option<Step> {
         if self.led_for < LEADERS_SETTLE {
             return None;
@@ -272,7 +285,7 @@ impl ShardView {
         self.members.iter().filter(|(_, member)| !member.is_voter)
     }
 
-    /// Returns the live voters that could lead at once, except the leader.
+    /// Returns the live voters that could take over the leadership immediately.
     fn successors(&self) -> impl Iterator<Item = (&NodeId, &Member)> {
         let can_lead = |member: &Member| member.silence < MEMBER_SILENCE_MAX && member.lag <= VOTER_LAG_MAX;
         let others = self.voters().filter(|(node, _)| Some(**node) != self.leader);

@@ -1,4 +1,6 @@
-//! Tests the planner by applying its steps to a model of the shards until no step is left.
+//! Tests `plan.rs`, which decides how the members of the shards change. The tests apply the planned steps to a model of
+//! the shards until no step is left. A *voter* counts for the majority; a *learner* is a new member that only receives
+//! data.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -61,16 +63,13 @@ fn apply(survey: &mut Survey, step: Step) {
             shard.members.insert(node, Member { is_voter: false, ..VOTER });
         }
         MemberChange::Remove(node) => {
-            assert!(
-                !shard.members.get(&node).is_some_and(|member| member.is_voter),
-                "a voter is exchanged, not removed"
-            );
+            assert!(!shard.members.get(&node).is_some_and(|member| member.is_voter), "`Remove` must not name a voter");
             shard.members.remove(&node);
             shard.strays.remove(&node);
         }
         MemberChange::Lead(node) => shard.leader = Some(node),
         MemberChange::SetVoters(change) => {
-            assert!(change.to.len() >= 2 || change.from.len() < 2, "only one voter is left");
+            assert!(change.to.len() >= 2 || change.from.len() < 2, "a shard must not shrink to one voter");
             assert!(change.to.contains(&step.leader));
             shard.members.retain(|node, member| change.to.contains(node) || !member.is_voter);
             shard.members.iter_mut().for_each(|(node, member)| member.is_voter = change.to.contains(node));

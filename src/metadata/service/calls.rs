@@ -1,4 +1,7 @@
-//! Messages of the service (docs/formats/metadata-messages.md).
+//! Calls to a metadata node, and their answers (docs/formats/metadata-messages.md).
+//!
+//! A node's *generation* is a number that grows with each start of the node. A *snapshot* is a copy of all rows of a
+//! shard, which the leader sends to another member.
 
 use std::collections::BTreeMap;
 
@@ -42,13 +45,14 @@ record! {
     #[derive(Eq)]
     pub struct RenewCall {
         1 => pub session: SessionId,
-        /// For each shard, the log index of the oldest read that the session has open.
+        /// For each shard, the log index at which the session's oldest unfinished read looked up its object. The
+        /// garbage collector keeps the data that such reads might need.
         2 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
     }
 }
 
 record! {
-    /// Answer to a renewal. The session now has a full lease again, unless it has already ended.
+    /// Answer to a renewal. A renewal restarts the session's expiry timer, unless the session has already ended.
     #[derive(Copy, Eq)]
     pub struct RenewAnswer without unknown {
         /// Whether the session is registered.
@@ -91,17 +95,17 @@ record! {
 }
 
 record! {
-    /// Makes a node a metadata node of a cluster. It then waits until a leader gives it members of shards.
+    /// Makes a node a metadata node of a cluster. The node then waits until a leader adds it to a shard.
     #[derive(Eq)]
     pub struct JoinClusterCall {
         1 => pub cluster: ClusterId,
         /// The id that the node gets.
         2 => pub node: NodeId,
-        /// Shards that the node creates together with the other founders.
+        /// Shards that the node creates together with the other nodes in `founders`.
         4 => pub shards: Vec<ShardId>,
         /// The first voters of a new cluster, including this node; empty if the node joins an existing cluster.
         5 => pub founders: Vec<NodeId>,
-        /// After a restore from a backup: all metadata nodes with lower ids are given up.
+        /// After a restore from a backup: all metadata nodes with lower ids are excluded for good.
         6 => pub given_up_below: NodeId,
     }
 }
@@ -124,9 +128,9 @@ record! {
         3 => pub shard: ShardId,
         /// Whether the node holds a member from now on.
         4 => pub is_host: bool,
-        /// The log entry that orders this call among other calls. To start hosting, it is the leader's last applied
-        /// entry. To stop, it is an entry with a membership that lacks the node. If two calls conflict, the one with
-        /// the later entry wins, regardless of the order in which they arrive.
+        /// A log position that shows which of two calls is newer. In a call to start hosting, it is the leader's last
+        /// applied entry. In a call to stop, it is an entry that lists the members without this node. If two calls
+        /// conflict, the one with the later entry wins, regardless of the order in which they arrive.
         5 => pub at: Option<LogIdRecord>,
     }
 }
@@ -144,7 +148,7 @@ record! {
 record_choice! {
     /// A change of a shard's members.
     pub enum MemberChange {
-        /// Adds a learner, which the leader then brings up to date.
+        /// Adds a learner (a member that does not vote), which the leader then brings up to date.
         1 => Add(NodeId),
         /// Removes a learner. A node that is no longer a member deletes its copy of the shard.
         2 => Remove(NodeId),
@@ -226,7 +230,8 @@ record_choice! {
     pub enum ExportStep {
         /// Opens a view: the shard's rows as they are now, unaffected by later commands. Only the leader does this.
         1 => Open,
-        /// Asks whether any bucket that has content in the view has begun to be deleted since the view was opened.
+        /// Asks whether the deletion of any bucket began after the view was opened. Only buckets with content in the
+        /// view count.
         2 => CheckBuckets,
         /// Reads the piece with this number from the view. Pieces are read in order, from 0.
         3 => Read(u64),
@@ -247,6 +252,7 @@ record! {
     pub struct ExportAnswer {
         /// The node that keeps the view. The later steps go to this node.
         1 => pub node: NodeId,
+        /// The answer to `CheckBuckets`: whether a deletion has begun for any bucket that has content in the view.
         2 => pub has_sealed_bucket: bool,
         3 => pub rows: Vec<RowRecord>,
         4 => pub is_last: bool,
@@ -254,7 +260,7 @@ record! {
 }
 
 record! {
-    /// A leader asks another member to take over.
+    /// Asks another member to become the leader. The current leader sends this call.
     #[derive(Eq)]
     pub struct TransferCall {
         1 => pub shard: ShardId,

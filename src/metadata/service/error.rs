@@ -14,9 +14,9 @@ pub enum ServiceError {
         hint: Option<NodeId>,
     },
     /// The node holds no member of the shard, or waits to be invited to a cluster.
-    #[error("the node is no member of the shard")]
+    #[error("the node is not a member of the shard")]
     NotMember,
-    /// The node is still waiting for a majority to record its new generation.
+    /// The node is starting: it waits until a majority of the shard has recorded this start.
     #[error("the node has not started yet")]
     NotStarted,
     /// The node's log or state is damaged: it neither votes nor answers.
@@ -24,8 +24,9 @@ pub enum ServiceError {
     Quarantined,
     #[error("the node belongs to another cluster or has another id")]
     Foreign,
-    /// The caller runs on an old copy of a directory, or is a member that was given up.
-    #[error("the caller runs on an old copy of its directory, or was given up")]
+    /// The caller was started on an old copy of its data directory, or is a member that was *given up* (excluded from
+    /// the cluster for good).
+    #[error("the calling node runs on an old copy of its data directory, or was excluded from the cluster")]
     StaleGeneration,
     /// The node cannot do this now, for example because it is over a limit. A later attempt may succeed.
     #[error("the node is busy")]

@@ -41,7 +41,7 @@ impl MetadataHandler {
     }
 
     /// Refuses to register a node or a disk in the name of another node. Reads the list of nodes from the shard itself,
-    /// because this process's copy of the roster may be a few seconds old.
+    /// because this process's copy of that list (the *roster*) might be a few seconds old.
     async fn check_registration(&self, caller: &Caller, call: &SubmitCall, deadline: Instant) -> Result<(), Failure> {
         let Some(identity) = caller.identity() else { return Ok(()) };
         match &call.command.body {
@@ -71,6 +71,8 @@ impl MetadataHandler {
         let mut status = self.service.status(deadline).await;
         if let (Ok(status), Some(credentials)) = (&mut status, &self.credentials) {
             status.name = credentials.certificate().identity.name().to_owned();
+            // `refusals` returns the peers that this node refuses. They are taken from the roster: this process's
+            // copy of the list of nodes and revoked certificates.
             // Read `has_fresh_roster` before the refusals. Otherwise a new roster could arrive between the two reads,
             // and the status would report outdated refusals as fresh.
             status.has_fresh_roster = credentials.has_fresh_roster();
@@ -95,7 +97,7 @@ fn decode<C: Record>(head: Bytes) -> Result<C, Failure> {
     C::decode(head).map_err(|_| Failure::from(&ServiceError::Invalid))
 }
 
-/// A call that names the node which sends it.
+/// A call that contains the node id of its sender.
 trait FromNode: Record {
     fn sender(&self) -> NodeId;
 }
@@ -136,7 +138,7 @@ impl FromNode for ReportCall {
     }
 }
 
-/// Decodes a call. Refuses the call if the sender that it names is not the caller.
+/// Decodes a call. Refuses the call if the sender's id in it does not belong to the real caller.
 fn decode_own<C: FromNode>(caller: &Caller, head: Bytes) -> Result<C, Failure> {
     let call: C = decode(head)?;
     caller.require_node(call.sender())?;

@@ -1,7 +1,7 @@
 //! Reports of storage nodes, and the healer's summary (docs/formats/metadata-messages.md).
 //!
 //! # Invariants
-//! A count that a shard has not confirmed is reported as unknown, never as 0. An operator who sees 0 endangered blobs
+//! If a shard does not answer, its count is reported as unknown, never as 0. An operator who sees 0 endangered blobs
 //! would think it safe to remove another disk.
 
 use std::collections::BTreeMap;
@@ -19,15 +19,16 @@ record! {
     pub struct DiskReport {
         1 => pub disk: DiskId,
         2 => pub is_readable: bool,
-        /// Whether the disk takes new fragments now. A full, stalled or fenced disk does not.
+        /// Whether the disk takes new fragments now. False if the disk is full, if its writes hang, or if `is_fenced`
+        /// is set.
         3 => pub takes_writes: bool,
         /// Whether a sync failed. The disk then takes no writes until an administrator admits it again.
         4 => pub is_fenced: bool,
         /// Size of the device.
         5 => pub capacity_bytes: u64,
-        /// Bytes that new fragments can still take, including those that compaction can free.
+        /// Free space for new fragments, including the space that compaction can free.
         6 => pub free_bytes: u64,
-        /// Payload bytes of fragments not deleted.
+        /// Total size of the fragments that are not deleted, counting only their payload.
         7 => pub used_bytes: u64,
         /// Number of fragments that are not deleted.
         8 => pub fragments: u64,
@@ -41,7 +42,7 @@ record! {
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
     pub struct PlaceName without unknown {
         1 => pub group: GroupId,
-        /// Index of the fragments that belong there.
+        /// Position in the group. For example, place 3 holds fragment 3 of every blob of the group.
         2 => pub index: u8,
         /// The group's epoch when the place was assigned to the disk. For a place that is not being filled, this is the
         /// group's current epoch.
@@ -65,7 +66,7 @@ record! {
     /// A blob that cannot be rebuilt, because too few of its fragments are left.
     #[derive(Eq)]
     pub struct StuckBlob {
-        /// Names the bucket and the key.
+        /// The bucket and the object key that the blob was written for.
         1 => pub label: Label,
         2 => pub blob: BlobId,
         /// Human-readable explanation.
@@ -78,16 +79,17 @@ record! {
 }
 
 record! {
-    /// Report of a storage node to the root's leader.
+    /// Report of a storage node to the leader of the root shard.
     #[derive(Eq)]
     pub struct ReportCall {
         1 => pub node: NodeId,
         /// All disks that are mounted on the node.
         2 => pub disks: Vec<DiskReport>,
-        /// Places that are now whole (completely filled). The node repeats a place until the map shows it as whole.
+        /// Places that are now whole (completely filled). The node lists such a place in every report until the map
+        /// shows the place as whole.
         3 => pub whole: Vec<PlaceName>,
         4 => pub filling: Vec<FillReport>,
-        /// Bytes rebuilt since the process started.
+        /// Bytes that were rebuilt after the start of the process.
         5 => pub rebuilt_bytes: u64,
         6 => pub stuck: Vec<StuckBlob>,
     }
@@ -112,14 +114,14 @@ record! {
     pub struct ReportAnswer {
         /// Places that the node must fill, the most endangered first.
         1 => pub places: Vec<PlaceName>,
-        /// Whether the healer has assigned work since this leader took over. While this is false, the node ignores
-        /// `places` and continues with the places that it was filling.
+        /// Whether the healer has assigned work in this leader's term. While this is false, the node ignores `places`
+        /// and continues with the places that it was filling.
         2 => pub is_planned: bool,
     }
 }
 
 record! {
-    /// Numbers of blobs below full redundancy.
+    /// Counts of the blobs that lack at least one fragment.
     #[derive(Eq)]
     pub struct EndangeredBlobs {
         /// Blobs that cannot be read now.
@@ -155,7 +157,7 @@ record! {
         2 => pub node: NodeId,
         /// Where the node mounts the disk.
         3 => pub directory: String,
-        /// The state in the disk's row, or `Fenced` if an active disk reports that it is fenced.
+        /// The state in the disk's row, or `Fenced` if an active disk reports a failed sync.
         4 => pub state: DiskState,
         /// When the disk went missing. `None` while the disk is present.
         5 => pub missing_since: Option<UnixMillis>,
@@ -165,15 +167,15 @@ record! {
         8 => pub used_bytes: u64,
         /// Number of places that the disk has.
         9 => pub places: u64,
-        /// Number of these places that are not whole.
+        /// Number of these places that are not whole (not completely filled yet).
         10 => pub places_not_whole: u64,
         /// Bytes of the fragments that the disk still lacks.
         11 => pub left_bytes: u64,
         /// Number of disks that are taking over fragments of this one.
         12 => pub successors: u64,
-        /// Whether the disk is missing only because its device began to hang a short time ago.
+        /// Whether the only reason why the disk counts as missing is that its device has just begun to hang.
         13 => pub hangs_briefly: bool,
-        /// Bytes that new fragments can still take, as in the disk's report.
+        /// Free space for new fragments, as in the disk's report.
         14 => pub free_bytes: u64,
     }
 }
@@ -186,7 +188,7 @@ record! {
         2 => pub name: String,
         3 => pub zone: String,
         4 => pub state: NodeState,
-        /// End of planned maintenance: until then the node's disks are not rebuilt elsewhere.
+        /// End of planned maintenance. Until then, the fragments on the node's disks are not rebuilt on other disks.
         5 => pub held_until: Option<UnixMillis>,
         /// When this leader last received a report from the node.
         6 => pub last_heard: Option<UnixMillis>,
@@ -206,7 +208,7 @@ record! {
 }
 
 record! {
-    /// More than a third of all disks are missing: nothing moves until some are back.
+    /// More than a third of all disks are missing: no data is moved until some of them are back.
     #[derive(Eq)]
     pub struct TooManyMissing {
         /// Number of missing disks.
@@ -240,7 +242,7 @@ record! {
 }
 
 record! {
-    /// A shard has too few live voters.
+    /// A shard has too few live voters (members that count for the majority).
     #[derive(Eq)]
     pub struct VoterNeeded {
         1 => pub shard: ShardId,

@@ -55,7 +55,7 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn submit(&self, shard: ShardId, command: Arc<Command>, deadline: Instant) -> Result<Reply, ServiceError>;
     /// Answers a query with a linearizable read of the shard's state. Only the leader does this.
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError>;
-    /// Renews a session's lease. Only the root's leader does this.
+    /// Renews a session, so that it is not fenced. Only the leader of the root shard does this.
     async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError>;
     /// Returns for each shard the log index of the oldest read that any session has open. Only the root's leader does
     /// this. A new leader first waits until every session has had time to report its reads.
@@ -66,7 +66,8 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn health(&self, deadline: Instant) -> Result<Health, ServiceError>;
     /// Returns the status of the node and its shards.
     async fn status(&self, deadline: Instant) -> Result<NodeStatus, ServiceError>;
-    /// Records a start of a peer.
+    /// Records that another metadata node has started. Refuses the call if that node runs on an old copy of its
+    /// directory.
     async fn hello(&self, call: HelloCall, deadline: Instant) -> Result<HelloAnswer, ServiceError>;
     /// Makes a node with an empty directory join a cluster as a metadata node.
     async fn join(&self, call: JoinClusterCall, deadline: Instant) -> Result<JoinClusterAnswer, ServiceError>;
@@ -80,10 +81,10 @@ pub trait MetadataService: Send + Sync + 'static {
     async fn vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError>;
     /// Returns whether a vote would be granted; changes nothing.
     async fn pre_vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError>;
-    /// Receives a piece of a snapshot.
+    /// Receives a piece of a snapshot (a copy of all rows of a shard).
     async fn snapshot(&self, call: SnapshotCall, deadline: Instant) -> Result<SnapshotAnswer, ServiceError>;
     /// Takes a step of copying a shard for a backup.
     async fn export(&self, call: ExportCall, deadline: Instant) -> Result<ExportAnswer, ServiceError>;
-    /// Handles a leader's request for another member to take over.
+    /// Handles a leader's request to hand the leadership to another member.
     async fn transfer(&self, call: TransferCall, deadline: Instant) -> Result<(), ServiceError>;
 }

@@ -1,4 +1,5 @@
-//! The table of rights for commands and queries (docs/security.md).
+//! Says which process is allowed to send which command or query (docs/security.md). The caller's certificate states its
+//! name and its role: metadata, storage, gateway or operator.
 //!
 //! The `match` expressions are exhaustive, so a new command or query does not compile until it is given its rights.
 
@@ -78,8 +79,8 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | CommandBody::DeleteAccessKey(_) => &[Gateway, Operator],
         CommandBody::MarkDegraded(_) | CommandBody::ClearDegraded(_) => &[Storage, Gateway],
         CommandBody::RegisterDisk(_) => &[Storage],
-        // An operator sets the region number when creating the cluster. A gateway changes the number when it links the
-        // cluster to a region that has the same one.
+        // An operator sets the region number when creating the cluster. A gateway changes the number if it links the
+        // cluster to another region and both have the same number.
         CommandBody::SetRegionNumber(_) => &[Gateway, Operator],
         CommandBody::RegisterNode(_) => &Role::ALL,
         CommandBody::SetMaps(_) => &[Metadata, Gateway, Operator],
@@ -175,6 +176,7 @@ pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Mem
     let own = members.nodes.iter().filter(|node| identity_of(&node.row.profile).as_ref() == caller.identity());
     let own: BTreeSet<NodeId> = own.map(|node| node.node).collect();
     caller.require(own.contains(&register.node), "register a disk for another node")?;
+    // A known `claim` means that the disk is already registered. The limits below apply only to new disks.
     if members.disks.iter().any(|disk| disk.row.claim == register.claim) {
         return Ok(());
     }
@@ -185,8 +187,8 @@ pub(super) fn check_disk(caller: &Caller, register: &RegisterDisk, members: &Mem
 }
 
 pub(super) fn check_query(caller: &Caller, query: &Query) -> Result<(), Failure> {
-    // A removed caller may still send these three queries. From the answers, a removed metadata node learns that it was
-    // removed and must set its stored state aside.
+    // A node that was removed from the cluster is still allowed to send these three queries. From the answers, a
+    // removed metadata node learns that it was removed and must set its stored state aside.
     let tells_of_removal = matches!(query, Query::Members | Query::Maps | Query::Roster);
     if let Some(removed) = caller.identity().filter(|_| !tells_of_removal && caller.is_removed()) {
         return Err(Failure::plain(ErrorKind::Denied, Untrusted::Removed(removed.clone()).to_string()));
@@ -202,7 +204,7 @@ pub(super) fn may_register_node(caller: &Identity, register: &RegisterNode, rost
     let keeps_identity = known.is_none_or(|node| identity_of(&node.row.profile).as_ref() == Some(&named));
     // Gateways perform `cairn admin metadata add`.
     let adds_metadata_node = caller.role() == Gateway && named.role() == Metadata && known.is_none();
-    // A caller may not register a second node under its own name. Otherwise it would keep its access after the first
+    // A caller must not register a second node under its own name. Otherwise it would keep its access after the first
     // node is removed.
     let is_name_new = roster.nodes.iter().all(|node| identity_of(&node.row.profile).as_ref() != Some(&named));
     let registers_itself = *caller == named && (known.is_some() || (is_name_new && named.role() != Metadata));
@@ -216,8 +218,9 @@ pub fn identity_of(profile: &NodeProfile) -> Option<Identity> {
     Identity::new(Role::named(role)?, &profile.name).ok()
 }
 
-/// Converts the roster into the `KnownPeers` against which certificates are checked. A node that an administrator adds
-/// may have the name of an earlier one. So a name counts as removed only if all nodes with that name are removed.
+/// Converts the roster (the list of nodes and of revoked certificates) into the `KnownPeers` against which certificates
+/// are checked. An administrator can add a node with the same name as an earlier node. So a name counts as removed only
+/// if all nodes with that name are removed.
 pub fn known_peers(roster: &Roster) -> KnownPeers {
     let nodes: BTreeMap<NodeId, Identity> =
         roster.nodes.iter().filter_map(|node| Some((node.node, identity_of(&node.row.profile)?))).collect();
@@ -226,8 +229,9 @@ pub fn known_peers(roster: &Roster) -> KnownPeers {
     let removed = nodes.values().filter(|identity| !present.contains(identity)).cloned().collect();
     let revoked = roster.revoked.iter().filter_map(|serial| serial.parse().ok()).collect();
     let removals = roster.nodes.iter().filter(|node| node.row.state == NodeState::Removed).count();
-    // `node_changes` must rise whenever a node is added or removed. It is based on the highest id, because the number
-    // of nodes can fall when the metadata is restored from a backup, while the highest id rises.
+    // `node_changes` must rise whenever a node is added or removed. So it is the highest node id plus the number of
+    // removed nodes. Counting the nodes would not work: after a restore from a backup there can be fewer nodes, but the
+    // highest id still rises.
     let node_changes = roster.nodes.last().map_or(0, |node| node.node.0).saturating_add(removals as u64);
     KnownPeers { nodes, refusals: Refusals { revoked, removed, node_changes } }
 }

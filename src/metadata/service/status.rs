@@ -19,7 +19,8 @@ record! {
 }
 
 record! {
-    /// The running digest of a shard's writes at an index.
+    /// A *running digest*: the hash of all writes that a member has applied up to a log index. Members compare these
+    /// digests to detect that their rows differ.
     #[derive(Copy, Eq)]
     pub struct DigestAt without unknown {
         1 => pub index: LogIndex,
@@ -35,17 +36,17 @@ record! {
         /// The shard's leader, if known.
         2 => pub leader: Option<NodeId>,
         3 => pub term: u64,
-        /// Last entry of this member.
+        /// Last entry in this member's log.
         4 => pub last: LogIndex,
         /// Last entry applied by this member.
         5 => pub applied: LogIndex,
-        /// Last entry whose changes to the rows are flushed to disk.
+        /// Last entry that is included in the rows on disk.
         6 => pub flushed: LogIndex,
         /// Last entry that was purged from the log.
         7 => pub purged: LogIndex,
         /// All members. Only the leader knows their progress.
         8 => pub members: Vec<MemberStatus>,
-        /// Rounds of heartbeats made for reads.
+        /// Number of times that this member has sent heartbeats to confirm its leadership for reads.
         9 => pub read_rounds: u64,
         /// The most recent digests, which members compare with each other.
         10 => pub digests: Vec<DigestAt>,
@@ -65,22 +66,23 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct NodeStatus {
-        /// The node's cluster; empty while the node waits to be invited.
+        /// The node's cluster; empty until the node has joined one.
         1 => pub cluster: ClusterId,
-        /// The node's id; 0 while the node waits to be invited.
+        /// The node's id; 0 until the node has joined a cluster.
         2 => pub node: NodeId,
+        /// A number that grows with each start of the node.
         3 => pub generation: Generation,
-        /// Whether a majority of each shard knows the node's generation, and the node's shards run. False again when
-        /// the node is about to stop.
+        /// Whether the node's shards run. They start only after a majority of each shard has recorded the node's new
+        /// `generation`. Becomes false again when the node is about to stop.
         4 => pub is_started: bool,
-        /// Reason for the quarantine; empty if the node is not quarantined.
+        /// Reason why the node is quarantined (neither votes nor answers); empty if it is not.
         5 => pub quarantine: String,
         6 => pub shards: Vec<ShardStatus>,
         /// Shards of which the node holds a member, including members that have not started.
         7 => pub hosted: Vec<ShardId>,
         /// Addresses of the other metadata nodes that this node knows.
         8 => pub peers: Vec<String>,
-        /// Members that were given up for good, as far as this node knows.
+        /// Members that were *given up* (excluded from the cluster for good), as far as this node knows.
         9 => pub given_up: Vec<NodeId>,
         /// Whether the node refuses all entries because its device is full.
         10 => pub is_full: bool,
@@ -89,7 +91,8 @@ record! {
         /// Whether the node's device has so little space that the node accepts no commands that add data.
         12 => pub is_short: bool,
         20 => pub release: ReleaseInfo,
-        /// The format that the node's directory is marked with. Releases with an older format refuse the directory.
+        /// The format that the node's directory is marked with. A release that knows only older formats refuses to open
+        /// the directory.
         21 => pub directory_format: FormatNumber,
         /// After a restore from a backup: all metadata nodes with lower ids are given up.
         40 => pub given_up_below: NodeId,
@@ -99,7 +102,8 @@ record! {
         31 => pub removed: Vec<String>,
         /// See [`Refusals::node_changes`].
         32 => pub node_changes: u64,
-        /// Whether the node has read the roster from the root shard's leader in the last few seconds.
+        /// Whether the node has read the roster from the root shard's leader in the last few seconds. The roster lists
+        /// the nodes and the revoked certificates.
         33 => pub has_fresh_roster: bool,
     }
 }

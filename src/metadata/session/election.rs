@@ -1,4 +1,5 @@
-//! Elects a single process to run a background job. Among sessions with the same purpose, the oldest wins.
+//! Elects a single process to run a background job. Each session states a purpose, such as "gateway". Among sessions
+//! with the same purpose, the oldest wins.
 //!
 //! Correctness does not depend on this choice. If two processes believe that they are chosen, they do the same work
 //! twice. If no process is chosen for a while, the next one does the work that was left.

@@ -1,5 +1,5 @@
-//! The state that belongs to one session id, including the sequence numbers of its blobs. A writer gets a new
-//! incarnation each time its session is fenced.
+//! The state that belongs to one session id, including the sequence numbers of its blobs. When its session is fenced, a
+//! writer opens a session with a new id, and gets a new `Incarnation`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl Incarnation {
         }
     }
 
-    /// Marks the session as closed by its owner, so that no other session follows.
+    /// Marks the session as closed by its owner, so that no new session is opened in its place.
     pub(crate) fn end(&self) -> SessionId {
         self.ended.store(true, Ordering::Release);
         self.session
@@ -65,9 +65,9 @@ struct Sequences {
     sent: BTreeMap<ShardId, ResolveBlobs>,
 }
 
-/// Marks a blob id as in use. The writer keeps the ticket from before it sends the blob's first byte until the blob is
-/// published or abandoned. After the ticket is dropped, the blob counts as resolved: the garbage collector may delete
-/// its fragments if nothing references them.
+/// Marks a blob id as in use. The writer takes the ticket before it sends the blob's first byte. It keeps the ticket
+/// until the blob is published or abandoned. After the ticket is dropped, the session tells the shards that the blob is
+/// no longer in use. The garbage collector may then delete the blob's fragments if nothing references them.
 pub struct BlobTicket {
     blob: BlobId,
     incarnation: Arc<Incarnation>,
@@ -99,14 +99,17 @@ impl Blobs {
     /// with numbers below `floor` are no longer in use, except those in `exceptions`.
     pub(crate) fn update(&self, shard: ShardId) -> Option<ResolveBlobs> {
         let sequences = self.0.lock();
+        // The floor is normally just above the last blob, and all blobs in use are exceptions. If there are too many
+        // for the list, the floor stops at the first blob that does not fit.
         let floor = sequences.open.iter().nth(FLOOR_EXCEPTIONS_MAX).map_or(sequences.last + 1, |sequence| *sequence);
         let exceptions: NumberSet = sequences.open.range(..floor).copied().collect();
         let update = ResolveBlobs { floor: BlobSequence(floor), exceptions, ..ResolveBlobs::default() };
+        // Numbers start at 1, so a floor of 1 tells the shard nothing.
         let is_known = floor == 1 || sequences.sent.get(&shard) == Some(&update);
         (!is_known).then_some(update)
     }
 
-    /// Notes what `shard` has been told.
+    /// Notes that `shard` has received `update`.
     pub(crate) fn sent(&self, shard: ShardId, update: ResolveBlobs) {
         self.0.lock().sent.insert(shard, update);
     }

@@ -1,14 +1,15 @@
-//! The session of a writer: numbers its commands and blobs, and renews its lease. If the session is fenced, opens the
-//! next one.
+//! The session of a writer: numbers its commands and blobs, and renews itself regularly. If the session is fenced,
+//! opens the next one.
 //!
 //! # Invariants
 //! A request number is given out once per session and shard, and kept through retries (E1 in docs/architecture.md). A
 //! blob's sequence number is given out once (E3). A blob counts as in use until its `BlobTicket` is dropped. The
-//! session tells each shard a blob floor and a list of exceptions: no blob below the floor is still in use, unless it
-//! is in the list. Work of a fenced session fails with `SessionLost`; it never continues under the next session.
+//! session tells each shard a blob floor and a list of exceptions: below the floor, only the blobs in the list are
+//! still in use. Work of a fenced session fails with `SessionLost`; it never continues under the next session.
 //!
 //! # Crash
-//! A session that is no longer renewed is fenced. Everything that it staged but did not publish is collected.
+//! A session that is no longer renewed is fenced. The garbage collector deletes every blob that the session stored but
+//! did not publish.
 
 mod election;
 mod incarnation;
@@ -48,7 +49,8 @@ impl SessionOwner {
     }
 }
 
-/// An open session and its successors. It is cheap to clone, and all clones are the same session.
+/// The session of a process that writes. If the session is fenced, a new one takes its place. The value is cheap to
+/// clone, and all clones are the same session.
 #[derive(Clone)]
 pub struct WriterSession(Arc<State>);
 
@@ -62,7 +64,7 @@ pub(crate) struct State {
 }
 
 impl WriterSession {
-    /// Opens a session, and starts to renew it in tasks of the client's context.
+    /// Opens a session, and spawns its background tasks in the client's context.
     pub async fn open(client: MetadataClient, owner: SessionOwner, deadline: Instant) -> Result<Self, MetadataError> {
         let session = register(&client, &owner, deadline).await?;
         let current = RwLock::new(Arc::new(Incarnation::new(session)));
@@ -83,7 +85,8 @@ impl WriterSession {
         &self.0.client
     }
 
-    /// Proposes a command under a new request number, and repeats it until the shard replies. A refusal is an error.
+    /// Proposes a command under a new request number, and repeats it until the shard replies. Returns a refusal by the
+    /// shard as an error.
     ///
     /// # Cancel safety
     /// Dropping the call loses the reply; the command may still take effect, once.
@@ -128,8 +131,8 @@ impl WriterSession {
         BlobTicket::take(self.0.incarnation())
     }
 
-    /// Notes a read that began when `at` was the last command of `shard`. Data that becomes garbage after `at` is kept
-    /// until the returned `OpenRead` is dropped.
+    /// Registers a read of an object. `at` is the log index that `shard` had reached when the object was looked up.
+    /// Data that becomes garbage after `at` is kept until the returned `OpenRead` is dropped.
     pub fn open_read(&self, shard: ShardId, at: LogIndex) -> OpenRead {
         OpenRead::begin(Arc::clone(&self.0.reads), shard, at)
     }
@@ -139,7 +142,7 @@ impl WriterSession {
         tasks::raise_floors_once(&self.0, deadline).await
     }
 
-    /// Ends the session for good, without waiting for its lease to expire.
+    /// Ends the session for good, without waiting for it to expire.
     pub async fn close(&self, deadline: Instant) -> Result<(), MetadataError> {
         let session = self.0.incarnation().end();
         let close = CloseSession { session };
@@ -161,8 +164,8 @@ impl State {
         self.fenced.notify_one();
     }
 
-    /// Returns whether a refusal means that the session is over, or that the command names a blob of an earlier
-    /// session.
+    /// Returns whether the command was refused because of a lost session. Either the command's own session is fenced,
+    /// or the command names a blob of an earlier session.
     fn is_over(&self, incarnation: &Incarnation, refusal: &Refusal) -> bool {
         match refusal {
             Refusal::Fenced => {

@@ -1,4 +1,5 @@
-//! Gives out the request numbers of a session, separately for each shard.
+//! Gives out the request numbers of a session, separately for each shard. A shard recognises a repeated command by its
+//! number. A number is *in flight* while the session waits for the reply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,8 +42,8 @@ impl NumberInFlight {
         self.number
     }
 
-    /// Returns the lowest number that was in flight when this one was taken. The session no longer waits for the reply
-    /// to any request with a lower number.
+    /// Returns the floor: the lowest number that was in flight when this one was taken. The session no longer waits for
+    /// replies to requests below the floor, so the shard may drop those stored replies.
     pub(crate) fn floor(&self) -> RequestNumber {
         self.floor
     }

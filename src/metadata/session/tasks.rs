@@ -1,4 +1,4 @@
-//! Background tasks of a session: they renew its lease, open the next session after a fence, and tell the shards which
+//! Background tasks of a session: they renew the session, open a new one if it was fenced, and tell the shards which
 //! blobs are no longer in use.
 
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::error::MetadataError;
 use crate::limits::{BACKGROUND_TIMEOUT, RENEW_INTERVAL, RESOLVE_INTERVAL};
 use crate::service::RenewCall;
 
-/// Renews the lease until shutdown, or until the owner closes the session.
+/// Renews the session until shutdown, or until the owner closes the session.
 pub(super) async fn renew(state: Arc<State>) {
     let context = state.client.context().clone();
     loop {
@@ -53,17 +53,20 @@ async fn renew_once(state: &State, incarnation: &Incarnation, deadline: Instant)
     }
 }
 
-/// Opens the session that follows `fenced`.
+/// Opens a new session in place of `fenced`.
 async fn reopen(state: &State, fenced: &Incarnation, deadline: Instant) {
     match register(&state.client, &state.owner, deadline).await {
         // The owner closed the session meanwhile. Nobody renews the new one, so it ends by itself.
         Ok(_) if fenced.is_ended() => {}
         Ok(session) => {
-            tracing::warn!(fenced = %fenced.session, %session, "the session was fenced, another one is open");
+            tracing::warn!(
+                fenced = %fenced.session, %session,
+                "the metadata session of this process was ended (fenced); a new session is open"
+            );
             *state.current.write() = Arc::new(Incarnation::new(session));
         }
         Err(error) => {
-            tracing::warn!(%error, "no session could be opened in place of the fenced one; retrying");
+            tracing::warn!(%error, "cannot open a new metadata session after the old one was ended (fenced); retrying");
             // Wake `renew`, so that it retries after the pause.
             state.note_fenced(fenced);
             state.client.context().clock.sleep(crate::limits::RETRY_PAUSE_MAX).await;
@@ -84,7 +87,7 @@ pub(super) async fn raise_floors(state: Arc<State>) {
         }
         let deadline = context.clock.now() + BACKGROUND_TIMEOUT;
         if let Err(error) = raise_floors_once(&state, deadline).await {
-            tracing::debug!(%error, "the blob floors could not be raised; retrying");
+            tracing::debug!(%error, "cannot tell the shards which blobs this session has finished with; retrying");
         }
     }
 }

@@ -79,7 +79,7 @@ fn an_abandoned_deletion_in_the_namespace_of_an_account_is_completed_too() {
     });
 }
 
-/// Returns the last entry of each shard.
+/// Returns the index of the last log entry of each shard.
 async fn log_ends(cluster: &TestCluster) -> Vec<LogIndex> {
     let status = cluster.node(0).service().status(cluster.deadline(5)).await.unwrap();
     status.shards.iter().map(|shard| shard.last).collect()
@@ -106,8 +106,8 @@ fn deleted_buckets_are_forgotten_even_while_a_session_that_used_them_is_open() {
         assert_eq!(log_ends(&cluster).await, before, "nothing is left to do");
         assert_eq!(session.id(), opened);
 
-        // The session still writes to the last deleted bucket. Neither this write nor a late configuration brings the
-        // bucket back.
+        // The session still writes to the last deleted bucket. Neither this write nor a delayed `RecordConfiguration`
+        // command brings the bucket back.
         let last = last.expect("buckets were made");
         let late = cluster.put(&session, last, "a", "too late").await;
         assert_eq!(late, Err(MetadataError::Refused(Refusal::UnknownBucket)));

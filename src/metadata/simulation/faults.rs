@@ -1,4 +1,4 @@
-//! Crashes, partitions and damaged logs.
+//! Tests metadata nodes under crashes, network partitions and damaged logs. `place` is the index of a node's host.
 
 use std::sync::Arc;
 

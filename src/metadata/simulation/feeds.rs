@@ -1,4 +1,5 @@
-//! Feeds, the region number and the recovery mark in a running cluster.
+//! Tests the metadata that replication uses: feeds (the lists of a bucket's changes), the region number (a part of
+//! every version id), and the recovery mark (a number that changes when commands might have been lost).
 
 use cairn_catalog::command::{
     AddReader, AdvanceReader, BucketScope, CursorMove, RemoveReader, ReportReplicator, VersionCheck,
@@ -22,7 +23,7 @@ async fn add_reader(cluster: &TestCluster, bucket: BucketScope, name: &str) -> R
     id
 }
 
-/// Returns the position of the newest change in the feed of a bucket that lies in one shard.
+/// Returns the position of the newest change in a bucket's feed. The bucket must lie in a single shard.
 async fn head(cluster: &TestCluster, bucket: BucketScope) -> FeedPosition {
     cluster.client.readers_of(bucket.bucket, cluster.deadline(60)).await.unwrap()[0].1.head
 }

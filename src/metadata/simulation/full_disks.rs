@@ -1,9 +1,10 @@
-//! Tests that the other members continue when a member has a full disk, is broken or is slow.
+//! Tests that the other members continue when a member has a full disk, is broken or is slow. `place` is the index of a
+//! node's host.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, DeleteObject};
+use cairn_catalog::command::{ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, CommandBody, DeleteObject};
 use cairn_catalog::keys::head_key;
 use cairn_runtime::Context;
 use cairn_runtime::kv::KvWrite;
@@ -20,7 +21,7 @@ async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> Sh
     status.shards.into_iter().find(|status| status.shard == shard).expect("the node holds a member")
 }
 
-/// Leaves `free` bytes on the disk of a node, and gives the node time to notice.
+/// Shrinks the disk of a node until only `free` bytes are free, and gives the node time to notice.
 pub(super) async fn fill_disk(cluster: &TestCluster, place: usize, free: u64) {
     let disk = cluster.hosts[place].disk("meta");
     let space = disk.mount().space().await.unwrap();
@@ -77,13 +78,35 @@ fn full_disks_refuse_new_data_but_stop_no_member() {
     });
 }
 
-/// Waits long enough for the root's leader to rebalance the leaders, and checks that no shard has held an election
-/// meanwhile.
+#[test]
+fn replicas_are_refused_like_other_new_data_while_space_is_short() {
+    SimWorld::run(82, |world| async move {
+        let settings = NodeSettings { log_reserve_bytes: 32 * MIB, ..small_settings() };
+        let cluster = TestCluster::created_with(&world, 1, settings).await;
+        let session = cluster.session().await;
+        let bucket = cluster.bucket(&session, "first").await;
+        let shard = cluster.shard_of(bucket).await;
+        fill_disk(&cluster, 0, 20 * MIB).await;
+
+        let terms = || ArrivalTerms { scope: scope(bucket, "k"), ..ArrivalTerms::default() };
+        for body in [
+            CommandBody::Arrive(Arrive { terms: terms(), ..Default::default() }.into()),
+            CommandBody::BeginArrivingUpload(BeginArrivingUpload { terms: terms(), ..Default::default() }.into()),
+            CommandBody::ArrivePart(ArrivePart { terms: terms(), ..Default::default() }.into()),
+        ] {
+            let submitted = session.submit(Route::Key(bucket.bucket, b"k"), body, cluster.deadline(30)).await;
+            assert_eq!(submitted.err(), Some(MetadataError::Busy { shard }));
+        }
+    });
+}
+
+/// Waits long enough for the leader of the root shard to rebalance the other leaders, and checks that no shard has held
+/// an election meanwhile.
 async fn assert_leaders_stay(cluster: &TestCluster) {
     let terms = || cluster.node(0).status().shards.iter().map(|shard| shard.term).collect::<Vec<_>>();
     let before = terms();
     cluster.sleep(2 * LEADERS_SETTLE).await;
-    assert_eq!(terms(), before, "a leadership has moved");
+    assert_eq!(terms(), before, "no shard should have held an election");
 }
 
 #[test]
@@ -256,7 +279,7 @@ fn a_member_that_always_lags_does_not_fill_the_memory_of_the_leader() {
             let bytes = cluster.node(leader).log_bytes();
             assert!(bytes < 24 * MIB, "the log takes {bytes} bytes after {number} commands");
         }
-        assert_eq!(cluster.leader(shard).await, leader, "there was no election");
+        assert_eq!(cluster.leader(shard).await, leader, "the leader should not have changed");
     });
 }
 

@@ -1,4 +1,5 @@
-//! Reports of storage nodes: they reach the root's leader, and are forgotten when its term ends.
+//! Tests that the reports of storage nodes reach the leader of the root shard, and are forgotten after the next
+//! election.
 
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{DiskId, Epoch, GroupId, NodeId, ShardId, UnixMillis};

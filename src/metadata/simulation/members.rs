@@ -1,4 +1,7 @@
-//! Members of shards are replaced, moved and spread while clients write.
+//! Tests that members of shards are replaced, moved and spread over the nodes while clients write.
+//!
+//! A new member first receives a *copy* (snapshot) of the shard's rows, and then the log entries that follow. Once it
+//! is up to date, it becomes a *voter* and counts for the majority.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +43,7 @@ impl Load {
         Self { bucket, is_over, writer: Context::current().tasks.spawn("load", OnExit::Ignore, writer) }
     }
 
-    /// Stops writing, and checks that every acknowledged key can be read. Returns their number.
+    /// Stops writing, and checks that every acknowledged key can be read. Returns the number of these keys.
     async fn finish(self, cluster: &TestCluster) -> usize {
         self.is_over.store(true, Ordering::Relaxed);
         let written = self.writer.await.expect("the writer ends");
@@ -89,13 +92,13 @@ async fn wait_for_voters(cluster: &TestCluster) {
     panic!("shards lack voters for ten minutes: {:#?}", statuses(cluster).await);
 }
 
-/// Returns for each node the number of its shards for which `counts` returns true.
+/// Counts the shards of each node. A shard is included only if `counts` returns true.
 fn count(statuses: &[NodeStatus], counts: impl Fn(&NodeStatus, &ShardStatus) -> bool) -> BTreeMap<NodeId, usize> {
     let of = |status: &NodeStatus| status.shards.iter().filter(|shard| counts(status, shard)).count();
     statuses.iter().map(|status| (status.node, of(status))).collect()
 }
 
-/// Starts `hosts` nodes and creates a cluster on the first `founders` of them.
+/// Starts `hosts` nodes, and creates a cluster on the first `founders` of them. The other nodes stay empty.
 async fn cluster_with_spares(world: &SimWorld, hosts: usize, founders: usize) -> TestCluster {
     let cluster = TestCluster::vacant_with(world, hosts, small_settings()).await;
     create_cluster(&cluster.client, new_cluster(founders), cluster.deadline(60)).await.unwrap();
@@ -173,7 +176,7 @@ fn a_voter_change_is_finished_after_the_leader_is_killed_halfway() {
             let shard = cluster.shard_of(bucket).await;
             add_member(&cluster.client, id(3), cluster.deadline(60)).await.unwrap();
             let leader = begin_change(&mut cluster, shard).await;
-            assert!(is_joint(&cluster, shard).await, "the killed leader left an unfinished change");
+            assert!(is_joint(&cluster, shard).await, "the killed leader should leave an unfinished change");
             cluster.sleep(seconds(60)).await;
             assert!(!is_joint(&cluster, shard).await, "the change of voters is unfinished");
             assert_eq!(cluster.get(bucket, "a").await.unwrap(), "kept");
@@ -230,13 +233,13 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
     }
 }
 
-/// Adds a third node behind a slow link to a cluster under load.
+/// Creates a cluster of two nodes and starts writing to it. Then adds a third node, which has a slow network link.
 async fn begin_slow_copy(world: &SimWorld) -> (TestCluster, Load) {
     begin_slow_copy_with(world, small_settings()).await
 }
 
 async fn begin_slow_copy_with(world: &SimWorld, settings: NodeSettings) -> (TestCluster, Load) {
-    // Every second, all flushed entries are cut from the log.
+    // Every second, the node flushes its rows and deletes all log entries that it no longer needs.
     let settings = NodeSettings { entries_kept: 0, flush_interval: seconds(1), ..settings };
     let cluster = TestCluster::vacant_with(world, 3, settings).await;
     create_cluster(&cluster.client, new_cluster(2), cluster.deadline(60)).await.unwrap();
@@ -292,7 +295,7 @@ fn a_member_catches_up_under_load_although_the_log_is_cut_faster_than_rows_are_c
             let added = Context::current().clock.now();
             assert_log_outlasts_copy(&cluster, cluster.shard_of(load.bucket).await).await;
             wait_for_voters(&cluster).await;
-            assert!(Context::current().clock.now() < added + seconds(60), "the copy was not started again");
+            assert!(Context::current().clock.now() < added + seconds(60), "the copy took too long");
             load.finish(&cluster).await;
         });
     }
@@ -321,10 +324,11 @@ fn a_leader_that_runs_short_of_space_slows_writers_and_keeps_the_log_for_a_copy(
     });
 }
 
-/// Number of entries that fit into the memory of the log in the next tests.
+/// In the following tests, only this many log entries fit into memory.
 const ENTRIES_IN_BUDGET: u64 = 100;
 
-/// Begins a slow copy, and writes until the leader has no more memory for the entries that the copy needs.
+/// Begins a slow copy, then writes until new log entries have used up the leader's memory. The leader must keep these
+/// entries until the copy ends.
 async fn fill_memory_during_copy(world: &SimWorld) -> (TestCluster, Load, WriterSession) {
     let settings = NodeSettings { log_bytes_before_flush: ENTRIES_IN_BUDGET * ENTRY_BYTES, ..small_settings() };
     let (cluster, load) = begin_slow_copy_with(world, settings).await;
@@ -373,7 +377,7 @@ fn a_copy_starts_again_if_deletes_alone_would_fill_the_memory_of_the_leader() {
         }
         let is_purged = |leader: &ShardStatus| leader.last.0 - leader.purged.0 < ENTRIES_IN_BUDGET;
         wait_for_member(&cluster, cluster.leader(shard).await, shard, is_purged).await;
-        assert_eq!(wait_for_member(&cluster, 2, shard, |_| true).await.applied.0, 0, "the copy had ended before");
+        assert_eq!(wait_for_member(&cluster, 2, shard, |_| true).await.applied.0, 0, "the copy ended too early");
         wait_for_voters(&cluster).await;
         load.finish(&cluster).await;
     });
@@ -436,7 +440,7 @@ fn a_node_is_not_removed_while_one_of_the_two_others_is_down() {
         let mut cluster = TestCluster::created(&world, 3).await;
         cluster.crash(2).await;
         let refused = remove_member(&cluster.client, id(1), cluster.deadline(60)).await.unwrap_err();
-        assert_eq!(refused.to_string(), "shard 0 would keep one voter: add a node first");
+        assert_eq!(refused.to_string(), "shard 0 would be left with too few voters: add a node first");
         assert_eq!(cluster.client.refresh_shard_map(cluster.deadline(60)).await.unwrap().hosts.len(), 3);
     });
 }

@@ -1,4 +1,4 @@
-//! The metadata layer in simulation: nodes on simulated disks and engines, over a simulated network.
+//! Tests of the metadata layer, with simulated disks, key-value engines and network.
 
 mod clusters;
 mod deletions;

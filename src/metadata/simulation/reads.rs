@@ -1,4 +1,5 @@
-//! Tests that concurrent reads share a round of heartbeats, and that a shard with one voter reads without heartbeats.
+//! Before a read, a leader sends a round of heartbeats to confirm that it still leads. These tests check that
+//! concurrent reads share one round, and that a shard with one voter reads without heartbeats.
 
 use cairn_runtime::sim::SimWorld;
 use cairn_types::ShardId;

@@ -1,4 +1,5 @@
-//! One member continues alone after the others are lost.
+//! Tests the recovery, in which one member continues alone after the others are lost. The lost members are *given up*:
+//! if they return, they are refused and *quarantined* (they neither vote nor answer).
 
 use cairn_catalog::command::{BucketScope, SetBucketDocument};
 use cairn_catalog::format::Release;
@@ -32,7 +33,7 @@ fn one_of_three_goes_on_alone_after_recovery_and_gets_new_members() {
         assert!(recovered.shards.iter().all(|shard| shard.lost_members == [id(1), id(2)]), "{recovered:?}");
         let disk = cluster.hosts[0].disk("meta").mount();
         let identity = read_identity(disk.as_ref()).await.unwrap().unwrap();
-        assert_eq!(identity.given_up, [id(1), id(2)], "their directories must not be opened beside this one");
+        assert_eq!(identity.given_up, [id(1), id(2)], "the lost members must be given up");
         for number in 0..20 {
             assert_eq!(cluster.get(bucket, &format!("k{number}")).await.unwrap(), "kept");
         }
@@ -44,7 +45,7 @@ fn one_of_three_goes_on_alone_after_recovery_and_gets_new_members() {
     });
 }
 
-/// Lets two wiped hosts join again under new ids, in place of the lost members.
+/// Wipes hosts 1 and 2, and adds them to the cluster under new ids, in place of the lost members.
 async fn add_fresh_members(cluster: &mut TestCluster) {
     for place in 1..3 {
         cluster.hosts[place].disk("meta").wipe();
@@ -137,7 +138,8 @@ fn a_bucket_stays_usable_when_the_survivor_of_a_recovery_lags_behind_its_configu
         }
         cluster.recover(0).await;
 
-        // The first write comes from a gateway that still uses the configuration version that the recovery has lost.
+        // The newest configuration version was lost in the recovery. The first write comes from a gateway that still
+        // uses this version.
         cluster.put(&session, lost, "a", "kept").await.unwrap();
         let query = FindBucket { bucket: old.bucket, ..FindBucket::default() };
         let found = cluster.client.query(Route::ROOT, query, cluster.deadline(60)).await.unwrap();

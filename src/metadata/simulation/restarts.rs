@@ -1,4 +1,4 @@
-//! A node that restarts gracefully causes no pause for clients.
+//! Tests that clients see no pause if a node hands its shards to other leaders before it stops.
 
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
@@ -14,8 +14,8 @@ fn no_write_waits_for_an_election_after_a_node_has_handed_over() {
             let mut cluster = TestCluster::created(&world, 3).await;
             let (session, clock) = (cluster.session().await, Context::current().clock);
             let bucket = cluster.bucket(&session, "first").await;
-            // Wait until the root's leader begins to rebalance the leaders of the shards. It must not give a shard to
-            // the node that is stopped below.
+            // Wait until the leader of the root shard begins to rebalance the other leaders. It must not give a shard
+            // to the node that is stopped below.
             cluster.sleep(LEADERS_SETTLE + seconds(10)).await;
             let leader = cluster.leader(cluster.shard_of(bucket).await).await;
             cluster.node(leader).hand_over().await;

@@ -13,7 +13,7 @@ use crate::{
     RestoredMember, Route, delete_bucket,
 };
 
-/// Reads a backup whose shards fit into one piece each.
+/// Reads all pieces of a backup. Each shard must fit into one piece.
 async fn pieces_of(cluster: &TestCluster, header: &BackupHeader) -> Vec<BackupPiece> {
     let read =
         header.sources.iter().map(|source| cluster.client.backup_piece(header.id, *source, 0, cluster.deadline(60)));

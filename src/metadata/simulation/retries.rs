@@ -130,8 +130,9 @@ fn a_delete_whose_session_was_fenced_before_its_reply_came_is_not_repeated() {
         let leader = cluster.hosts[cluster.leader(shard).await].address();
         let here = world.node("test").unwrap().address();
 
-        // A new client has never seen the shard's leader, so it keeps retrying until its deadline. This mimics a
-        // process that was suspended during the call.
+        // The call must outlast its session, as if the process had been suspended. A client that has lost a leader
+        // gives up after a few seconds. So use a new client: it has never heard from this shard's leader, assumes that
+        // the cluster is still starting, and retries until its deadline.
         let client = MetadataClient::new(Context::current(), cluster.client.directory().clone());
         let suspended = SessionOwner::new(NodeId(98), "suspended");
         let session = WriterSession::open(client, suspended, cluster.deadline(60)).await.unwrap();
@@ -153,6 +154,6 @@ fn a_delete_whose_session_was_fenced_before_its_reply_came_is_not_repeated() {
         cluster.sleep(seconds(60)).await;
         world.net().heal_all();
         assert_eq!(deleting.await.unwrap(), Err(MetadataError::Unknown { shard }));
-        assert!(cluster.get(bucket, "a").await.is_err(), "the delete had an effect");
+        assert!(cluster.get(bucket, "a").await.is_err(), "the delete should have taken effect");
     });
 }

@@ -132,7 +132,8 @@ fn a_session_opened_after_a_recovery_has_an_id_that_was_never_given_out() {
         let mut cluster = TestCluster::created(&world, 3).await;
         let session = cluster.session().await;
         let bucket = cluster.bucket(&session, "first").await;
-        // Node 0 will be the survivor. It is down, so it misses the following sessions and their writes.
+        // Stop node 0, so that it misses the following sessions and their writes. Later the cluster is recovered from
+        // this node alone.
         cluster.crash(0).await;
         let mut lost = cluster.session().await;
         for _ in 0..20 {
@@ -145,7 +146,8 @@ fn a_session_opened_after_a_recovery_has_an_id_that_was_never_given_out() {
         cluster.recover(0).await;
         let new = cluster.session().await;
         assert!(new.id() > lost.id(), "{} was opened after {}", new.id(), lost.id());
-        // Both sessions use their first request numbers, and neither gets the other's reply.
+        // Both sessions use low request numbers. If they had the same id, the shard could mistake a command of one for
+        // a retry by the other.
         cluster.put(&new, bucket, "b", "new").await.unwrap();
         cluster.put(&lost, bucket, "c", "old").await.unwrap();
         assert_eq!(cluster.get(bucket, "b").await.unwrap(), "new");

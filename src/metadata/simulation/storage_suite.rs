@@ -1,4 +1,4 @@
-//! Runs openraft's own test suite for storage over our log and rows.
+//! Runs the storage test suite of openraft (the Raft library) against our log and our rows.
 
 use std::sync::Arc;
 

@@ -91,7 +91,7 @@ impl TestCluster {
         cluster
     }
 
-    /// Starts the process of a host.
+    /// Starts the metadata node on the host with index `place`.
     pub(super) async fn boot(&mut self, place: usize) {
         let host = &self.hosts[place];
         let context = host.restart();
@@ -126,8 +126,8 @@ impl TestCluster {
         self.hosts[place].crash().await;
     }
 
-    /// Recovers the cluster from the stopped node at `place`. Then starts the node, and returns once this node answers
-    /// for every shard.
+    /// Recovers the cluster with the stopped node at `place` as the only survivor. Then starts the node, and returns
+    /// once this node answers for every shard.
     pub(super) async fn recover(&mut self, place: usize) -> Recovered {
         let context = self.hosts[place].restart();
         let (disk, kv) = (self.hosts[place].disk("meta"), self.hosts[place].kv("meta"));
@@ -192,7 +192,7 @@ impl TestCluster {
         create_bucket(session, new_bucket(name), self.deadline(60)).await.unwrap()
     }
 
-    /// Publishes an inline object.
+    /// Publishes a small object, whose bytes are stored with the metadata.
     pub(super) async fn put(
         &self,
         session: &WriterSession,

@@ -1,4 +1,5 @@
-//! Members of two releases in one shard.
+//! Tests a shard whose members run different releases. `Release::StandIn` imitates the next release: it has a new
+//! format and a new command.
 
 use cairn_catalog::command::CommandBody;
 use cairn_catalog::format::{Release, STAND_IN_FORMAT};
@@ -14,7 +15,8 @@ fn running(release: Release) -> NodeSettings {
     NodeSettings { release, ..small_settings() }
 }
 
-/// Writes objects until the members have compared their digests. Returns the host indexes of the quarantined nodes.
+/// Writes objects until the members have compared hashes of their writes. A member that differs from the majority is
+/// quarantined (stops taking part). Returns the host indexes of the quarantined nodes.
 async fn quarantined_after_writes(cluster: &TestCluster, bucket: &str) -> Vec<usize> {
     let session = cluster.session().await;
     let bucket = cluster.bucket(&session, bucket).await;

@@ -35,7 +35,7 @@ struct Outcome {
     batch: Vec<KvWrite>,
     replies: Vec<Reply>,
     progress: Progress,
-    /// The running digest after each step, with the log index of the step.
+    /// The hash of all writes so far (the *running digest*) after each step, with the log index of the step.
     digests: Vec<(u64, DigestRow)>,
 }
 
@@ -53,8 +53,8 @@ impl Step {
     }
 }
 
-/// Applies `steps` in order; returns a reply for each. Begins on the current task, with cached rows only. From the
-/// first step that needs an uncached row, applies the remaining steps on a thread that may block.
+/// Applies `steps` in order; returns a reply for each. Steps run on the current task as long as their rows are cached
+/// in memory. The first step that needs the disk, and all later steps, run on a thread that is allowed to block.
 pub(super) async fn apply_steps(state: &ShardState, mut steps: Vec<Step>) -> io::Result<Vec<Reply>> {
     let mut replies = Vec::with_capacity(steps.len());
     let (outcome, stopped) = {
@@ -80,7 +80,7 @@ pub(super) async fn apply_steps(state: &ShardState, mut steps: Vec<Step>) -> io:
 }
 
 impl ShardState {
-    /// Applies entries whose replies nobody waits for.
+    /// Applies entries and discards their replies.
     pub(crate) async fn apply_entries(&self, entries: Vec<Entry>) -> io::Result<()> {
         for batch in entries.chunks(APPLY_ENTRIES_MAX) {
             let steps = batch.iter().cloned().map(Step::of).collect::<io::Result<_>>()?;
@@ -125,7 +125,8 @@ fn run(
     (outcome, None)
 }
 
-/// Applies one command. `context` keeps the shard's context from one command to the next, until a command changes it.
+/// Applies one command. `context` caches the shard's properties, such as its key range. A command that can change them
+/// clears this cache.
 fn apply_in(
     rows: &impl CatalogRead,
     parts: &StateParts,

@@ -1,4 +1,5 @@
-//! The state machine that Raft drives, over the rows of a shard.
+//! Implements the state machine of openraft (the Raft library). It applies committed log entries to the rows of a
+//! shard, and builds and installs snapshots.
 
 use std::io;
 use std::sync::Arc;
@@ -28,8 +29,9 @@ pub(crate) struct ShardMachine {
     clock: Clock,
 }
 
-/// Builds a snapshot in Raft's sense. This copies no rows: it flushes the engine, and then notes that all entries up to
-/// the last applied one are flushed.
+/// Builds a snapshot for Raft. Raft deletes log entries only after it has a snapshot that includes them. Here the rows
+/// on disk serve as that snapshot. So building one copies nothing: it flushes the key-value engine to disk, and notes
+/// the last entry that the flushed rows include.
 pub(crate) struct FlushedState {
     state: Arc<ShardState>,
     flushes: Arc<FlushRounds>,

@@ -2,10 +2,12 @@
 //!
 //! # Invariants
 //! Members that have applied the same log index have the same rows (E7 in docs/architecture.md). Therefore an entry's
-//! changes, the running digest and the applied index are written in one batch.
+//! changes, its index and the *running digest* (a hash of all writes so far, which members compare) are written in one
+//! batch.
 //!
-//! The log indexes are ordered purged ≤ flushed ≤ applied (R6). This holds because Raft purges the log only up to its
-//! last snapshot, and a snapshot covers only flushed entries.
+//! An entry is first applied to the rows, then those rows are flushed to disk, and only then is the entry purged
+//! (deleted) from the log (R6). This holds because Raft purges the log only up to its last snapshot, and a snapshot
+//! covers only flushed entries.
 //!
 //! A refused command gets a reply, but an error while applying stops the member. A full disk does not stop the member:
 //! writes to the key-value engine wait for space, and flushes are retried.
@@ -16,7 +18,7 @@
 //!
 //! # Concurrency
 //! Entries are first applied on the state machine's task, which reads only cached rows. An entry that needs other rows
-//! is retried on a thread that may block.
+//! is retried on a thread that is allowed to block.
 
 mod apply;
 mod machine;

@@ -56,7 +56,8 @@ pub(crate) struct ShardState {
     is_given_up: tokio::sync::Mutex<bool>,
 }
 
-/// The last entry that the rows include, with the members and the running digest as of that entry.
+/// The last entry that the rows include, with the members and the *running digest* (a hash of all writes so far) as of
+/// that entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
     pub(crate) applied: Option<LogId>,
@@ -92,7 +93,7 @@ impl ShardState {
         *self.applying_since.lock() = since;
     }
 
-    /// Returns the last entry that is known to be flushed by the engine.
+    /// Returns the last entry that is known to be included in the rows on disk.
     pub(crate) fn flushed(&self) -> Option<LogId> {
         *self.flushed.lock()
     }
@@ -114,7 +115,8 @@ impl ShardState {
         applied.wait_for(|next| *next > index).await.is_ok()
     }
 
-    /// Deletes all rows. Later writes fail, including those of a command that is being applied.
+    /// Deletes all rows of the shard from this node. All later writes fail, even if they belong to a command that is
+    /// already being applied.
     pub(crate) async fn give_up(&self) -> io::Result<()> {
         *self.is_given_up.lock().await = true;
         let parts = self.parts.clone();
@@ -160,8 +162,8 @@ impl ShardState {
         if self.parts.kv.try_write(batch)? { Ok(()) } else { self.parts.kv.write(batch.to_vec()).await }
     }
 
-    /// Makes `at` the last applied entry, sets new members, and writes `changes` to the rows. Only for a recovery or a
-    /// restore.
+    /// Makes `at` the last applied entry, sets new members, and writes `changes` to the rows. Used only to recover from
+    /// the loss of most members, or to restore a backup.
     pub(crate) async fn continue_from(&self, at: LogId, members: Membership, changes: Vec<KvWrite>) -> io::Result<()> {
         let membership = StoredMembership::new(Some(at), members);
         self.write(changes, Progress { applied: Some(at), membership, ..self.progress() }).await
@@ -188,8 +190,8 @@ impl ShardState {
         Ok(())
     }
 
-    /// Answers a query from cached rows if they are enough, otherwise on a thread that may block. In both cases all
-    /// rows come from one consistent view, even if commands are applied meanwhile.
+    /// Answers a query from cached rows if possible. Otherwise reads the rows on a thread that is allowed to block. In
+    /// both cases all rows come from one consistent view, even if commands are applied meanwhile.
     pub(crate) async fn answer(&self, query: Arc<Query>) -> Result<Answer, ReadError> {
         match self.answer_from_memory(&query) {
             Err(ReadError::NotCached) => {}
@@ -218,14 +220,14 @@ fn answer_from(view: &impl CatalogRead, parts: &StateParts, query: &Query) -> Re
 }
 
 fn check_is_kept(is_given_up: bool) -> io::Result<()> {
-    if is_given_up { Err(io::Error::other("the node has given the shard up")) } else { Ok(()) }
+    if is_given_up { Err(io::Error::other("this node is no longer a member of the shard")) } else { Ok(()) }
 }
 
 fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// Pauses before another attempt; returns `false` if the node stops.
+/// Pauses before another attempt to write to a full disk. Returns `false` if the node stops.
 async fn waits_for_space() -> bool {
     let Context { clock, tasks, .. } = Context::current();
     matches!(select(tasks.shutdown_requested(), clock.sleep(SPACE_PAUSE)).await, Either::Right(()))
@@ -260,8 +262,7 @@ async fn read_progress(parts: &StateParts) -> io::Result<Progress> {
     })
 }
 
-/// Number of the table that holds each shard's `AppliedRow`. Tables from 128 up belong to the storage layer, not to the
-/// catalog.
+/// Number of the table that holds each shard's `AppliedRow`. Tables from 128 up are not used by `cairn-catalog`.
 const APPLIED_TABLE: u8 = 128;
 
 record! {

@@ -85,6 +85,7 @@ fn read_some(view: &dyn KvRead, rest: &mut Vec<Range<Bytes>>) -> io::Result<Vec<
             rows.push((key, value));
             if bytes >= SNAPSHOT_CHUNK_BYTES {
                 let mut after = rows.last().map(|(key, _)| key.to_vec()).unwrap_or_default();
+                // Appending a zero byte gives the smallest key after the last one read. The next chunk starts there.
                 after.push(0);
                 rest.push(Bytes::from(after)..range.end);
                 return Ok(rows);

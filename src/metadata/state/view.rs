@@ -1,4 +1,4 @@
-//! Lets the catalog read the rows of the engine.
+//! Lets `cairn-catalog` read rows from the key-value engine. That crate applies commands and answers queries.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use cairn_runtime::kv::{CachedRead, KvRead, KvRow, KvScan, KvWrite};
 #[derive(Clone, Copy)]
 pub(crate) struct Cached<'a>(pub(crate) &'a dyn KvRead);
 
-/// Reads all rows; may block.
+/// Can read any row, even one that is not cached. A read might block.
 #[derive(Clone, Copy)]
 pub(crate) struct Blocking<'a>(pub(crate) &'a dyn KvRead);
 
@@ -23,6 +23,7 @@ impl CatalogRead for Cached<'_> {
         }
     }
 
+    /// Always fails with `NotCached`: only single rows can be read without blocking.
     fn scan<'a>(&'a self, _: Range<&[u8]>) -> Rows<'a> {
         Box::new(std::iter::once(Err(ReadError::NotCached)).peekable())
     }

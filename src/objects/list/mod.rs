@@ -56,7 +56,7 @@ impl Objects {
         self.walk(bucket, request, ask, ShardPage::of_versions).await
     }
 
-    /// Lists open uploads.
+    /// Lists unfinished multipart uploads.
     pub async fn list_uploads(
         &self,
         bucket: &BucketView,
@@ -116,7 +116,7 @@ impl Objects {
     }
 }
 
-/// Returns whether keys with `prefix` may lie at or after `start`.
+/// Returns whether a shard whose range begins at `start` could hold keys with `prefix`.
 fn may_hold(start: &Bytes, prefix: &Bytes) -> bool {
     prefix.is_empty() || successor(prefix).is_none_or(|end| start[..] < end[..])
 }

@@ -69,6 +69,7 @@ impl Listed for ListedVersion {
     }
 
     fn after(&self) -> ListPosition {
+        // Clients know the null version only by the id `null`, so its position has no `order`.
         let order = (!self.null).then_some(self.order);
         let key = Bytes::copy_from_slice(self.key.as_bytes());
         ListPosition::AfterVersion(VersionPosition { key, order, ..VersionPosition::default() })

@@ -1,4 +1,4 @@
-//! Streams the bytes of a body to the client.
+//! Streams the bytes of a body to the client. They are fetched in *windows* of about 1 MiB.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -33,12 +33,12 @@ impl BodyStream {
     }
 
     /// Creates a stream of the stored bytes that `walk` covers, decrypted if `decryptor` is given. `open` keeps the
-    /// bytes from being collected.
+    /// garbage collector from deleting the bytes.
     pub(super) fn new(core: Arc<Core>, walk: Walk, decryptor: Option<Decryptor>, open: Option<Arc<OpenRead>>) -> Self {
         let length = walk.remaining();
-        // A new stream reads ahead only while more than half of the memory for reads is free. The rest is kept so that
-        // further clients get one window each. If even that fails, the stream uses small windows, which are not counted
-        // in the budget.
+        // A new stream reads ahead only while more than half of the memory for reads is free. The other half is kept
+        // for further clients, which get one window each. If there is no memory even for one window, the stream uses
+        // small windows, which are not counted in the budget.
         let reads_ahead = length > WINDOW_BYTES && core.read_budget.free_bytes() > core.settings.readahead_bytes() / 2;
         let windows = if reads_ahead { WINDOWS_AHEAD } else { 1 };
         let needs_memory = length > NARROW_WINDOW_BYTES;
@@ -80,7 +80,8 @@ impl Stream for BodyStream {
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let next = self.pieces.poll_next_unpin(context);
         if let Poll::Ready(Some(Err(_))) = next {
-            // End the stream. Returning the windows that were read ahead would leave a gap in the body.
+            // End the stream. Later windows might already have been read, but returning them would leave a gap in the
+            // body.
             self.pieces = stream::empty().boxed();
         }
         next

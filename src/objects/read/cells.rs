@@ -1,4 +1,5 @@
-//! The cells of one window: which are wanted, which have arrived, and which can be computed.
+//! Tracks the cells of one window (a piece of a blob, up to about 1 MiB, that is read in one step): which cells are
+//! wanted, which have arrived, and which can be computed.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +35,8 @@ impl WindowCells {
         Self { blob, layout, slices, cells: BTreeMap::new() }
     }
 
-    /// Returns the fragments that hold wanted cells, each with the stripes from its first to its last wanted cell.
+    /// Returns the fragments that hold wanted cells. For each fragment, also returns the range of stripes that covers
+    /// these cells.
     pub(super) fn wanted(&self) -> BTreeMap<FragmentIndex, Stripes> {
         let mut wanted: BTreeMap<FragmentIndex, (u32, u32)> = BTreeMap::new();
         for slice in &self.slices {
@@ -81,7 +83,7 @@ impl WindowCells {
         self.stripes().numbers().all(|stripe| self.cells.contains_key(&(stripe, index)))
     }
 
-    /// Computes missing wanted cells from other cells of their stripes, where there are enough. Returns whether all
+    /// Computes each wanted cell that is missing, if its stripe has enough other cells. Returns whether all
     /// wanted cells are present now.
     pub(super) fn reconstruct(&mut self) -> bool {
         let mut lost: BTreeMap<StripeNumber, Vec<FragmentIndex>> = BTreeMap::new();

@@ -1,5 +1,5 @@
-//! Decrypts a range of a body while it is read. Encryption adds bytes to every segment, so stored offsets are larger
-//! than the offsets that clients see.
+//! Decrypts a range of a body while it is read. A body is encrypted ("sealed") in segments of 64 KiB. Encryption adds
+//! bytes to every segment, so stored offsets are larger than the offsets that clients see.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use cairn_encryption::{Layers, Opener, PartSalt, SEGMENT_BYTES, SealingKey, Segm
 
 use crate::error::StreamError;
 
-/// Stored bytes that belong to one part, and the salt of this part.
+/// Stored bytes of one part of a body, and the random salt from which the part's key is derived.
 pub(super) struct Piece {
     pub(super) salt: Bytes,
     pub(super) bytes: Bytes,
@@ -46,7 +46,7 @@ impl Decryptor {
         Opener::new(self.key.body(salt), part.from, part.length).map_err(StreamError::Sealed)
     }
 
-    /// Returns the bytes of a plain segment that lie in the range.
+    /// Returns those bytes of a decrypted segment that lie in the requested range.
     fn wanted(&mut self, mut segment: Bytes) -> Bytes {
         let skip = self.range.skip.min(segment.len() as u64);
         self.range.skip -= skip;
@@ -58,7 +58,7 @@ impl Decryptor {
     }
 }
 
-/// Returns the number of encryption layers for a key mode.
+/// Returns the number of encryption layers for an encryption mode.
 pub fn layers_of(mode: EncryptionMode) -> Layers {
     match mode {
         EncryptionMode::Managed | EncryptionMode::Kms | EncryptionMode::Customer => Layers::One,
@@ -73,7 +73,7 @@ pub(super) struct SealedRange {
     pub(super) stored: Range<u64>,
     /// The parts that contain the segments. Each part is encrypted separately.
     parts: VecDeque<SealedPart>,
-    /// Bytes of the first plain segment that come before the range.
+    /// Number of decrypted bytes to drop, because they come before the range in its first segment.
     skip: u64,
     /// Length of the range in bytes.
     length: u64,

@@ -1,4 +1,5 @@
-//! Fetches the cells of one window from the disks.
+//! Fetches the cells of one window (up to about 1 MiB of a blob) from the disks. The version's *manifest* says which
+//! blobs form its body, and which of their fragments are known to be missing.
 //!
 //! While data moves to another disk, several disks may have the same fragment. They are asked one after the other. If
 //! none of them gives the cells in time, parity cells are fetched and the lost cells are computed from them.
@@ -27,20 +28,26 @@ use crate::limits::{FRAGMENT_READ_MAX, SURPLUS_READ_MAX};
 use crate::objects::Core;
 use crate::stage::report_disk;
 
-/// Returns the verified bytes of a window. If that fails and a disk lacked a fragment, reads the manifest again and
-/// retries once. The fragments may have moved, the blob may have been replaced, or its version may have been deleted.
+/// Returns the verified bytes of a window. Fetching can fail because the manifest or the cluster map is outdated:
+/// fragments move to other disks, blobs are re-encoded, and versions are deleted. So a failed fetch is repeated once if
+/// a disk unexpectedly lacked a fragment, or if the blob's placement group has a newer epoch by now.
 pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
-    match fetch_window(version.core(), version.label(&window), &window).await {
-        Ok(pieces) => Ok(pieces),
-        Err(failed) if failed.some_gone => fetch_again(version, window).await,
-        Err(failed) => Err(failed.error),
-    }
+    let core = version.core();
+    let group = group_of(core, &window).await?;
+    let epoch = group.epoch;
+    let failed = match Fetch::new(core, version.label(&window), &window, group).run().await {
+        Ok(pieces) => return Ok(pieces),
+        Err(failed) => failed,
+    };
+    let may_be_outdated = failed.some_gone || core.placement.renew(&core.context, window.place.group, epoch).await;
+    if may_be_outdated { fetch_again(version, window).await } else { Err(failed.error) }
 }
 
-/// Fetches the bytes of a window using the newest manifest and placement map.
+/// Fetches the bytes of a window using the newest manifest and cluster map.
 async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
     let core = version.core();
     let stretches = version.stretches_from(window.offset).await?;
+    // Look up the map after the manifest, so that the map is at least as new as every blob in the manifest.
     core.placement.refresh(&core.context).await.map_err(StreamError::Metadata)?;
     let stretch = stretches.first().ok_or(StreamError::Manifest)?;
     let (mut position, end) = (window.offset, window.offset + window.len());
@@ -49,19 +56,22 @@ async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<
     // windows.
     while position < end {
         let Window::Blob(window) = window_of(stretch, position..end)? else { return Err(StreamError::Manifest) };
-        pieces.extend(fetch_window(core, version.label(&window), &window).await.map_err(|failed| failed.error)?);
+        pieces.extend(fetch_window(core, version.label(&window), &window).await?);
         position += window.len();
     }
     Ok(pieces)
 }
 
-/// Returns the verified bytes of a window, without reloading the manifest. `label` is the label of the blob's run.
-async fn fetch_window(core: &Arc<Core>, label: Label, window: &BlobWindow) -> Result<Vec<Bytes>, Failed> {
-    let failed = |error| Failed { error, some_gone: false };
-    let group = core.placement.group(&core.context, window.place.group).await;
-    let group = group.map_err(|error| failed(StreamError::Metadata(error)))?;
-    let group = group.ok_or_else(|| failed(too_few(window, 0)))?;
-    Fetch::new(core, label, window, group).run().await
+/// Returns the verified bytes of a window, without reloading the manifest. `label` names the bucket, object key and run
+/// that the blob belongs to.
+async fn fetch_window(core: &Arc<Core>, label: Label, window: &BlobWindow) -> Result<Vec<Bytes>, StreamError> {
+    let group = group_of(core, window).await?;
+    Fetch::new(core, label, window, group).run().await.map_err(|failed| failed.error)
+}
+
+async fn group_of(core: &Core, window: &BlobWindow) -> Result<PlacementGroup, StreamError> {
+    let group = core.placement.group(&core.context, window.place.group).await.map_err(StreamError::Metadata)?;
+    group.ok_or_else(|| too_few(window, 0))
 }
 
 /// Why a window was not read.
@@ -79,9 +89,10 @@ struct Fetch<'a> {
     group: PlacementGroup,
     cells: WindowCells,
     reads: FuturesUnordered<BoxFuture<'static, ReadEnd>>,
-    /// Reads that have begun. None is repeated.
+    /// Reads that have begun. No read is made twice.
     asked: BTreeSet<FragmentRead>,
-    /// Running reads that are still expected to answer in time. Cleared when hedging begins.
+    /// The unfinished reads that are still expected to answer in time. If the reads take too long, this set is cleared
+    /// and other fragments are requested too ("hedging").
     trusted: BTreeSet<FragmentRead>,
     some_gone: bool,
     /// Whether to also request fragments that the manifest lists as missing. A damaged fragment may still have the
@@ -89,7 +100,7 @@ struct Fetch<'a> {
     asks_missing: bool,
 }
 
-/// A request for cells of one fragment to one disk.
+/// A request that asks one disk for cells of one fragment.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct FragmentRead {
     index: FragmentIndex,
@@ -131,7 +142,8 @@ impl<'a> Fetch<'a> {
         for (index, stripes) in self.cells.wanted() {
             all_asked &= !self.window.place.missing.contains(index) && self.ask_disk_that_is_up(index, stripes);
         }
-        // Some wanted fragments cannot be read. Start reconstructing now instead of waiting for the hedge.
+        // Some wanted fragments cannot be read. Request other fragments for reconstruction now, instead of after the
+        // usual delay.
         if !all_asked {
             self.ask_for_reconstruction();
         }
@@ -140,12 +152,12 @@ impl<'a> Fetch<'a> {
         self.cells.pieces().ok_or_else(|| self.failed(StreamError::Manifest))
     }
 
-    /// Lets the reads that are still running continue in the background for a short time, although other disks have
-    /// already supplied the data.
+    /// Gives unfinished reads a short time to end in the background, although other disks have already supplied the
+    /// data.
     ///
-    /// Dropping a read closes its connection to the storage node, and the next read then needs a TLS handshake. Also,
-    /// the durations of these slow reads must be recorded. If only fast reads were recorded, the delay before a hedge
-    /// would keep shrinking.
+    /// There are two reasons. First, dropping a read closes its connection to the storage node, and the next read then
+    /// needs a TLS handshake. Second, the durations of these slow reads must be recorded. If only fast reads were
+    /// recorded, the delay before other disks are asked would keep shrinking.
     fn let_surplus_reads_end(&mut self) {
         if self.reads.is_empty() {
             return;
@@ -161,8 +173,8 @@ impl<'a> Fetch<'a> {
         });
     }
 
-    /// Waits until the wanted cells have arrived or can be computed, or until too few fragments are left. Once the
-    /// reads take unusually long, asks other fragments too ("hedging").
+    /// Waits until the wanted cells have arrived or can be computed, or until too few fragments are left. If the reads
+    /// take unusually long, requests other fragments too ("hedging").
     async fn finish(&mut self) -> Result<(), Failed> {
         let clock = &self.core.context.clock;
         let mut hedge_at = Some(clock.now() + self.core.latencies.hedge_after());
@@ -191,7 +203,8 @@ impl<'a> Fetch<'a> {
             };
             let Some(end) = end else { continue };
             let FragmentRead { index, stripes, .. } = end.read;
-            // Reading the same fragment from another disk costs one read; reconstructing it costs up to `k`.
+            // If the read failed, first try another disk that might have the same fragment. That costs one read,
+            // whereas reconstructing the fragment costs up to one read per data fragment.
             if !self.take(end) && !self.ask_disk_that_is_up(index, stripes) {
                 self.ask_for_reconstruction();
             }
@@ -236,8 +249,8 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Notes that a disk does not have a fragment, and reports the fragment as possibly lost. It is not reported while
-    /// the group's fragments with this index are moving to a new disk, because then an absence is normal.
+    /// Notes that a disk does not have a fragment, and reports the fragment as possibly lost. There is one exception:
+    /// while the fragment's place is moving to a new disk, an absence is normal and is not reported.
     fn note_absence(&mut self, read: FragmentRead) {
         // The disk has no other cells of the fragment either, so do not ask it for the window's other stripes.
         self.asked.insert(FragmentRead { stripes: self.cells.stripes(), ..read });
@@ -278,7 +291,8 @@ impl<'a> Fetch<'a> {
                 others.extend(self.next_choice(index, self.cells.stripes()));
             }
         }
-        // If a read of a fragment is overdue, a read of its other cells will probably be slow too. So try it last.
+        // If a read of a fragment is overdue, a read of its other cells will probably be slow too. So try that fragment
+        // last.
         others.sort_by_key(|choice| (self.is_late(choice.read.index), !choice.is_up));
         others.into_iter().take(usize::from(geometry.data()).saturating_sub(have)).for_each(|choice| self.read(choice));
     }
@@ -289,6 +303,7 @@ impl<'a> Fetch<'a> {
         self.cells.has_all_of(index) || self.trusted.iter().any(|read| read.index == index && read.stripes == all)
     }
 
+    /// Returns whether the fragment was requested, but none of its reads is still expected to answer in time.
     fn is_late(&self, index: FragmentIndex) -> bool {
         let is_of = |read: &FragmentRead| read.index == index;
         self.asked.iter().any(is_of) && !self.trusted.iter().any(is_of)
@@ -350,14 +365,14 @@ fn too_few(window: &BlobWindow, readable: u8) -> StreamError {
 pub(crate) struct BlobReader<'a> {
     core: &'a Arc<Core>,
     label: &'a Label,
-    /// A manifest entry that describes a body made of only this blob. It lets this reader use `window_of`, as reads of
-    /// objects do.
+    /// A manifest entry that describes a body made of only this blob. With it, this reader can use `window_of` in the
+    /// same way as the reader of an object.
     stretch: BodyStretch,
     position: u64,
 }
 
 impl<'a> BlobReader<'a> {
-    /// Begins to read a blob. `label` is the label of the blob's run.
+    /// Begins to read a blob. `label` names the bucket, object key and run that the blob belongs to.
     pub(crate) fn new(core: &'a Arc<Core>, label: &'a Label, place: &BlobPlace) -> Self {
         let (length, blobs) = (place.length, vec![place.clone()]);
         let stretch = BodyStretch { run: label.run, length, blobs, ..BodyStretch::default() };
@@ -372,7 +387,6 @@ impl<'a> BlobReader<'a> {
         let window = window_of(&self.stretch, self.position..self.stretch.length)?;
         let Window::Blob(window) = window else { return Err(StreamError::Manifest) };
         self.position += window.len();
-        let fetched = fetch_window(self.core, self.label.clone(), &window).await;
-        fetched.map(Some).map_err(|failed| failed.error)
+        fetch_window(self.core, self.label.clone(), &window).await.map(Some)
     }
 }

@@ -1,4 +1,4 @@
-//! Measures how long reads of cells take. The result decides when a read is so slow that other disks are asked too.
+//! Measures how long it takes to read cells. The result decides when a read is so slow that other disks are asked too.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,13 +1,13 @@
-//! Notes in the catalog which fragments are lost, so that the number of blobs below full redundancy is exact.
+//! Records in the metadata which fragments are lost, so that the number of blobs below full redundancy is exact.
 //!
-//! A read puts each fragment that is missing or damaged into a queue of suspects. A background task then asks every
-//! disk that may have the fragment to read it back in full. The fragment is marked as missing only if no disk can read
-//! it.
+//! If a read finds a fragment missing or damaged, it puts the fragment into a queue of suspects. Several disks might
+//! have the fragment. A background task asks each of these disks to read the whole fragment back. The fragment is
+//! marked as missing only if no disk can read it.
 //!
 //! # Invariants
-//! A fragment is noted as lost only if all disks that may have it report that they cannot read it back (E8 in
-//! docs/architecture.md). A bit that flipped in the network, a fragment that moved, or a disk that is down is not a
-//! loss. Reads never wait for the verification.
+//! A fragment is noted as lost only after all disks that might have it were asked, and each answered that it cannot
+//! read the fragment back (E8 in docs/architecture.md). These cases are not losses: a bit flipped in the network, the
+//! fragment has moved, or a disk is down. Reads never wait for the verification.
 //!
 //! # Limits
 //! At most [`LOST_QUEUED_MAX`] suspects wait in the queue. Up to [`LOST_SEEN_MAX`] recent suspects are remembered, so
@@ -45,7 +45,7 @@ impl Suspect {
     }
 }
 
-/// Accepts suspects from reads.
+/// The sending end of the queue. Reads add their suspects here.
 pub(crate) struct SuspectQueue {
     queue: mpsc::Sender<Suspect>,
     seen: Mutex<Seen>,
@@ -148,6 +148,7 @@ async fn can_read_back(core: &Core, disk: DiskId, suspect: &Suspect) -> Option<b
     }
 }
 
+/// Marks the fragment as missing in the metadata. Returns whether that succeeded.
 async fn mark(core: &Core, suspect: &Suspect) -> bool {
     let Suspect { label, blob, index, disk, .. } = suspect;
     let note = FragmentNote { label: label.clone(), blob: *blob, index: index.get(), ..FragmentNote::default() };

@@ -1,4 +1,5 @@
-//! Opens a version: looks up its row, and streams ranges of its body.
+//! Opens a version: looks up its row, and streams ranges of its body. The version's *manifest* says where the bytes
+//! are: in which blobs, or *inline* (in the metadata itself). A long manifest is read in sections.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -30,8 +31,8 @@ pub struct ReadRequest {
     pub body: BodyRange,
 }
 
-/// A version, and the beginning of its manifest. While this value or one of its streams lives, the version's bytes are
-/// not collected, even if the version is deleted.
+/// A version, and the beginning of its manifest. While this value or one of its streams exists, the garbage collector
+/// keeps the version's bytes, even if the version is deleted.
 pub struct OpenVersion {
     core: Arc<Core>,
     scope: KeyScope,
@@ -122,6 +123,7 @@ impl OpenVersion {
     /// Returns where the parts of a multipart object are stored, or `None` for any other object.
     pub fn upload_place(&self) -> Option<&UploadPlace> {
         match &self.found.version.body {
+            // `pieces` means that replication has cut a body into parts only for the transfer. Clients see no parts.
             BodyPlace::Upload(place) => (!place.pieces).then_some(place),
             BodyPlace::Absent | BodyPlace::Inline(_) | BodyPlace::Runs(_) => None,
         }
@@ -199,7 +201,8 @@ impl OpenVersion {
     }
 
     /// Returns the target with which a stream looks up further sections of the manifest. The target names exactly the
-    /// version or part that the first lookup found, so a stream never mixes the bytes of two versions (E6).
+    /// version or part that the first lookup found, so a stream never mixes the bytes of two versions (E6 in
+    /// docs/architecture.md).
     fn exact_target(&self) -> LookupTarget {
         match self.found_part() {
             Some(part) => LookupTarget::Part(Box::new(part.exact.clone())),

@@ -1,4 +1,5 @@
-//! Splits a range of a body into windows, which are fetched one by one.
+//! Splits a range of a body into windows of about 1 MiB, which are fetched one by one. The version's *manifest* says
+//! which blobs hold the bytes. It is read from the shard in sections, called *stretches*.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -32,7 +33,8 @@ pub(super) enum Window {
 pub(super) struct BlobWindow {
     /// The run of the blob.
     pub(super) run: RunId,
-    /// The object key under which the run is stored. Set only if a rename has made it differ from the version's key.
+    /// The object key under which the run is stored. Set only if this key differs from the version's key, which happens
+    /// after a rename.
     pub(super) label: Option<ObjectKey>,
     pub(super) place: BlobPlace,
     pub(super) layout: BlobLayout,
@@ -49,11 +51,11 @@ pub(super) struct Walk {
     position: u64,
     end: u64,
     is_narrow: bool,
-    /// Encryption salt of the part that contains the last window.
+    /// Encryption salt for the most recent window from `next`.
     salt: Bytes,
 }
 
-/// Reads further sections ("stretches") of one version's manifest.
+/// Reads further sections of one version's manifest.
 pub(super) struct VersionReader {
     core: Arc<Core>,
     scope: Mutex<KeyScope>,
@@ -116,7 +118,8 @@ impl Walk {
         Ok(Some(window))
     }
 
-    /// Returns the encryption salt of the part that contains the last window. A window never spans two parts.
+    /// Returns the encryption salt for the window that `next` returned last. Each part has a salt of its own. A window
+    /// never spans two parts.
     pub(super) fn salt(&self) -> Bytes {
         self.salt.clone()
     }
@@ -188,7 +191,7 @@ impl VersionReader {
         &self.core
     }
 
-    /// Returns the label of the window's run.
+    /// Returns the label of the window's run: the bucket, object key and run id under which the run's row is stored.
     pub(super) fn label(&self, window: &BlobWindow) -> Label {
         let scope = self.scope.lock();
         let key = window.label.as_ref().unwrap_or(&scope.key).clone();
@@ -196,7 +199,7 @@ impl VersionReader {
     }
 
     /// Reads sections of the manifest, beginning with the one that contains byte `offset`. Fails if the version is
-    /// gone, even if the object has a newer one. Likewise fails if a part was uploaded again.
+    /// gone, even if the object has a newer one. A read of a single part also fails if that part was uploaded again.
     pub(super) async fn stretches_from(&self, offset: u64) -> Result<Vec<BodyStretch>, StreamError> {
         loop {
             let scope = self.scope.lock().clone();
@@ -228,8 +231,8 @@ impl VersionReader {
     }
 }
 
-/// Starts `work` in a task of its own and returns its result as a future. Calls to disks and to the catalog have
-/// deadlines. Without a task, `work` would stall whenever the client stops reading, and miss these deadlines.
+/// Starts `work` in a task of its own and returns its result as a future. Calls to disks and to shards have deadlines.
+/// Without a task, `work` would stall whenever the client stops reading, and miss these deadlines.
 ///
 /// # Cancel safety
 /// Dropping the future cancels the work.

@@ -1,4 +1,5 @@
-//! Stages the bytes of a stored blob again, as another blob of the same run.
+//! Writes the bytes of a stored blob to the disks again, as a new blob for the same run. The new blob is only *staged*:
+//! it is durable, but the caller still has to put it into the run.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use super::group::Group;
 use super::staged::{HeldRun, PublishSignal};
 use super::writer::Writer;
 use crate::error::{BlobError, StageError, StreamError};
-use crate::limits::ADMISSION_WAIT_MAX;
+use crate::limits::{ADMISSION_WAIT_MAX, REST_WAIT_MAX};
 use crate::objects::Core;
 use crate::read::BlobReader;
 
@@ -24,8 +25,9 @@ pub(crate) struct StagedBlob {
 }
 
 impl Core {
-    /// Stages the bytes of `old` as a new blob in the target geometry, with all of its fragments. `label` is the label
-    /// of the blob's run. The bytes are read from the disks, unless the caller has them in `known`.
+    /// Stages the bytes of `old` as a new blob in the target geometry, with all of its fragments. `label` names the
+    /// bucket, object key and run that the blob belongs to. The bytes are read from the disks, unless the caller has
+    /// them in `known`.
     pub(crate) async fn stage_again(
         self: &Arc<Self>,
         label: &Label,
@@ -37,7 +39,8 @@ impl Core {
         let (publish_signal, (sender, written)) = (PublishSignal::open(), oneshot::channel());
         let (geometry, label) = (group.geometry, label.clone());
         let run = label.run;
-        let writer = Writer { core: Arc::clone(self), label, filled, ticket };
+        // The new blob needs all of its fragments, so always wait the longest time for a slow disk.
+        let writer = Writer { core: Arc::clone(self), label, filled, ticket, rest_wait_min: REST_WAIT_MAX };
         let writing = writer.write(group, publish_signal.watch(), sender);
         self.context.tasks.spawn("write blob", OnExit::Ignore, trace::inherit(writing));
         let written = written.await.map_err(|_| BlobError::Stopped)??;

@@ -1,5 +1,5 @@
 //! Fills a blob with the bytes of a body, and erasure-codes them in memory. The bytes are encoded in *stretches*:
-//! groups of consecutive stripes, about 1 MiB each, that share their buffers.
+//! a stretch is about 1 MiB of consecutive stripes that share their buffers.
 
 use std::sync::Arc;
 
@@ -29,9 +29,9 @@ pub(super) struct FilledBlob {
     stretches: Vec<Stretch>,
 }
 
-/// The memory that a blob has reserved from the budget for incoming bodies. There is one permit for the blob's first
-/// bytes, and a second one if the blob grew beyond them. Everything that uses the blob's buffers holds a clone, so the
-/// memory stays reserved until the last user is done.
+/// The memory that a blob has reserved from the budget for incoming bodies. A *permit* stands for one reservation.
+/// There is one permit for the blob's first bytes, and a second one if the blob grew beyond them. Everything that uses
+/// the blob's buffers holds a clone, so the memory stays reserved until the last user is done.
 #[derive(Clone)]
 pub(super) struct BlobMemory(Vec<Arc<BytePermit>>);
 
@@ -69,8 +69,8 @@ impl<'a> BlobFiller<'a> {
         Self { pool, blob, geometry, len_max, len: 0, encoder: None, stretches: Vec::new(), digest }
     }
 
-    /// Consumes a prefix of `bytes` and returns its length. If [`BlobFiller::stretch_count`] has grown after the call,
-    /// [`BlobFiller::last_stretch`] returns the stretch that became full.
+    /// Takes some bytes from the start of `bytes`, and returns how many. If the call has increased
+    /// [`BlobFiller::stretch_count`], then [`BlobFiller::last_stretch`] returns the stretch that became full.
     pub(super) fn push(&mut self, bytes: &[u8]) -> usize {
         if self.is_full() {
             return 0;
@@ -143,7 +143,7 @@ impl<'a> BlobFiller<'a> {
     fn next_encoder(&self) -> BlobEncoder<AlignedBuffer> {
         let len = stretch_bytes(self.geometry).min(self.len_max - self.len);
         let bytes = BlobEncoder::<AlignedBuffer>::buffer_bytes(self.geometry, len);
-        let bytes = bytes.expect("a stretch is never empty and shorter than a blob");
+        let bytes = bytes.expect("a stretch is not empty and not too long for a blob");
         let buffers = PerFragment::from_fn(self.geometry, |_| self.pool.take(bytes));
         let stripes = self.len / BlobLayout::stripe_bytes_of(self.geometry);
         let first = StripeNumber(u32::try_from(stripes).expect("a blob has few stripes"));
@@ -189,7 +189,7 @@ impl FilledBlob {
     }
 
     /// Encodes the same bytes as another blob, perhaps in another geometry. The digests have to be computed again,
-    /// because they are salted with the blob's id.
+    /// because the blob's id is one of their inputs.
     pub(super) fn reencoded(&self, pool: &BufferPool, blob: BlobId, geometry: Geometry) -> Option<Self> {
         let mut filler = BlobFiller::new(pool, blob, geometry, self.layout.blob_len());
         self.stretches.iter().flat_map(Stretch::data).for_each(|piece| filler.push_all(&piece));

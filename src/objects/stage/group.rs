@@ -23,8 +23,8 @@ impl Group {
         self.missing.is_empty()
     }
 
-    /// Returns the fragments to be written with their disks, sorted by disk. All writers reserve memory on the disks in
-    /// this order, so they cannot deadlock.
+    /// Returns each fragment to write, paired with its disk. The list is sorted by disk. All writers reserve memory on
+    /// the disks in this order, so they cannot deadlock.
     pub(super) fn targets(&self) -> Vec<(FragmentIndex, DiskId)> {
         let all = self.geometry.indexes().zip(self.disks.iter().copied());
         let mut targets: Vec<_> = all.filter(|(index, _)| !self.missing.contains(*index)).collect();
@@ -35,8 +35,8 @@ impl Group {
 
 impl Core {
     /// Chooses a group for a re-encoded blob. The group must have the target geometry, have all disks up, and not be
-    /// outdated. Otherwise the new blob would have to be re-encoded again later. For example, this fails while one node
-    /// of a two-node cluster is down, because the blob would be stored only on the other node.
+    /// outdated (see `ClusterMap::is_outdated`). Otherwise the new blob would have to be re-encoded again later. Fails
+    /// if there is no such group. For example, a two-node cluster has no such group while one node is down.
     pub(super) async fn choose_target_group(&self) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
         let group = self.choose_from(&table, &[]).filter(Group::is_whole);
@@ -47,15 +47,16 @@ impl Core {
         group.filter(is_lasting).ok_or(BlobError::NoPlacement)
     }
 
-    /// Returns `group` if its disks have not changed, and otherwise chooses again. A slow client may need minutes to
-    /// fill a blob after the first choice.
+    /// Returns `group` if its disks have not changed, and otherwise chooses again. The group was chosen before the
+    /// blob's bytes arrived, and a slow client can take minutes to send them.
     pub(super) async fn choose_again_if_moved(&self, group: Group) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
         let is_same = table.map().group(group.id).is_some_and(|known| known.epoch == group.epoch);
         if is_same { Ok(group) } else { self.choose_group(&[]).await }
     }
 
-    /// Chooses a group that is not in `tried`. If the known map has none, looks up the map again before giving up.
+    /// Chooses a group that is not in `tried`. If the known map has no such group, looks up the map again before giving
+    /// up.
     pub(super) async fn choose_group(&self, tried: &[GroupId]) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
         if let Some(group) = self.choose_from(&table, tried) {

@@ -1,8 +1,9 @@
-//! Computes the MD5s of several bodies at the same time. Vector instructions process one body in each of their lanes.
+//! Computes the MD5s of several bodies at the same time. A vector (SIMD) instruction works on several values at once,
+//! here one for each body.
 //!
 //! # Invariants
-//! The bytes of a body are hashed once each, in the order pushed, in the buffers that also hold them for the disks. No
-//! byte is copied.
+//! Each byte of a body is hashed once, in the order in which it was pushed. No byte is copied: the hashing reads the
+//! same buffers that are sent to the disks.
 //! # Concurrency
 //! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends when its last body is
 //! finished. The task never waits for a slow body, so all queued bytes are hashed soon and their memory is released. If
@@ -131,6 +132,7 @@ enum Message {
 }
 
 impl Hasher {
+    /// Adds a body, and starts the task if it is not running. Returns the number that identifies the body in messages.
     fn join(self: &Arc<Self>, context: &Context) -> u64 {
         let (number, was_running) = {
             let mut inbox = self.inbox.lock();
@@ -154,7 +156,7 @@ impl Hasher {
     }
 }
 
-/// Detects that the task ended early. If the guard is dropped before `is_over` is set, by an abort or a panic, it marks
+/// Detects that the task ended early. An abort or a panic drops the guard before `is_over` is set. The guard then marks
 /// the hasher as dead.
 struct TaskGuard {
     hasher: Arc<Hasher>,
@@ -284,7 +286,7 @@ impl Bodies {
         true
     }
 
-    /// Sends the digests of bodies that have ended, and returns their number.
+    /// Sends the digest of each body that is completely hashed. Returns the number of these bodies.
     fn send_digests(&mut self) -> usize {
         let mut sent = 0;
         self.0.retain(|_, body| {

@@ -23,10 +23,10 @@ pub(super) struct Intake<'a, S> {
     length: Option<u64>,
     /// Bytes received from the client.
     taken: u64,
-    /// Bytes of output produced so far (encrypted, if the body is). Includes those that still wait in `ahead`.
+    /// Bytes of output produced so far (after encryption, if any). Includes those that still wait in `ahead`.
     given: u64,
     encryptor: Option<Encryptor>,
-    /// Pieces to be stored that were produced but not used yet.
+    /// Pieces that are ready to be stored. `next` returns these first.
     ahead: VecDeque<Bytes>,
 }
 
@@ -108,7 +108,7 @@ where
         self.ahead.push_front(piece);
     }
 
-    /// Returns the whole body if at most `limit` bytes are to be stored. Otherwise returns `None` and puts back the
+    /// Returns the whole body if its stored length is at most `limit` bytes. Otherwise returns `None` and puts back the
     /// bytes that were read.
     pub(super) async fn read_if_short(&mut self, limit: u64) -> Result<Option<Bytes>, StageError<E>> {
         let expected = self.stored_length().unwrap_or(0);

@@ -1,4 +1,5 @@
-//! Choosing the length of a blob.
+//! Chooses the length of a blob. A blob stays in memory until it is written, so blobs are shorter while memory is
+//! scarce.
 
 use std::time::Duration;
 
@@ -32,17 +33,19 @@ impl Lengths {
         self.longest.min(whole_stripes(self.geometry, BLOB_BYTES_SCARCE))
     }
 
-    /// Returns a length that matches the client's speed, for use while memory is scarce. `took` is how long the
-    /// beginning took to arrive. For a very slow client, the blob ends after its beginning.
+    /// Returns a blob length that fits the client's speed, for use while memory is scarce: about as many bytes as the
+    /// client can send in `SCARCE_FILL_TIME`, but at most `scarce()`. `took` is the time that the client needed to send
+    /// the beginning.
+    /// For a very slow client, the blob ends after its beginning.
     pub(super) fn at_pace(&self, took: Duration) -> u64 {
         let filled = u128::from(self.beginning) * SCARCE_FILL_TIME.as_nanos() / took.as_nanos().max(1);
         let filled = u64::try_from(filled).unwrap_or(u64::MAX);
         self.scarce().min(whole_stripes(self.geometry, filled)).max(self.beginning)
     }
 
-    /// Returns whether this blob may end early to save memory. A run has at most [`BLOBS_PER_RUN_MAX`] blobs, so this
-    /// is allowed only if the rest of the body still fits into the remaining blobs. `blobs` is the number of blobs
-    /// before this one.
+    /// Returns whether this blob is allowed to end early to save memory. A run has at most [`BLOBS_PER_RUN_MAX`] blobs,
+    /// so this is allowed only if the rest of the body still fits into the remaining blobs. `blobs` is the number of
+    /// blobs before this one.
     pub(super) fn may_end_early(&self, blobs: usize, rest: Option<u64>) -> bool {
         let later = rest.unwrap_or(BODY_BYTES_MAX).div_ceil(self.scarce());
         blobs as u64 + 1 + later < BLOBS_PER_RUN_MAX as u64

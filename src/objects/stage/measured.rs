@@ -14,7 +14,7 @@ pub struct Measured {
     pub size: u64,
     /// MD5 of the plain bytes. This is the ETag unless `opaque_etag` is set.
     pub md5: Md5Digest,
-    /// The ETag of an encrypted body whose ETag must not reveal the MD5.
+    /// An ETag that does not reveal the MD5. Some encrypted bodies need one.
     pub opaque_etag: Option<Md5Digest>,
     pub crc64_xz: u64,
     pub crc64_nvme: ChecksumValue,
@@ -43,8 +43,8 @@ impl Measured {
         self.facts(vec![self.first_sum(verified)])
     }
 
-    /// Returns the size, ETag and all computed checksums to store in a part's row. The checksums include CRC-64/NVME,
-    /// from which the object's checksum is computed if the upload specified no other algorithm.
+    /// Returns the size, ETag and all computed checksums to store in a part's row. The checksums include CRC-64/NVME.
+    /// If the upload specified no other algorithm, the object's checksum is computed from these CRCs.
     pub(crate) fn part_facts(&self, verified: Option<&VerifiedChecksum>) -> BodyFacts {
         let first = self.first_sum(verified);
         let others = self.requested_checksum.iter().chain([&self.crc64_nvme]).map(computed);
@@ -52,6 +52,7 @@ impl Measured {
         self.facts(std::iter::once(first).chain(others).collect())
     }
 
+    /// Returns the body's main checksum: the verified one if there is one, else the requested one, else CRC-64/NVME.
     fn first_sum(&self, verified: Option<&VerifiedChecksum>) -> Checksum {
         match verified {
             Some(verified) => stored_checksum(&verified.value, ChecksumType::FullObject, verified.origin),

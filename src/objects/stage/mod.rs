@@ -2,20 +2,21 @@
 //!
 //! # Invariants
 //! Each blob of a staged body has enough durable fragments (the write floor), on distinct disks (D2 in
-//! docs/architecture.md). A body up to the inline limit is not stored by disks at all: its bytes are part of the
-//! command that publishes it. Each payload byte is copied once, from the receive buffer into its stripe, and hashed
-//! once for each digest. Encryption costs one more copy. If a body is to be encrypted, disks and the catalog get only
-//! encrypted bytes (X4).
+//! docs/architecture.md). A short body is *inline*: it gets no fragments, and its bytes are part of the command that
+//! publishes it. Each payload byte is copied once, from the receive buffer into its stripe, and hashed once for each
+//! digest. Encryption costs one more copy. If a body is to be encrypted, disks and shards get only encrypted bytes
+//! (X4).
 //! # Crash
-//! Staged fragments that no command published are orphans. They are collected once their session has ended or has
-//! reported their blobs as no longer in use.
+//! Staged fragments that no command has published are called *orphans*. The garbage collector deletes them when their
+//! session has ended, or when the session has reported that the blobs are no longer in use.
 //! # Cancel safety
 //! Dropping the call, or the [`Staged`] that it returned, leaves orphans just as a crash would.
 //! # Limits
 //! All memory comes from one budget. Bytes are read from the client only once the memory for their fragments is
 //! reserved. A body reserves [`BEGINNING_BYTES`](crate::limits::BEGINNING_BYTES) first. When these bytes have arrived,
 //! it reserves the rest of the blob. At most [`BLOBS_IN_FLIGHT`](crate::limits::BLOBS_IN_FLIGHT) blobs of a body are
-//! being written at once. While memory is scarce, slow bodies make short blobs and so give their memory back early.
+//! being written at once. While memory is scarce, the blobs of a slow upload are kept short, so that their memory is
+//! released early.
 
 mod again;
 mod blob;
@@ -60,7 +61,7 @@ use crate::read::OpenVersion;
 #[derive(Clone, Debug)]
 pub struct StageTarget {
     pub bucket: BucketId,
-    /// The object key. It is stored in the label of every fragment.
+    /// The object key. It is stored with every fragment, so that the garbage collector knows which shard to ask.
     pub key: ObjectKey,
     /// Length of the body in bytes, if known in advance.
     pub length: Option<u64>,
@@ -78,7 +79,8 @@ pub struct BodySeal {
     pub cipher: BodyCipher,
     /// Whether the ETag is the body's MD5.
     pub etag: SealedETag,
-    /// Encrypts the body's checksums. Its salt is the same as the cipher's; the row of a part keeps this salt.
+    /// Encrypts the body's checksums. This key is derived with the same salt as the cipher's key. For a part of a
+    /// multipart upload, the salt is stored in the part's row.
     pub checksums: ChecksumKey,
 }
 
@@ -93,7 +95,7 @@ pub enum SealedETag {
 
 impl Objects {
     /// Makes a body durable without making it visible. Reads the body to its end. Some errors, such as a wrong
-    /// checksum, show only at the end of a body. If the last item of `body` is an error, nothing is staged.
+    /// checksum, can be detected only at the end of a body. If the last item of `body` is an error, nothing is staged.
     pub fn stage<S, E>(&self, target: StageTarget, body: S) -> impl Future<Output = Result<Staged, StageError<E>>>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
@@ -102,7 +104,8 @@ impl Objects {
         self.stage_with_inline_limit(target, body, self.0.settings.inline_bytes())
     }
 
-    /// Like [`Objects::stage`], but only a body of up to `inline_bytes` stays in memory. Longer ones go to the disks.
+    /// Works like [`Objects::stage`], but with another limit for inline bodies: only a body of up to `inline_bytes`
+    /// stays in memory. Longer ones go to the disks.
     pub async fn stage_with_inline_limit<S, E>(
         &self,
         target: StageTarget,
@@ -124,7 +127,7 @@ impl Objects {
             let measured = intake.measured().unwrap_or_else(|| measure_whole(&bytes, target.checksum));
             return Ok(Staged::inline(measured, bytes).sealed(checksums));
         }
-        // Boxed, so that the future of a small body does not reserve space for the state of a large one.
+        // Boxed, so that the `Future` for a small body does not reserve space for the state of a large body.
         let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target).take(intake)).await?;
         Ok(staged.sealed(checksums))
     }

@@ -33,8 +33,9 @@ pub(super) struct PutEnd {
     pub(super) index: FragmentIndex,
     pub(super) took: Duration,
     pub(super) result: Result<(), StorageError>,
-    /// Whether the disk refused the fragment, so that nothing was stored. Either the disk is full, or no memory was
-    /// reserved in advance and the disk turned out to be unreachable, fenced or unknown.
+    /// Whether the disk refused the fragment, so that nothing was stored. There are two cases. In the first, the disk
+    /// is full. In the second, the fragment was sent without a reservation, and the disk turned out to be unreachable,
+    /// unknown, or closed for writes after a failed sync.
     pub(super) is_refused: bool,
 }
 
@@ -48,7 +49,7 @@ impl Puts {
     /// Waits for the next put to end. Returns `None` if none is running.
     ///
     /// # Cancel safety
-    /// Cancel-safe: the puts go on when the next call is polled.
+    /// Cancel-safe: if this future is dropped, the puts pause until the method is awaited again.
     pub(super) async fn next(&mut self) -> Option<PutEnd> {
         let end = self.running.next().await?;
         self.disks.remove(&end.index);
@@ -76,12 +77,12 @@ async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
     report_disk(&core, disk, result.as_ref());
     if matches!(result, Err(StorageError::StaleEpoch)) {
         // Looks up the new epoch in the background, because later blobs would be refused too. This blob does not wait
-        // for that: it may still reach the write floor.
+        // for the lookup: the other disks might still store enough of its fragments.
         let shared = Arc::clone(&core);
         let renewal = async move {
             shared.placement.renew(&shared.context, group, epoch).await;
         };
-        core.context.tasks.spawn("placement map", OnExit::Ignore, renewal);
+        core.context.tasks.spawn("cluster map", OnExit::Ignore, renewal);
     }
     // A reservation covers only buffer memory, not disk space. So the disk may answer `Full` even after a reservation.
     let is_full = matches!(result, Err(StorageError::Full));

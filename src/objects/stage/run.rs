@@ -1,4 +1,5 @@
-//! Stages a body that is too long to be inline, blob after blob.
+//! Writes a body to the disks, blob after blob, without making it visible ("staging"). This path is for bodies that are
+//! too long to be stored with the metadata.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -29,7 +30,7 @@ use super::staged::{PublishSignal, Staged};
 use super::writer::{Writer, Written};
 use crate::error::{BlobError, StageError};
 use crate::limits::{
-    ADMISSION_WAIT_MAX, ADMITTED_WAIT_MAX, BLOB_BYTES_SCARCE, BLOBS_IN_FLIGHT, REST_MEMORY_WAIT_MAX,
+    ADMISSION_WAIT_MAX, ADMITTED_WAIT_MAX, BLOB_BYTES_SCARCE, BLOBS_IN_FLIGHT, REST_MEMORY_WAIT_MAX, REST_WAIT_MIN,
     SCARCE_LOOK_INTERVAL,
 };
 use crate::objects::Core;
@@ -37,8 +38,8 @@ use crate::objects::Core;
 static COPIED_BYTES: LazyLock<Counter> =
     LazyLock::new(|| metrics::counter!("cairn_copied_bytes_total", "step" => "stripe"));
 
-/// Stages one body as a run. For each blob it chooses a group, fills the blob from the client's bytes, and hands it to
-/// a task that writes it. The next blob is filled meanwhile.
+/// Stages one body as a run. For each blob it chooses a group, fills the blob from the client's bytes, and hands the
+/// blob to a writer task. The next blob is filled meanwhile.
 pub(super) struct RunStager {
     core: Arc<Core>,
     label: Label,
@@ -61,7 +62,7 @@ struct Sums {
 
 impl RunStager {
     pub(super) fn new(core: Arc<Core>, target: &StageTarget) -> Self {
-        // The run gets an id of its own. The id of its first blob would not do, because that blob may have to be
+        // The run gets an id of its own. It cannot use the id of its first blob, because that blob might have to be
         // written again under another id.
         let run_ticket = core.session.next_blob();
         let label = Label { bucket: target.bucket, key: target.key.clone(), run: RunId(run_ticket.blob()) };
@@ -138,8 +139,8 @@ impl RunStager {
         Ok(filler.finish(memory).expect("a blob is begun only if the body has another byte"))
     }
 
-    /// Fills a blob until it is full, the body ends or `end_early` resolves. In the latter two cases the blob ends with
-    /// the bytes it has.
+    /// Fills a blob until it is full, the body ends or `end_early` resolves. In the last two cases the blob becomes
+    /// shorter than planned.
     async fn pour<S, E>(
         &mut self,
         intake: &mut Intake<'_, S>,
@@ -193,8 +194,9 @@ impl RunStager {
         self.memory_within(wait, bytes).await.ok_or(StageError::Busy)
     }
 
-    /// Reserves memory for the rest of a blob. `took` is how long the blob's beginning took to arrive. Returns the
-    /// blob's new length and the memory, or `None` if the blob should end after its beginning.
+    /// Reserves memory for the rest of a blob. `took` is the time that the client needed to send the blob's beginning.
+    /// `may_end` says whether the blob is allowed to end early to save memory. Returns the blob's new length and the
+    /// memory, or `None` if the blob should end after its beginning.
     async fn more_memory<E: Error + 'static>(
         &mut self,
         lengths: &Lengths,
@@ -216,6 +218,8 @@ impl RunStager {
         if let Some(permit) = self.core.stage_budget.try_take(bytes) {
             return Ok(Some((len, permit)));
         }
+        // While this blob waits, it holds the memory for its beginning. Waiting blobs could together hold all memory
+        // and block each other. So a blob waits only if `waiting_budget` has room, and otherwise ends here.
         let beginning = memory_of(lengths.geometry, lengths.beginning);
         let Some(_waiting) = self.core.waiting_budget.try_take(beginning) else { return Ok(None) };
         Ok(self.memory_within(REST_MEMORY_WAIT_MAX, bytes).await.map(|permit| (len, permit)))
@@ -226,12 +230,13 @@ impl RunStager {
             return Some(permit);
         }
         if let Some(sums) = &mut self.sums {
+            // Bytes that wait to be hashed hold memory too. Have them hashed now, before waiting for more memory.
             sums.md5.hand_over();
         }
         self.core.context.clock.within(wait, self.core.stage_budget.take(bytes)).await.ok()
     }
 
-    /// Passes the blob's newest stretch (about 1 MiB of its bytes) to the MD5, if one was just completed. `before` is
+    /// If a stretch (about 1 MiB of the blob's bytes) was just completed, passes it to the MD5 computation. `before` is
     /// the number of complete stretches before the last change of `filler`.
     fn hash(&mut self, filler: &BlobFiller<'_>, before: usize, memory: &BlobMemory) {
         let Some(sums) = &mut self.sums else { return };
@@ -240,10 +245,16 @@ impl RunStager {
         }
     }
 
-    /// Starts writing a blob, and waits until another one may be filled.
+    /// Starts writing a blob. Then waits until fewer than `BLOBS_IN_FLIGHT` blobs are being written.
     async fn start(&mut self, group: Group, filled: FilledBlob, ticket: BlobTicket) -> Result<(), BlobError> {
         let (sender, receiver) = oneshot::channel();
-        let writer = Writer { core: Arc::clone(&self.core), label: self.label.clone(), filled, ticket };
+        let writer = Writer {
+            core: Arc::clone(&self.core),
+            label: self.label.clone(),
+            filled,
+            ticket,
+            rest_wait_min: REST_WAIT_MIN,
+        };
         let writing = writer.write(group, self.publish_signal.watch(), sender);
         self.core.context.tasks.spawn("write blob", OnExit::Ignore, trace::inherit(writing));
         self.in_flight.push_back(receiver);

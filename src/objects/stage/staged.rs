@@ -12,8 +12,8 @@ use cairn_runtime::{Entropy, watch};
 use super::measured::{Measured, VerifiedChecksum};
 use crate::checksum::sealed;
 
-/// A body ready to be published. When this value is dropped, the body's blobs count as no longer in use. They are
-/// collected unless a command published them.
+/// A body ready to be published. When this value is dropped, the body's blobs count as no longer in use. The garbage
+/// collector then deletes them, unless a command has published them.
 pub struct Staged {
     measured: Measured,
     place: Place,
@@ -26,8 +26,8 @@ enum Place {
     Run(Arc<HeldRun>),
 }
 
-/// A staged run. Its blobs are not collected while this value lives. A publisher therefore holds it until the shard
-/// replies.
+/// A run that is durable but not yet published. The garbage collector keeps its blobs while this value exists. So the
+/// task that publishes the run holds this value until the shard replies.
 pub(crate) struct HeldRun {
     run: StagedRun,
     _tickets: Vec<BlobTicket>,
@@ -39,7 +39,8 @@ impl HeldRun {
         Self { run, _tickets: tickets, publish_signal }
     }
 
-    /// Reports that the body was published, so that fragments that become durable later are noted in the catalog.
+    /// Tells the tasks that write fragments that the body was published. The metadata now marks the late fragments as
+    /// missing. When such a fragment is durable, its task can remove the mark.
     pub(crate) fn published(&self) {
         self.publish_signal.publish();
     }
@@ -91,7 +92,8 @@ impl Staged {
         self
     }
 
-    /// Returns the salt of the encryption, as the row of a part keeps it.
+    /// Returns the salt from which the body's keys were derived, to be stored in a part's row. Empty if the body is not
+    /// encrypted.
     pub(crate) fn salt(&self) -> Bytes {
         self.checksums.as_ref().map(|key| key.salt().to_bytes()).unwrap_or_default()
     }

@@ -2,13 +2,13 @@
 //!
 //! # Invariants
 //! All fragments of a blob go to one group. Enough of them (the write floor) are written under the same epoch of that
-//! group. If the group fails, or its disks have changed, the same bytes are written again as a new blob. No run
-//! references the fragments that the first attempt left behind, so they are collected.
+//! group. If the group fails, or its disks have changed, the same bytes are written again as a new blob. The first
+//! attempt may leave fragments behind. Nothing references them, so the garbage collector deletes them.
 //! # Concurrency
-//! Memory ("room") on all disks is reserved before the first cell is sent, in the order of disk ids, so that two blobs
-//! cannot deadlock by waiting for each other's room. After that, a fragment write ("put") never has to wait for room.
-//! Short fragments are an exception: they reserve nothing and ask for room when they arrive. While such a fragment
-//! waits, it holds no room elsewhere, so this cannot deadlock either.
+//! Memory ("room") is reserved on all disks before the first cell is sent. The disks are asked in the order of their
+//! ids, so two blobs cannot deadlock by waiting for each other's room. After that, a fragment write ("put") never has
+//! to wait for room. Short fragments are an exception: they reserve nothing and ask for room when they arrive. While
+//! such a fragment waits, it holds no room elsewhere, so this cannot deadlock either.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ use super::group::Group;
 use super::puts::{PutEnd, Puts, Room, report_disk};
 use crate::error::BlobError;
 use crate::limits::{
-    BLOB_WRITE_MAX, GROUPS_TRIED_MAX, LATE_WAIT_MAX, RESERVE_WAIT_MAX, REST_WAIT_MAX, REST_WAIT_MEDIANS, REST_WAIT_MIN,
+    BLOB_WRITE_MAX, GROUPS_TRIED_MAX, LATE_WAIT_MAX, RESERVE_WAIT_MAX, REST_WAIT_MAX, REST_WAIT_MEDIANS,
 };
 use crate::objects::Core;
 
@@ -36,7 +36,7 @@ pub(super) struct Written {
     pub(super) ticket: BlobTicket,
 }
 
-/// A blob that may be published, and the puts that are still running.
+/// A blob with enough durable fragments to be published, and the puts that are still running.
 struct Sent {
     place: BlobPlace,
     puts: Puts,
@@ -45,17 +45,19 @@ struct Sent {
 /// A filled blob on its way to the disks.
 pub(super) struct Writer {
     pub(super) core: Arc<Core>,
-    /// Label of the run that the blob belongs to.
+    /// The bucket, object key and run that the blob belongs to. The label is stored with every fragment.
     pub(super) label: Label,
     pub(super) filled: FilledBlob,
-    /// Keeps the blob from being collected. If the bytes are rewritten under a new blob id, the old ticket is dropped
-    /// at once, so that nobody tries to repair the abandoned blob.
+    /// Keeps the garbage collector from deleting the blob. If the bytes are rewritten under a new blob id, the old
+    /// ticket is dropped at once, so that nobody tries to repair the abandoned blob.
     pub(super) ticket: BlobTicket,
+    /// Shortest wait for the remaining fragments, once enough are durable. At most [`REST_WAIT_MAX`].
+    pub(super) rest_wait_min: Duration,
 }
 
 impl Writer {
-    /// Writes the blob to a placement group, or to others if that fails. `done` gets the result as soon as the blob may
-    /// be published. Puts that are still running then go on in this task; see [`LateFragments`].
+    /// Writes the blob to a placement group, or to others if that fails. `done` gets the result as soon as the blob is
+    /// ready to be published. After that, this task finishes the remaining puts; see [`LateFragments`].
     pub(super) async fn write(
         mut self,
         group: Group,
@@ -63,7 +65,7 @@ impl Writer {
         done: oneshot::Sender<Result<Written, BlobError>>,
     ) {
         let sent = self.write_to_some_group(group).await;
-        let Self { core, label, filled, ticket } = self;
+        let Self { core, label, filled, ticket, .. } = self;
         match sent {
             Ok(Sent { place, puts }) => {
                 let late_fragments = LateFragments { core, label, blob: place.blob };
@@ -71,7 +73,8 @@ impl Writer {
                 // in the budget until the puts have ended.
                 let memory = filled.memory.clone();
                 drop(filled);
-                // The receiver may be gone because the upload was abandoned. Then these fragments are orphans.
+                // The receiver may be gone because the upload was abandoned. The garbage collector then deletes these
+                // fragments.
                 let _ = done.send(Ok(Written { place, ticket }));
                 let durable = late_fragments.gather(puts).await;
                 drop(memory);
@@ -81,8 +84,8 @@ impl Writer {
         }
     }
 
-    /// Tries one placement group after the other, beginning with `first`, until the blob is durable. Once an attempt
-    /// may have stored fragments, the next attempt uses a new blob id. Gives up after `GROUPS_TRIED_MAX` failures or
+    /// Tries one placement group after the other, beginning with `first`, until the blob is durable. If an attempt
+    /// might have stored fragments, the next attempt uses a new blob id. Gives up after `GROUPS_TRIED_MAX` failures or
     /// after `BLOB_WRITE_MAX`.
     async fn write_to_some_group(&mut self, first: Group) -> Result<Sent, BlobError> {
         let clock = self.core.context.clock.clone();
@@ -157,9 +160,10 @@ impl Writer {
         Ok(Sent { place, puts })
     }
 
-    /// Reserves memory on the disks of the group. If all its disks were believed to be up, a single refusal fails the
-    /// attempt, so that another group is tried. Otherwise it is enough that the disks accept as many fragments as a
-    /// blob needs to be published (the write floor).
+    /// Reserves memory on the disks of the group. If all its disks were up when the group was chosen, every disk must
+    /// reserve; otherwise the attempt fails and another group is tried. If some were already down, reaching the write
+    /// floor is enough. In both cases the attempt fails as soon as a disk answers that it is busy, or does not answer
+    /// in time.
     async fn reserve(&self, group: &Group) -> Result<Vec<Room>, GroupFailure> {
         let deadline = self.core.context.clock.now() + RESERVE_WAIT_MAX;
         let bytes = self.filled.layout.payload_len() as u64;
@@ -208,13 +212,13 @@ impl Writer {
                     durable.insert(end.index);
                     times.push(end.took);
                 }
-                // The disk refused this fragment. Try another group, which may take all fragments of the blob.
+                // The disk refused this fragment. Try another group, which might accept all fragments of the blob.
                 Err(_) if end.is_refused && group.is_whole() => {
                     return Err(below_floor(FailureCause::Puts, durable.count()));
                 }
-                // A stale epoch means that a disk of the group was replaced. This fails the attempt only while too few
-                // fragments are durable. With enough of them, the blob may still be published: the new disk gets its
-                // fragment from the other disks.
+                // A stale epoch means that a disk of the group was replaced. If too few fragments are durable so far,
+                // the attempt fails. Otherwise the blob can still be published: the new disk gets its fragment from the
+                // other disks.
                 Err(StorageError::StaleEpoch) if rest_until.is_none() => {
                     return Err(below_floor(FailureCause::OldEpoch, durable.count()));
                 }
@@ -239,10 +243,11 @@ impl Writer {
         }
     }
 
+    /// Returns when to stop waiting for the remaining fragments. `times` are the durations of the successful puts.
     fn rest_until(&self, times: &mut [Duration]) -> Instant {
         times.sort_unstable();
         let median = times.get(times.len() / 2).copied().unwrap_or_default();
-        self.core.context.clock.now() + (median * REST_WAIT_MEDIANS).clamp(REST_WAIT_MIN, REST_WAIT_MAX)
+        self.core.context.clock.now() + (median * REST_WAIT_MEDIANS).clamp(self.rest_wait_min, REST_WAIT_MAX)
     }
 }
 
@@ -272,8 +277,9 @@ impl GroupFailure {
 /// The fragments of one blob whose writes finish after the upload has stopped waiting for them.
 ///
 /// A blob may be published as soon as enough fragments are durable (the write floor). Its row then lists the other
-/// fragments as missing. A fragment that becomes durable after all is removed from that list. This is safe even if the
-/// fragment's disk has been replaced in the group meanwhile, because the new disk copies the fragment from the old one.
+/// fragments as missing. If such a fragment becomes durable later, it is removed from that list. This is safe even if
+/// the fragment's disk has been replaced in the group meanwhile, because the new disk copies the fragment from the old
+/// one.
 struct LateFragments {
     core: Arc<Core>,
     label: Label,
@@ -300,20 +306,20 @@ impl LateFragments {
         }
     }
 
-    /// Clears the "missing" marks of the `durable` fragments in the catalog, once the body is published. Unlike
-    /// `gather`, this may wait long, because it holds none of the body's buffers.
+    /// Clears the "missing" marks of the `durable` fragments in the metadata, once the body is published. Unlike
+    /// `gather`, this function can afford a long wait, because it holds none of the body's buffers.
     async fn note(&self, durable: Vec<FragmentIndex>, mut publish_signal: watch::Receiver<bool>) {
         // The wait fails if the upload was abandoned.
         if durable.is_empty() || publish_signal.wait_for(|published| *published).await.is_err() {
             return;
         }
         for index in durable {
-            tracing::debug!(blob = %self.blob, %index, "a late fragment is durable");
+            tracing::debug!(blob = %self.blob, %index, "a slow disk has now stored its fragment");
             self.clear(index).await;
         }
     }
 
-    /// Reports disks that have not answered, so that they get no new blobs for a while.
+    /// If a disk has not answered, reports it as failing, so that it gets no new blobs for a while.
     fn give_up(&self, puts: &Puts) {
         for disk in puts.disks() {
             tracing::warn!(
@@ -333,7 +339,10 @@ impl LateFragments {
         if let Err(error) = client.submit(Route::of_label(&self.label), command, deadline).await {
             // The fragment stays marked as missing for now. The garbage collector asks the disk later and clears the
             // mark.
-            tracing::debug!(%error, blob = %self.blob, "could not note in the catalog that a late fragment is durable");
+            tracing::debug!(
+                %error, blob = %self.blob,
+                "could not record in the metadata that a slow disk has now stored its fragment"
+            );
         }
     }
 }

@@ -50,7 +50,7 @@ async fn arrive(cluster: &Cluster, row: &VersionRow, bytes: ArrivingBytes<'_>) -
     cluster.objects.arrive(&cluster.bucket, &arrival(cluster), version, bytes).await
 }
 
-/// Sends the parts one by one. Before each part, begins the upload again as a retrying sender would, and checks that
+/// Sends the parts one by one. Before each part, begins the upload again, like a sender that retries. Checks that
 /// the upload still has the earlier parts.
 async fn arrive_in_parts(cluster: &Cluster, row: &VersionRow, parts: Vec<PartState>) {
     let (objects, bucket, arrival) = (&cluster.objects, &cluster.bucket, arrival(cluster));
@@ -62,7 +62,8 @@ async fn arrive_in_parts(cluster: &Cluster, row: &VersionRow, parts: Vec<PartSta
         assert_eq!(arrive(cluster, row, ArrivingBytes::Upload(upload)).await, Err(ArrivalError::WrongParts));
         let staged = restage(cluster, row, offset..offset + part.length).await;
         offset += part.length;
-        // A part keeps the source's CRC-64. A piece has no CRC-64 from the source, so the receiver computes one.
+        // A part of a multipart object keeps the source's CRC-64. Any other large body is cut into pieces only for the
+        // transfer. A piece has no CRC-64 from the source, so the receiver computes one.
         let crc64_xz = if row.body.parts().is_some() { part.facts.crc64_xz } else { Some(staged.measured().crc64_xz) };
         stored.push(PartState { facts: BodyFacts { crc64_xz, ..part.facts.clone() }, ..part.clone() });
         let part = ArrivingPart { order: row.order, upload, part: part.clone() };

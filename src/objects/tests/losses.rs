@@ -1,4 +1,5 @@
-//! Reads with lost, corrupt and slow fragments.
+//! Reads with lost, corrupt and slow fragments. In test names, `m` is the number of parity fragments, and to *hedge* is
+//! to ask other disks too when a read is slow.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! When a read finds that a fragment is lost, the fragment is marked as missing in the catalog.
+//! Tests that a fragment is marked as missing in the metadata ("noted") when a read finds that it is lost.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use cairn_types::{DiskId, FragmentId};
 use super::support::{BLOB, Cluster, body, collect, on_cluster};
 use crate::StreamError;
 
-/// Enough time for the gateway's background task to mark all lost fragments as missing in the catalog.
+/// Enough time for the gateway's background task to mark all lost fragments as missing.
 const NOTED_MS: u64 = 5_000;
 
-/// Finds fragment 0 of a single-blob object. Returns `(index in cluster.nodes, disk, (blob id, fragment index))`.
+/// Finds fragment 0 of a single-blob object. Returns the index of its node in `cluster.nodes`, its disk and its id.
 async fn first_fragment(cluster: &Cluster, key: &str) -> (usize, DiskId, FragmentId) {
     let blob = cluster.open(key).await.first_blob().unwrap().blob;
     let fragments = cluster.fragments().await;

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cairn_catalog::command::{FragmentNote, MarkDegraded};
 use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs};
+use cairn_metadata::Route;
 use cairn_placement::PlacementGroup;
 use cairn_storage::{FragmentService, PutFragment, ReadCells, Traffic};
 use cairn_test_cluster::key;
@@ -12,19 +14,20 @@ use futures::StreamExt;
 use futures::future::join_all;
 
 use super::support::{BLOB, Cluster, body, on_cluster, pieces, put};
+use crate::StreamError;
 
 /// Enough time for the gateway to fetch the changed cluster map.
 const MAP_KNOWN_MS: u64 = 3_000;
 
-/// Enough time for the gateway's background task to mark lost fragments as missing in the catalog.
+/// Enough time for the gateway's background task to mark lost fragments as missing in the metadata.
 const NOTED_MS: u64 = 5_000;
 
 /// Disks that initially belong to no group.
 const SPARE: DiskId = DiskId(7);
 const OTHER_SPARE: DiskId = DiskId(8);
 
-/// A cluster of eight disks with only one placement group of the target geometry. That group and several groups of
-/// smaller geometries use the first six disks.
+/// A cluster of eight disks with only one placement group of the target geometry. That group uses the first six disks.
+/// Several groups of smaller geometries use these disks too.
 struct OneGroup(Cluster);
 
 impl std::ops::Deref for OneGroup {
@@ -111,6 +114,24 @@ impl OneGroup {
         self.node(to).put(room, fragment, self.deadline()).await.unwrap();
     }
 
+    /// Moves the first fragment of a body to [`SPARE`]. The gateway learns of the move only at its next lookup of the
+    /// map. Returns the disk that had the fragment before.
+    async fn move_first_fragment(&self, name: &str) -> DiskId {
+        let former = self.give_first_place(SPARE).await;
+        self.fill(name, former, SPARE).await;
+        self.change_map(|map| assert!(map.groups[0].finish_place(first(), Epoch(2)))).await;
+        let fragment = FragmentId::new(self.blob_of(name).await.0, first());
+        self.node(former).delete(former, vec![fragment], self.deadline()).await.unwrap();
+        former
+    }
+
+    /// Takes down the `count` disks that follow the first place.
+    async fn take_down_others(&self, count: usize) {
+        for disk in &self.group().await.disks[1..=count] {
+            self.node(*disk).faults.lock().down = true;
+        }
+    }
+
     fn reads_of(&self, disk: DiskId) -> u64 {
         self.node(disk).calls.lock().reads
     }
@@ -144,7 +165,7 @@ fn a_former_disk_serves_its_fragments_until_the_new_one_has_them() {
         cluster.fill("key", former, SPARE).await;
         cluster.node(former).faults.lock().down = true;
         let (before, _) = (cluster.all_reads(), cluster.get("key").await.unwrap());
-        assert_eq!(cluster.reads_of(SPARE), 1, "the present disk is asked after the former one");
+        assert_eq!(cluster.reads_of(SPARE), 1, "the new disk is asked after the former one");
         assert_eq!(cluster.all_reads() - before, 4);
         cluster.sleep(NOTED_MS).await;
         assert_eq!((cluster.verifies(), cluster.degraded().await), (0, BTreeMap::new()));
@@ -195,23 +216,51 @@ fn a_gateway_with_an_old_map_finds_fragments_that_have_moved_and_notes_no_loss()
         on_one_group(|cluster| async move {
             let body = body(BLOB, 73);
             cluster.put("key", &body).await;
-            let former = cluster.give_first_place(SPARE).await;
-            cluster.fill("key", former, SPARE).await;
-            cluster.change_map(|map| assert!(map.groups[0].finish_place(first(), Epoch(2)))).await;
-            let (blob, _) = cluster.blob_of("key").await;
-            cluster
-                .node(former)
-                .delete(former, vec![FragmentId::new(blob, first())], cluster.deadline())
-                .await
-                .unwrap();
-            for disk in &cluster.group().await.disks[1..=others_down] {
-                cluster.node(*disk).faults.lock().down = true;
-            }
+            cluster.move_first_fragment("key").await;
+            cluster.take_down_others(others_down).await;
             assert!(cluster.get("key").await.unwrap() == body);
             cluster.sleep(NOTED_MS).await;
             assert_eq!(cluster.degraded().await, BTreeMap::new());
         });
     }
+}
+
+#[test]
+fn a_gateway_with_an_old_map_finds_a_moved_fragment_that_is_listed_as_missing() {
+    // After a restore from a backup, moved fragments can be listed as missing before the map is corrected.
+    on_one_group(|cluster| async move {
+        let body = body(BLOB, 82);
+        cluster.put("key", &body).await;
+        let (_, stored) = cluster.fragments().await.remove(0);
+        let (label, blob) = (stored.label, stored.id.blob);
+        let mark = MarkDegraded(FragmentNote { label: label.clone(), blob, index: 0, ..FragmentNote::default() });
+        cluster.objects.metadata().submit(Route::of_label(&label), mark, cluster.deadline()).await.unwrap();
+        cluster.move_first_fragment("key").await;
+        cluster.take_down_others(2).await;
+        assert!(cluster.get("key").await.unwrap() == body);
+    });
+}
+
+#[test]
+fn a_gateway_with_an_old_map_finds_a_moved_fragment_whose_former_disk_is_down() {
+    on_one_group(|cluster| async move {
+        let body = body(BLOB, 83);
+        cluster.put("key", &body).await;
+        let former = cluster.move_first_fragment("key").await;
+        cluster.node(former).faults.lock().down = true;
+        cluster.take_down_others(2).await;
+        assert!(cluster.get("key").await.unwrap() == body);
+    });
+}
+
+#[test]
+fn a_read_that_finds_too_many_disks_down_is_not_repeated_with_the_same_map() {
+    on_one_group(|cluster| async move {
+        cluster.put("key", &body(BLOB, 84)).await;
+        cluster.take_down_others(3).await;
+        assert!(matches!(cluster.get("key").await, Err(StreamError::TooFewFragments { readable: 3, .. })));
+        assert_eq!(cluster.reads_of(cluster.group().await.disks[0]), 1);
+    });
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Switches on planted bugs in the healing code, and checks that a data path test catches each of them.
+//! Tests the tests: switches on deliberate ("planted") bugs in the healing code, and checks that a test of this crate
+//! catches each of them.
 
 use cairn_types::planted::Bug;
 

@@ -63,8 +63,8 @@ fn trickle(clock: Clock, piece: usize) -> impl Stream<Item = Result<Bytes, Infal
 
 #[test]
 fn slow_uploads_leave_memory_for_a_fast_one() {
-    // The second case has only a sixth of the uploads and a sixth of the memory. At its higher rate, 500 uploads would
-    // store more than 1 GiB.
+    // In the second case the slow uploads send more bytes per second, so 500 of them would store more than 1 GiB. To
+    // keep the test small, that case has only a sixth of the uploads and a sixth of the memory.
     for (uploads, piece, stage_bytes) in [(500, 1_500, STAGE_BYTES_DEFAULT), (83, 40_000, STAGE_BYTES_DEFAULT / 6)] {
         let plan = Plan { stage_bytes, blob_bytes: 16 * MIB, ..Plan::of(6) };
         on_cluster_with(plan, |cluster| async move {

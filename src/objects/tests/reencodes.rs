@@ -13,7 +13,8 @@ use super::support::{Cluster, Plan, body, collect, on_cluster_with};
 use crate::{BlobError, ReencodeError, StageError};
 
 /// Length of the blobs, chosen so that a blob is read in several windows. A window is up to 1 MiB and ends at a stripe
-/// boundary. So the bytes of one window in 4 + 2 lie in two windows after re-encoding to 3 + 2.
+/// boundary. Re-encoding from 4 + 2 to 3 + 2 moves these boundaries, so the bytes of one old window then lie in two new
+/// windows.
 const BLOB: usize = 3 * MIB as usize;
 
 fn narrower() -> Geometry {
@@ -30,7 +31,7 @@ async fn narrow(cluster: &Cluster) {
     cluster.objects.refresh_placement().await.unwrap();
 }
 
-/// Returns the blobs of an object with the label of their run.
+/// Returns the label of an object's run, and the object's blobs.
 async fn blobs_of(cluster: &Cluster, name: &str) -> (Label, Vec<BlobPlace>) {
     let blobs = cluster.open(name).await.blobs().to_vec();
     let fragments = cluster.fragments().await;
@@ -38,7 +39,7 @@ async fn blobs_of(cluster: &Cluster, name: &str) -> (Label, Vec<BlobPlace>) {
     (found.label, blobs)
 }
 
-/// Deletes all fragments of a blob, as the collector does.
+/// Deletes all fragments of a blob, as the garbage collector does.
 async fn delete_fragments(cluster: &Cluster, blob: BlobId) {
     for (disk, found) in cluster.fragments().await.into_iter().filter(|(_, found)| found.id.blob == blob) {
         cluster.node(disk).delete(disk, vec![found.id], cluster.deadline()).await.unwrap();
@@ -135,5 +136,16 @@ fn reencoding_pauses_while_more_than_a_third_of_the_disks_are_missing() {
             cluster.objects.reencode_outdated().await.unwrap();
             assert_eq!(cluster.open("key").await.blobs()[0].geometry, expected, "6 of {disks} disks are up");
         }
+    });
+}
+
+#[test]
+fn reencoding_waits_for_a_disk_that_is_slower_than_the_others() {
+    on_large_blobs(|cluster| async move {
+        cluster.put("key", &body(BLOB, 98)).await;
+        let (label, blobs) = blobs_of(&cluster, "key").await;
+        cluster.nodes[3].faults.lock().put_delay = Duration::from_millis(500);
+        let new = cluster.objects.reencode(&label, &blobs[0]).await.unwrap();
+        assert!(new.missing.is_empty());
     });
 }

@@ -41,7 +41,8 @@ async fn append(cluster: &Cluster, name: &str, offset: usize, bytes: &[u8]) {
     cluster.objects.append(&cluster.bucket, append, &staged).await.unwrap();
 }
 
-/// Deletes fragment 0 of the blob at offset `from`, reads the body, and returns the counts of degraded blobs.
+/// Deletes fragment 0 of the blob at offset `from`, and reads the body. Returns the counts of degraded blobs. For
+/// example, `{1: 3}` means that three blobs lack one fragment each.
 async fn lose_one(cluster: &Cluster, name: &str, bytes: &[u8], from: u64) -> BTreeMap<u8, u64> {
     let read = cluster.open_from(name, BodyRange::From(from)).await;
     let blob = read.first_blob().expect("bytes in a blob").blob;

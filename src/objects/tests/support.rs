@@ -1,4 +1,4 @@
-//! The data path on a [`TestCluster`], with one bucket.
+//! Helpers that run `Objects` on a [`TestCluster`] with one bucket.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -25,7 +25,7 @@ use crate::{
     StageTarget, Staged, StreamError,
 };
 
-/// Bodies of up to this many bytes are stored inline in the tests.
+/// Bodies of up to this many bytes are stored inline (with the metadata) in the tests.
 pub(super) const INLINE: usize = 1_000;
 /// Blob size of the tests: one stripe in geometry 4+2.
 pub(super) const BLOB: usize = 256 * KIB as usize;
@@ -41,7 +41,9 @@ pub(super) struct Cluster {
 #[derive(Clone, Copy)]
 pub(super) struct Plan {
     pub(super) nodes: u64,
+    /// Buffer memory of each disk for incoming fragments.
     pub(super) room_bytes: u64,
+    /// The gateway's memory for incoming bodies.
     pub(super) stage_bytes: u64,
     pub(super) blob_bytes: u64,
 }
@@ -140,7 +142,7 @@ impl Cluster {
         }
     }
 
-    /// Marks every disk as up again.
+    /// Makes the gateway believe that every disk is up again.
     pub(super) fn forget_failures(&self) {
         for number in 1..=self.nodes.len() as u64 {
             self.directory.note(DiskId(number), true);

@@ -160,7 +160,7 @@ fn an_aborted_upload_is_gone() {
     });
 }
 
-/// Opens a part without its manifest, so that a stream has to ask the shard again.
+/// Opens a part without fetching the list of its blobs, so that a stream has to ask the shard again.
 async fn open_part(cluster: &Cluster, upload: UploadId, number: u16) -> OpenVersion {
     let target = LookupTarget::Part(Box::new(PartTarget { upload, number, ..PartTarget::default() }));
     let request = ReadRequest { key: key("key"), target, body: BodyRange::Nothing };

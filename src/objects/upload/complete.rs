@@ -47,7 +47,7 @@ pub struct CompleteParts {
     pub expected_checksum: Option<ExpectedChecksum>,
 }
 
-/// An open upload and all of its parts, as `Objects::upload_parts` read them from the shard.
+/// An open upload and all of its parts. `Objects::upload_parts` reads them from the shard.
 pub struct UploadParts {
     upload: UploadRow,
     parts: BTreeMap<u16, PartRow>,
@@ -112,8 +112,8 @@ impl Objects {
         }
     }
 
-    /// Publishes the listed parts as a new version. If the client repeats a request that has succeeded, the upload no
-    /// longer exists, and the caller passes `None` for `found`. The shard then answers as it did the first time.
+    /// Publishes the listed parts as a new version. A client may repeat a request that has succeeded. The upload no
+    /// longer exists then, so the caller passes `None` for `found`. The shard answers as it did the first time.
     ///
     /// # Errors
     /// [`ObjectError::PartChanged`] if the caller must read the parts again.
@@ -154,8 +154,9 @@ impl Objects {
     }
 }
 
-/// Converts the client's list of parts for an upload that no longer exists. Each `attempt` is `None`: that field
-/// identifies one upload of a part number, and is normally copied from the part's row.
+/// Builds the command's list of parts when the upload no longer exists. A part number can be uploaded several times,
+/// and `attempt` says which of these attempts is meant. The value is normally copied from the part's row. Here no rows
+/// were read, so it is `None`.
 fn parts_without_attempt(complete: &CompleteParts) -> Vec<ListedPart> {
     complete.parts.iter().map(|part| ListedPart { number: part.number, attempt: None }).collect()
 }
@@ -193,6 +194,7 @@ fn needs_checksums(upload: &UploadRow) -> bool {
     upload.checksum.is_some_and(|form| form.kind == ChecksumType::Composite)
 }
 
+/// Returns whether the stored part has the ETag that the client listed, and also the checksum if the client listed one.
 fn is_listed(row: &PartRow, part: &ListedUploadPart) -> bool {
     row.etag.text.eq_ignore_ascii_case(&part.etag) && part.checksum.is_none_or(|value| has_sum(&row.checksums, value))
 }

@@ -34,7 +34,7 @@ pub struct PutPart {
     pub key: ObjectKey,
     pub upload: UploadId,
     pub number: u16,
-    /// The client's checksum, already verified. It is stored beside the computed ones.
+    /// The client's checksum, already verified. It is stored beside the checksums that Cairn computes.
     pub checksum: Option<VerifiedChecksum>,
 }
 
@@ -76,7 +76,7 @@ impl Objects {
         Ok(*row)
     }
 
-    /// Aborts an upload. Its parts will be collected.
+    /// Aborts an upload. The garbage collector will delete its parts.
     pub async fn abort_upload(
         &self,
         bucket: &BucketView,
@@ -91,8 +91,8 @@ impl Objects {
 }
 
 impl Objects {
-    /// Publishes staged bytes as a part of an open upload. As with [`Objects::put`], `staged` can be used again after
-    /// an error.
+    /// Publishes staged bytes (already stored, but not yet visible) as a part of an open upload. As with
+    /// [`Objects::put`], `staged` can be used again after an error.
     pub async fn put_part(
         &self,
         bucket: &BucketView,
@@ -126,9 +126,9 @@ impl Objects {
         Ok(UploadPartPage { upload, parts: page.parts, more: page.more })
     }
 
-    /// Lists the part rows of a completed object, with numbers above `after`, for GetObjectAttributes. `place` comes
-    /// from the version's row and says where the part rows are stored. The result may include uploaded parts that the
-    /// object does not use.
+    /// Lists the part rows of a completed object, for GetObjectAttributes. The list begins after part number `after`.
+    /// `place` comes from the version's row and says where the part rows are stored. The result may include uploaded
+    /// parts that the object does not use.
     pub async fn object_parts(
         &self,
         bucket: &BucketView,

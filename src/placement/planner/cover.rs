@@ -1,8 +1,10 @@
-//! Spreads the groups of smaller geometries so that a usable group exists no matter which failure domains are down.
+//! Spreads the groups of smaller geometries over the failure domains. The aim is that a usable group remains when any
+//! few domains are down. Smaller geometries are the fallbacks for new blobs, such as 3 + 2 while one of six nodes is
+//! down.
 //!
-//! Normally every combination of domains has a group, as long as there are few combinations. Emptying a disk leaves
-//! some combinations without one: if one of six nodes is emptied, all 3 + 2 groups end up on the other five. Once the
-//! disk is back or replaced, this module spreads the groups out again.
+//! A small cluster normally has a group on every combination of domains: with six nodes, each set of five nodes has a
+//! 3 + 2 group. Emptying a disk leaves some combinations without a group: if one of six nodes is emptied, all 3 + 2
+//! groups end up on the other five. Once the disk is back or replaced, this module spreads the groups out again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +18,8 @@ use crate::limits::SMALLER_GROUPS_MIN;
 use crate::places::PlaceMove;
 use crate::topology::distinct;
 
-/// Finds groups that are on the same combination of domains as another group, and moves their places so that more
-/// combinations have a group. Groups with many blobs stay where they are. Returns at most `most` moves.
+/// Some combinations of domains have no group, and others have several. Where possible, moves a spare group to each
+/// combination that has none. Groups with many blobs stay where they are. `most` limits the number of moves returned.
 pub(super) fn cover_domains(map: &ClusterMap, disks: &mut Disks, most: usize) -> Vec<PlaceMove> {
     let mut moves = Vec::new();
     for geometry in smaller_geometries(map.target.geometry) {
@@ -36,7 +38,7 @@ pub(super) fn cover_domains(map: &ClusterMap, disks: &mut Disks, most: usize) ->
 /// The groups of one smaller geometry.
 struct Cover<'a> {
     geometry: Geometry,
-    /// The failure domains that have an active disk that answers.
+    /// The failure domains in which at least one active disk is responding.
     domains: Vec<u64>,
     /// The groups that may move, because they hold very few blobs.
     movable: Vec<&'a PlacementGroup>,
@@ -75,8 +77,8 @@ impl<'a> Cover<'a> {
         sets.filter(|set| !self.groups_on.contains_key(set)).collect()
     }
 
-    /// Moves a group to the `wanted` domains. Among the groups that share their domains with another group, takes the
-    /// one that needs the fewest moves.
+    /// Moves a group to the `wanted` domains. A group can move only if another group stays on its old domains. Among
+    /// such groups, takes the one that needs the fewest moves.
     fn move_to(&mut self, wanted: &BTreeSet<u64>, disks: &mut Disks) -> Vec<PlaceMove> {
         let is_shared = |domains: &BTreeSet<u64>| self.groups_on.get(domains).is_some_and(|count| *count > 1);
         let candidates = self.movable.iter().enumerate().map(|(index, group)| (index, domains_of(group, disks)));
@@ -84,6 +86,8 @@ impl<'a> Cover<'a> {
         let nearest = candidates.min_by_key(|(_, domains)| domains.difference(wanted).count());
         let Some((index, domains)) = nearest else { return Vec::new() };
         let group = self.movable[index];
+        // The places outside the `wanted` domains must leave. Each goes to a wanted domain that the group does not use
+        // yet. In that domain, the emptiest disk with room gets the place.
         let left = group.geometry.indexes().zip(&group.disks).filter(|(_, disk)| {
             let domain = disks.get(**disk).map(|disk| disk.domain(group.domain));
             domain.is_none_or(|domain| !wanted.contains(&domain))

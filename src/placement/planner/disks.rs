@@ -1,8 +1,8 @@
 //! The planner's view of the disks: their failure domains, the bytes assigned to them, and their remaining capacity.
 //!
-//! The bytes assigned to a disk are estimated from the map and the number of blobs in each group. The disk's own used
-//! bytes would be misleading, because for a while they include garbage and old copies of moved fragments. With that
-//! number, the planner would keep moving data off a disk that only looks full.
+//! The bytes assigned to a disk are estimated from the map and the number of blobs in each group. A disk also reports
+//! its used bytes, but that number would be misleading: for a while, it includes garbage and old copies of moved
+//! fragments. The planner would then keep moving data off a disk that only looks full.
 
 use std::collections::BTreeMap;
 
@@ -70,14 +70,14 @@ pub(super) struct Disks {
     all: Vec<PlannedDisk>,
     /// Estimated bytes of one place of each group.
     place_bytes: BTreeMap<GroupId, f64>,
-    /// Bytes that are added to the work of filling any place. So even an empty place counts as some work, and empty
-    /// places are also spread over the disks.
+    /// A fixed number of bytes that is added to the work of filling each place. Without it, an empty place would count
+    /// as no work, and one disk could get all empty places.
     least_work: f64,
     /// A place of up to this many bytes is "light": its effect on a disk's fill level is negligible.
     light_bytes: f64,
     /// Kind of failure domain that new blobs are spread over.
     target_domain: FailureDomain,
-    /// The most fragments that one zone has to hold, even with the best possible spread of a group. There is one entry
+    /// The number of fragments in the most crowded zone, if a group is spread as evenly as possible. There is one entry
     /// for each pair of fragment count and kind of failure domain.
     zone_shares: BTreeMap<(u8, FailureDomain), usize>,
 }
@@ -158,7 +158,7 @@ impl Disks {
         self.bytes_of(group) + self.least_work
     }
 
-    /// Updates the load of both disks for a planned move away from the disk `from`.
+    /// Records a planned move: updates the load of the disk `from` and of the disk that receives the place.
     pub(super) fn note(&mut self, from: DiskId, planned: PlaceMove) {
         let (bytes, work) = (self.bytes_of(planned.group), self.work_of(planned.group));
         if let Some(disk) = self.get_mut(from) {
@@ -203,15 +203,16 @@ impl Disks {
 /// The locations of a group's other places. They determine which disks may take over a given place.
 pub(super) struct Neighbours {
     kind: FailureDomain,
-    /// The node that all disks of the group must be on. Only set for a single-node group in a cluster of several nodes.
-    /// Such a group takes blobs while the other nodes are down.
+    /// Some groups have all their disks on one node, so that they can take blobs while the other nodes are down. For
+    /// such a group, this is the node that it must stay on. `None` for other groups, and in a cluster of one node.
     node: Option<NodeId>,
     /// Failure domains of the disks that have the other places.
     present: Vec<u64>,
     /// Failure domains of the former disks of the other places. These disks still keep copies.
     former: Vec<u64>,
     zones: Vec<usize>,
-    /// The most fragments that one zone has to hold, even with the best possible spread of this group.
+    /// The number of fragments in the most crowded zone, if this group is spread as evenly as possible. For example, 2
+    /// for six fragments in three equal zones.
     zone_share: usize,
 }
 
@@ -228,7 +229,8 @@ impl Neighbours {
     }
 
     /// Returns whether `disk` has to wait before it may take the place. It has to wait while its failure domain
-    /// contains a former disk of another place, because the copies on that former disk are still needed.
+    /// contains a former disk of another place. The fragments on that former disk are still needed, so the domain would
+    /// hold two fragments of the same blob.
     pub(super) fn delay(&self, disk: &PlannedDisk) -> bool {
         self.former.contains(&disk.domain(self.kind))
     }
@@ -241,8 +243,9 @@ impl Neighbours {
     }
 }
 
-/// Estimates the bytes of one place of each group. A fragment is `1/k` of its blob, and all blobs are assumed to have
-/// the same size. That size is chosen so that the places add up to the used bytes that the disks report.
+/// Estimates the bytes of one place of each group. With `k` data fragments, a fragment is `1/k` of its blob. All blobs
+/// are assumed to have the same size. That size is chosen so that the total of all places equals the used bytes in the
+/// disks' reports.
 fn place_bytes(map: &ClusterMap, loads: &BTreeMap<DiskId, DiskLoad>, counts: &[GroupCount]) -> BTreeMap<GroupId, f64> {
     let mut sizes: BTreeMap<GroupId, f64> = map.groups.iter().map(|group| (group.id, 0.0)).collect();
     for count in counts {
@@ -250,6 +253,8 @@ fn place_bytes(map: &ClusterMap, loads: &BTreeMap<DiskId, DiskLoad>, counts: &[G
             *size += count.blobs as f64 / f64::from(group.geometry.data());
         }
     }
+    // Counts the copies of a group's places on disks that have reported. For a place that is being filled, the former
+    // disks are counted, and the new disk is not.
     let copies = |group: &PlacementGroup| {
         let whole = group.geometry.indexes().zip(&group.disks).filter(|(index, _)| group.filling_of(*index).is_none());
         let former = group.filling.iter().flat_map(|filling| &filling.former);

@@ -1,4 +1,4 @@
-//! Moves places off disks that are missing or must be emptied.
+//! Moves places away from disks that are missing or must be emptied.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,11 +40,12 @@ pub struct Evacuation {
     pub moves: Vec<PlaceMove>,
     /// Places that should move to another disk, but cannot.
     pub stuck: Vec<StuckPlace>,
-    /// Total bytes that still fit on the disks that were [too full](StuckReason::NeedsRoom) to take a stuck place.
+    /// Total room left on the disks that would be allowed to take a stuck place, but are
+    /// [too full](StuckReason::NeedsRoom) for it.
     pub room_bytes: u64,
 }
 
-/// Finds another disk for each place whose disk is `leaving`, and returns at most `most` moves.
+/// Finds another disk for each place whose disk is `leaving`. `most` limits the number of moves returned.
 ///
 /// The work is spread over all disks in proportion to their capacity, so that they rebuild a dead disk together.
 pub fn evacuate(
@@ -121,6 +122,7 @@ impl Plan<'_> {
         }
     }
 
+    /// Finds the first of `places` that can move. Returns its position in `places`, and its new disk.
     fn first_that_can_move(&self, group: &PlacementGroup, places: &[FragmentIndex]) -> Option<(usize, DiskId)> {
         let found = |(place, index): (usize, &FragmentIndex)| Some((place, self.new_disk(group, *index).ok()?));
         places.iter().enumerate().find_map(found)

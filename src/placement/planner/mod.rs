@@ -4,8 +4,8 @@
 //! map. Planning again with the changed map finds nothing more to do.
 //!
 //! # Rules
-//! The new disk is active, takes writes and has room. Its failure domain has no other fragment of the group, not even
-//! an old copy that is still needed (P1). A group fills at most
+//! A disk that receives a place is active, takes writes and has room. Its failure domain has no other fragment of the
+//! group, not even an old copy that is still needed (P1 in docs/architecture.md). A group fills at most
 //! [`filling_max`](crate::PlacementGroup::filling_max) places at the same time.
 
 mod cover;
@@ -22,9 +22,9 @@ use crate::limits::FILLED_MAX;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskLoad {
     pub capacity_bytes: u64,
-    /// Bytes that fragments take, including those that wait to be collected.
+    /// Bytes that fragments take, including garbage that has not been deleted yet.
     pub used_bytes: u64,
-    /// `false` for a disk that is full, fenced or stalled.
+    /// `false` for a disk that is full, has had a failed sync (fenced), or whose writes hang (stalled).
     pub takes_writes: bool,
 }
 

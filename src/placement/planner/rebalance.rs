@@ -11,14 +11,15 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 use crate::limits::{UNEVEN_BYTES_MIN, UNEVEN_MIN, UNEVEN_SHARE_MIN};
 use crate::places::PlaceMove;
 
-/// Moves places from fuller disks to emptier ones, and returns at most `most` moves.
+/// Moves places from fuller disks to emptier ones. `most` limits the number of moves returned.
 ///
 /// A place moves only if that clearly evens out the disks ([`UNEVEN_MIN`]). Otherwise places could move forever. An
 /// even spread over zones matters more than even fill levels: a group that has too many fragments in one zone is spread
 /// again, even onto fuller disks.
 ///
-/// Nearly empty groups of smaller geometries move for a different reason: as many combinations of failure domains as
-/// possible should have such a group.
+/// Places also move for a second reason. While a few failure domains are down, new blobs need a group of a smaller
+/// geometry whose disks are all up. So the nearly empty groups of these geometries are spread over the domains, to
+/// leave one usable whichever domains fail. See `cover.rs`.
 ///
 /// A group is skipped if one of its disks is missing, if one of its places is being filled, or if its blobs are due to
 /// be re-encoded. There is one exception: a place that is being filled may return to a former disk. This way, a disk
@@ -99,6 +100,8 @@ impl Plan {
         places.into_iter().find_map(|(index, from)| Some((index, self.better_disk(group, index, from, is_crowded)?)))
     }
 
+    /// Returns the emptiest disk that should take the place from the disk `from`. The move must either improve the
+    /// spread over zones, or keep that spread and even out the two disks.
     fn better_disk(
         &self,
         group: &PlacementGroup,
@@ -107,8 +110,10 @@ impl Plan {
         is_crowded: bool,
     ) -> Option<DiskId> {
         let bytes = self.disks.bytes_of(group.id);
-        // `emptiest` is sorted by fill level, so the search can stop at the first disk that is too full. Usually that
-        // is the very first disk. The largest disk gives the lowest `gap_min` of all possible targets.
+        // Stop the search early. A target must be emptier than `from` by some gap, unless the group is crowded in one
+        // zone. Larger disks need a smaller gap, so the gap for the largest disk is a lower bound. `emptiest` is sorted
+        // by fill level: if one disk's gap is too small, so are the gaps of all later disks. Usually the search stops
+        // at the first disk.
         let gap_min = gap_min(from, self.disks.get(self.largest)?, bytes);
         let is_candidate = |to: &&PlannedDisk| is_crowded || from.level() - to.level() > gap_min;
         let sorted = self.emptiest.iter().filter_map(|disk| self.disks.get(*disk));
@@ -148,5 +153,6 @@ fn evens_out(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> bool {
 /// move would only swap which disk is fuller.
 fn gap_min(from: &PlannedDisk, to: &PlannedDisk, bytes: f64) -> f64 {
     let nearly_empty = (from.level() * UNEVEN_SHARE_MIN).max(UNEVEN_BYTES_MIN as f64 / from.capacity);
+    // The move lowers one fill level and raises the other. The second term is half of the sum of both changes.
     UNEVEN_MIN.min(nearly_empty) + (bytes / from.capacity + bytes / to.capacity) / 2.0
 }

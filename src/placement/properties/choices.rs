@@ -1,4 +1,4 @@
-//! Checks which groups are chosen while domains are down.
+//! Checks which placement group is chosen for a new blob, especially while failure domains are down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -160,8 +160,8 @@ fn emptier_disks_get_more_blobs() {
         let choice = table.choose(&|_| true, &filled, mix(random), &[]).expect("all are up");
         choice.group.disks.iter().for_each(|disk| *written.entry(*disk).or_default() += 1);
     }
-    // Disk 1 is in 2/3 of the groups. It gets a blob only if both random candidates contain it, which happens in 4/9 of
-    // the cases.
+    // Of two random groups, the emptier one is chosen. Disk 1 is the fullest disk, and is in 2/3 of the groups. So it
+    // gets a blob only if both groups contain it, which happens in 4/9 of the cases.
     assert!((2400..3000).contains(&written[&DiskId(1)]), "{written:?}");
     assert!(written.iter().all(|(disk, count)| disk.0 == 1 || *count > 3500), "{written:?}");
 }

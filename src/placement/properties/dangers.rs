@@ -14,6 +14,7 @@ fn whole_blobs(map: &ClusterMap) -> Vec<GroupCount> {
     map.groups.iter().map(|group| GroupCount { group: group.id, missing: FragmentSet::EMPTY, blobs: 100 }).collect()
 }
 
+/// Returns a count of `blobs` blobs in `map.groups[group]` that all lack the fragments `indexes`.
 fn missing(map: &ClusterMap, group: usize, indexes: &[u8], blobs: u64) -> GroupCount {
     let PlacementGroup { id, geometry, .. } = &map.groups[group];
     let missing = indexes.iter().filter_map(|index| geometry.index(*index)).collect();

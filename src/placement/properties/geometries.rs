@@ -1,4 +1,5 @@
-//! Checks the target of a cluster, and which groups are outdated.
+//! Checks the target of a cluster: the geometry and the kind of failure domain for new blobs. Also checks which groups
+//! are outdated. The blobs of such groups should be encoded again.
 
 use cairn_types::DiskId;
 
@@ -37,7 +38,7 @@ fn a_second_node_makes_nodes_the_failure_domains() {
     add_nodes(&mut map, 1);
     let map = grown(map);
     assert_eq!((map.target.geometry, map.target.domain), (geometry(1, 1), FailureDomain::Node));
-    assert!(map.could_be_safer(&map.groups[0]), "a failed node takes all fragments");
+    assert!(map.could_be_safer(&map.groups[0]), "one failed node would destroy all fragments");
 }
 
 #[test]

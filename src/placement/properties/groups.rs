@@ -1,4 +1,4 @@
-//! Checks which groups are built.
+//! Checks which placement groups are built for a new or growing cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +15,7 @@ fn target_groups(map: &ClusterMap) -> impl Iterator<Item = &PlacementGroup> {
     map.groups.iter().filter(|group| group.geometry == map.target.geometry && group.domain == map.target.domain)
 }
 
+/// Returns for each disk the number of groups of the target geometry that it is in.
 fn loads(map: &ClusterMap) -> BTreeMap<DiskId, usize> {
     let mut loads: BTreeMap<_, _> = map.disks.iter().map(|disk| (disk.id, 0)).collect();
     target_groups(map).flat_map(|group| &group.disks).for_each(|disk| *loads.entry(*disk).or_default() += 1);

@@ -47,12 +47,14 @@ pub(super) fn bare(nodes: &[usize], zones: &[&str]) -> ClusterMap {
     map
 }
 
+/// Adds all placement groups that the disks of the map make possible.
 pub(super) fn grown(mut map: ClusterMap) -> ClusterMap {
     let growth = growth(&map).expect("some disk takes writes");
     map.grow(growth);
     map
 }
 
+/// Creates a map with all its groups. For example, `&[2; 6]` gives six nodes with two disks each.
 pub(super) fn cluster(nodes: &[usize]) -> ClusterMap {
     grown(bare(nodes, &[""]))
 }

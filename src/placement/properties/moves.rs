@@ -25,13 +25,13 @@ struct Cluster {
     blobs: BTreeMap<GroupId, u64>,
     /// Disks that do not answer.
     missing: BTreeSet<DiskId>,
-    /// Bytes that new disks had to take over.
+    /// Total bytes that had to be copied to other disks so far.
     moved: u64,
 }
 
 impl Cluster {
-    /// Fills a cluster to `percent` of its capacity. Blobs are spread over the groups of the target geometry, with a
-    /// few percent more or less in each.
+    /// Fills a cluster to `percent` of its capacity. Blobs are spread over the groups of the target geometry. Each
+    /// group gets about the same number, within 3 %.
     fn new(map: ClusterMap, percent: u64) -> Self {
         let target = map.target.geometry;
         let groups: Vec<_> = map.groups.iter().filter(|group| group.geometry == target).collect();
@@ -170,7 +170,7 @@ fn a_new_disk_gets_its_share_of_a_nearly_empty_cluster() {
 #[test]
 fn a_new_disk_gets_groups_in_a_cluster_of_more_than_3000_disks() {
     const DISKS: u64 = 3_072;
-    // The cluster has all the groups that it may have. Building them with `growth` would take too long for a test.
+    // The cluster already has the maximum number of groups. Building them with `growth` would take too long for a test.
     let mut map = ClusterMap { target: cluster(&[1; 12]).target, ..bare(&[1; DISKS as usize], &[""]) };
     let (geometry, domain) = (map.target.geometry, map.target.domain);
     for number in 0..GROUPS_PER_GEOMETRY_MAX {
@@ -408,7 +408,7 @@ fn groups_are_spread_over_the_zones_again_once_a_lost_zone_is_replaced() {
     assert_eq!(in_one_zone(&cluster), Some(2));
     [2, 5, 8].into_iter().for_each(|disk| cluster.map.disks[disk].state = MappedDiskState::Draining);
     assert_eq!(cluster.settle(), []);
-    assert_eq!(in_one_zone(&cluster), Some(3), "two zones have six disks");
+    assert_eq!(in_one_zone(&cluster), Some(3), "the six fragments must share two zones");
     for _ in 0..3 {
         let node = add_node(&mut cluster.map, "c");
         add_disk(&mut cluster.map, node, TIB);

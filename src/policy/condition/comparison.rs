@@ -11,7 +11,7 @@ use crate::context::{Keys, Value};
 use crate::document::PolicyError;
 use crate::pattern::{Casing, Pattern, PatternToken, Piece, Syntax, pieces_of};
 
-/// The values that a condition lists in the policy. A request's value needs to match only one of them.
+/// The values that a condition lists in the policy. It is enough if a request's value matches one of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Comparison {
     Patterns(Casing, Vec<Pattern>),
@@ -76,7 +76,8 @@ impl Comparison {
         }
     }
 
-    /// Returns whether a value has a variable that can be expanded only after reading the object.
+    /// Returns whether one of the policy's values has a variable that can be expanded only after reading the object,
+    /// such as `${s3:ExistingObjectTag/team}`.
     pub(super) fn needs_object(&self) -> bool {
         match self {
             Self::Patterns(_, patterns) => patterns.iter().any(Pattern::needs_object),

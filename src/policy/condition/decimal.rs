@@ -31,6 +31,7 @@ impl Decimal {
         Some(Self { is_negative: is_negative && !is_zero, whole, fraction })
     }
 
+    /// Compares the absolute values.
     fn cmp_size(&self, other: &Self) -> Ordering {
         let whole = self.whole.len().cmp(&other.whole.len()).then_with(|| self.whole.cmp(&other.whole));
         whole.then_with(|| self.fraction.cmp(&other.fraction))

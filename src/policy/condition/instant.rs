@@ -9,10 +9,11 @@ use crate::context::Value;
 pub(crate) struct Instant(u64);
 
 impl Instant {
-    /// Parses seconds since 1970, or one of the ISO 8601 forms in W3C's note on dates and times: `2026`, `2026-11`,
-    /// `2026-11-20`, `2026-11-20T19:00Z`, also with seconds, fractions and offsets such as `+01:00`. Times before 1970
-    /// are not supported.
+    /// Parses seconds since 1970, or one of these ISO 8601 forms: `2026`, `2026-11`, `2026-11-20`, `2026-11-20T19:00Z`.
+    /// The last form can also have seconds, fractions and an offset such as `+01:00`. Times before 1970 are not
+    /// supported.
     pub(super) fn parse(text: &str) -> Option<Self> {
+        // Four digits are a year. Any other number is seconds since 1970.
         let is_epoch = text.len() != 4 && !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         if is_epoch {
             return text.parse::<u64>().ok()?.checked_mul(1_000).map(Self);

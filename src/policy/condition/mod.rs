@@ -1,4 +1,5 @@
-//! The conditions of statements.
+//! The conditions of policy statements, such as `"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}`. A condition has an
+//! operator, a *condition key* that names a property of the request, and the values to compare with.
 
 mod comparison;
 mod decimal;
@@ -61,6 +62,8 @@ impl Condition {
             return operator.holds_without_key();
         }
         let fits = |value| comparison.matches(value, keys) != operator.is_negated;
+        // The request can have several values. Without a prefix such as `ForAllValues:`, `StringEquals` needs one value
+        // that matches, while `StringNotEquals` needs all values to differ.
         match (operator.quantifier, operator.is_negated) {
             (Quantifier::ForAll, _) | (Quantifier::None, true) => values.iter().all(fits),
             (Quantifier::ForAny, _) | (Quantifier::None, false) => values.iter().any(fits),

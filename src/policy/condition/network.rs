@@ -29,6 +29,8 @@ impl Network {
     }
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
+        // XOR leaves the bits that differ, and the shift drops those after the prefix. For `/0` the shift would
+        // overflow, so `unwrap_or(0)` makes every address of the same IP version match.
         match (self.base, address) {
             (IpAddr::V4(base), IpAddr::V4(address)) => {
                 (base.to_bits() ^ address.to_bits()).checked_shr(32 - self.prefix_bits).unwrap_or(0) == 0

@@ -1,9 +1,10 @@
 //! The decision: may this principal do this action on this resource?
 //!
-//! Two **sides** can allow a request. The caller's side is the caller's account and the policies of the calling user.
-//! The resource's side is the bucket's policy, the ACLs of bucket and object, and the initiator of an upload. One
-//! account **governs** the resource, usually its owner (see step 4). Users of that account need permission from only
-//! one side. Callers from other accounts need permission from both.
+//! The *principal* is the caller: an account, one of an account's users, or an anonymous client. Two **sides** can
+//! allow a request. The caller's side is the caller's account and the policies of the calling user. The resource's side
+//! is the bucket's policy, the ACLs of bucket and object, and the initiator of an upload. One account **governs** the
+//! resource, usually its owner (see step 4). For users of that account, permission from one side is enough. Callers
+//! from other accounts need permission from both.
 //!
 //! # Order
 //! 1. Every authenticated caller may use `sts:GetCallerIdentity`, even if a policy denies it.
@@ -11,28 +12,30 @@
 //!    owner of the object. There is one exception: the account that owns a bucket can always read, replace and delete
 //!    the bucket's policy, so it cannot lock itself out.
 //! 3. Anonymous callers cannot take part in multipart uploads.
-//! 4. **The governing account.** The bucket's owner governs the bucket itself, as well as writing, deleting, locking,
-//!    restoring and uploading objects. The object's owner governs reading the object, its ACL and its tags. With the
-//!    ownership `BucketOwnerEnforced`, the bucket's owner owns all objects.
+//! 4. **The governing account.** The bucket's owner governs the bucket itself. That owner also governs the writing,
+//!    deleting, locking, restoring and uploading of objects. The object's owner governs reads of the object, and all
+//!    access to its ACL and tags. If the bucket's ownership setting is `BucketOwnerEnforced`, the bucket's owner owns
+//!    all objects.
 //! 5. **The resource's side** allows the action if one of these does:
-//!    - the bucket's policy, if the bucket's owner governs. If the policy is public and the public access block
-//!      restricts public policies, the policy counts only for callers of the bucket's account;
-//!    - an ACL, unless ownership has switched ACLs off. Grants to public groups do not count if the public access block
-//!      ignores them;
-//!    - the upload, if the caller's account began it.
+//!    - the bucket's policy, if the bucket's owner is the governing account. The bucket's *public access block* (an S3
+//!      setting) can restrict a policy that is open to everybody. The policy then counts only for callers of the
+//!      bucket's account;
+//!    - an ACL, unless the ownership setting has switched ACLs off. Grants to public groups do not count if the public
+//!      access block ignores them;
+//!    - a multipart upload: the account that began it may abort it and list its parts.
 //! 6. **The caller's side** allows every action if the caller is an account itself. If the caller is a user, one of the
 //!    user's policies must allow the action.
 //! 7. **Combining the sides.** The governing account may do everything. Its users need *either* side. For them, a rule
 //!    on the resource's side counts only if it names the user or everybody. A rule for the whole account is not enough:
 //!    the account must pass the right on to the user with a policy. A caller of another account needs *both* sides. An
 //!    anonymous caller needs the resource's side.
-//! 8. Only a bucket's own account manages the bucket's policy.
+//! 8. Only callers of the account that owns a bucket can read or change the bucket's policy.
 //!
 //! Everything else is refused.
 //!
 //! # Bucket ACLs and objects
 //! `WRITE` on a bucket allows a grantee to put objects, and to delete objects that the grantee owns. An anonymous
-//! grantee cannot overwrite an object that was given an ACL of its own. No grant on a bucket allows anybody to read an
+//! grantee cannot overwrite an object that was given an ACL of its own. Grants on a bucket never allow reading an
 //! object.
 
 mod question;
@@ -71,12 +74,12 @@ pub fn decide(question: &Question<'_>) -> Decision {
     }
 }
 
-/// Returns whether the bucket's policy explicitly denies an action to a trusted source, which is a bucket that is
-/// otherwise allowed to replicate into this one.
+/// Returns whether the bucket's policy explicitly denies an action to a *trusted source*. A trusted source is another
+/// bucket that is allowed to replicate into this one. It needs no `Allow` in the policy, but a `Deny` stops it.
 ///
-/// A replica is not written by a client's request. A `Deny` with a condition on such a request, for example on the
-/// client's IP address, is meant for clients. So this kind of `Deny` counts only if it names a replication action
-/// explicitly, such as `s3:ReplicateObject`. `s3:*` is not enough.
+/// Some `Deny` statements test a property of a client's request, such as its IP address. These statements are meant for
+/// clients: replication has no client request to test. So this kind of `Deny` counts only if it names a replication
+/// action explicitly, such as `s3:ReplicateObject`. `s3:*` is not enough.
 pub fn denies_trusted_source(question: &Question<'_>) -> bool {
     Evaluation::new(question).denies_trusted_source()
 }

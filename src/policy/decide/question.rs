@@ -1,4 +1,5 @@
-//! The input and the result of an access decision. The input is the caller, the action, the resource and their rules.
+//! The input and the result of an access decision. The input consists of the caller, the action, the resource, and the
+//! policies and ACLs that apply.
 
 use std::sync::Arc;
 
@@ -32,8 +33,8 @@ pub enum AccessedResource<'a> {
     /// A bucket that the request creates in the caller's account.
     NewBucket(BucketRef<'a>),
     Bucket(&'a BucketAccess),
-    /// All object keys of a bucket at once. An `Allow` counts only if it covers every key. A `Deny` counts if it may
-    /// cover any key.
+    /// All object keys of a bucket at once. An `Allow` counts only if it covers every key. A `Deny` counts if it could
+    /// cover even one key.
     AllKeys(&'a BucketAccess),
     /// An object key. The object does not have to exist.
     Object {
@@ -64,8 +65,8 @@ pub enum ObjectState<'a> {
     /// The object was not read yet. If the decision depends on the object, the result is
     /// [`super::Decision::NeedsObject`].
     Unread,
-    /// There is no object. Also used when a request sets the ACL, tags or retention of an object that it is about to
-    /// create.
+    /// There is no object. Also used when a request creates an object and sets its ACL, tags or retention at the same
+    /// time.
     Absent,
     Present {
         owner: &'a CanonicalId,
@@ -177,13 +178,13 @@ pub enum Denied {
     NoIdentityPolicy,
     /// Neither the bucket's policy nor an ACL allows the action.
     NoGrant,
-    /// Only the bucket's policy allows the action. The policy is public, and the public access block restricts such
-    /// policies.
+    /// The bucket's policy would allow the action, and no other rule does. But the policy is open to everybody, and the
+    /// bucket's public access block (an S3 setting) restricts such policies to the bucket's own account.
     PublicAccessBlocked,
     /// Multipart uploads need an authenticated caller.
     AnonymousUpload,
     /// The caller belongs to another account and wants to read or change the bucket's policy. The policy allows that,
-    /// but only the bucket's own account may manage it. S3 answers `MethodNotAllowed`.
+    /// but this right is reserved for the bucket's own account. S3 answers `MethodNotAllowed`.
     OtherAccount,
 }
 

@@ -1,5 +1,5 @@
-//! Finds out whether the caller's side (the user's policies) and the resource's side (the bucket's policy and the ACLs)
-//! allow an action.
+//! Finds out whether each of the two sides allows an action. The caller's side is the user's policies. The resource's
+//! side is the bucket's policy and the ACLs.
 
 use super::{Allowed, Decision, Denied, Governor, ObjectState, Question, is_about_policy};
 use crate::Principal;
@@ -23,9 +23,9 @@ pub(super) enum IdentitySide {
 /// The answer of the resource's side: its policy and ACLs.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct ResourceSide {
-    /// The rule that allows the action to the caller itself or to everybody.
+    /// The rule that grants the action to the caller itself or to everybody.
     pub(super) directly: Option<Allowed>,
-    /// The rule that allows the action to the caller's account.
+    /// The rule that grants the action to the caller's account.
     pub(super) by_account: Option<Allowed>,
     /// Whether a further rule might allow the action once the object has been read.
     pub(super) needs_object: bool,
@@ -168,6 +168,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
+    /// Returns whether the bucket's ACL counts for this action. The ACL permission `WRITE` has exceptions. For example,
+    /// a grantee cannot delete objects of other accounts, and an anonymous caller cannot overwrite an object that has
+    /// an ACL.
     fn bucket_acl_applies(&self) -> AclApplies {
         let is_anonymous = *self.question.principal == Principal::Anonymous;
         match (self.question.action, self.question.resource.state()) {
@@ -206,9 +209,10 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Searches the user's policies for statements that match the request. Returns the index of the first policy with a
-    /// matching statement, and the statement's index in `directly`. If no statement matches, the policy index is
-    /// meaningless, and `needs_object` tells whether a statement may match once the object has been read.
+    /// Searches the user's policies for a statement that matches the request. Returns a pair: the index of the first
+    /// policy that has one, and a `MatchingStatements` whose field `directly` is the index of that statement. If no
+    /// statement matches, the policy index is meaningless, and `needs_object` tells whether a statement might match
+    /// once the object has been read.
     fn find_in_identity_policies(&self, effect: Effect) -> (usize, MatchingStatements) {
         let mut all = MatchingStatements::default();
         if self.question.identity_policies.is_empty() {

@@ -20,7 +20,7 @@ pub(super) struct Actions {
 /// # Errors
 /// Fails if a value does not have the form of an action. A bucket policy is also refused if an action is unknown or
 /// applies to none of the statement's resources, because such a statement covers less than its author believes.
-/// Policies of users may name the actions of other services.
+/// A user's policy is allowed to name actions of other services.
 pub(super) fn parse(element: Negatable, attached: Attached<'_>, resources: &Resources) -> Result<Actions, PolicyError> {
     let Negatable { name, json, is_negated } = element;
     let (mut actions, mut replicating) = (ActionSet::default(), ActionSet::default());

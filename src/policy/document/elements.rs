@@ -41,7 +41,7 @@ impl Elements {
         self.left.remove(name)
     }
 
-    /// Takes one of two mutually exclusive elements. The returned flag is `true` if the element is `second`.
+    /// Takes one of two mutually exclusive elements. `second` is the negated form, such as `NotAction`.
     ///
     /// # Errors
     /// Both are present.

@@ -67,10 +67,10 @@ pub enum PolicyError {
     ActionWithoutResource { text: String },
     #[error("Invalid principal in policy: {text}")]
     Principal { text: String },
-    /// A policy of a user names principals.
+    /// A user's policy contains `Principal` or `NotPrincipal`.
     #[error("Policy document should not specify a principal.")]
     PrincipalInIdentityPolicy,
-    /// `NotPrincipal` with `Allow` would allow the action to everybody in the world except a few.
+    /// `NotPrincipal` with `Allow` would grant the action to everybody in the world except a few.
     #[error("Allow with NotPrincipal is not allowed.")]
     NotPrincipalWithAllow,
     /// The resource is not a valid ARN, or belongs to another bucket.

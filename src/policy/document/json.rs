@@ -1,5 +1,5 @@
-//! A strict JSON parser: it refuses a key that appears twice in one object, and nesting deeper than any valid policy
-//! has.
+//! A strict JSON parser. It refuses a key that appears twice in one object. It also refuses deep nesting, which no
+//! valid policy needs.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -6,7 +6,7 @@ use super::{BucketPolicy, PolicyError};
 use crate::arn::BucketRef;
 
 record! {
-    /// A user whom a policy names. The unique id records which user had this name when the policy was set.
+    /// A user who is named in a policy. The unique id records which user had this name when the policy was set.
     #[derive(Eq)]
     pub struct KeptUser without unknown {
         /// The ARN in the policy.
@@ -16,8 +16,8 @@ record! {
 }
 
 record! {
-    /// A bucket's policy, together with the users it named when it was set. If a user is deleted and created again
-    /// under the same name, the policy does not apply to the new user.
+    /// A bucket's policy, and the ids of the users that it names. The ids are recorded when the policy is set. If a
+    /// user is deleted and created again under the same name, the policy does not apply to the new user.
     #[derive(Eq)]
     pub struct KeptPolicy without unknown {
         /// The document as the client sent it.

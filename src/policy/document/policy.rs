@@ -38,13 +38,14 @@ impl Language {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Policy {
     statements: Vec<Statement>,
-    /// All actions that any statement allows. Together with `denied`, this lets most requests skip the statements.
+    /// All actions that any statement allows. If a request's action is not in this set, `find` skips the `Allow`
+    /// statements.
     allowed: ActionSet,
     /// All actions that any statement denies.
     denied: ActionSet,
 }
 
-/// The statements with one effect (allow or deny) that match a request. Statements are given by index.
+/// The statements that match a request, given by their indexes. They all have the same effect (allow or deny).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) struct MatchingStatements {
     /// The first matching statement that names the principal itself or everybody.
@@ -97,8 +98,8 @@ impl Policy {
         &self.statements
     }
 
-    /// Returns the statements with this effect that match a request. The search ends at the first statement for the
-    /// principal itself, because no later one could change the decision.
+    /// Returns the statements with this effect that match a request. The search ends at the first match that names the
+    /// principal itself or everybody, because no later one could change the decision.
     pub(crate) fn find(&self, effect: Effect, request: &AccessRequest<'_>) -> MatchingStatements {
         let actions = if effect == Effect::Allow { self.allowed } else { self.denied };
         let mut found = MatchingStatements::default();
@@ -142,8 +143,8 @@ impl BucketPolicy {
         Ok(Self { is_public: is_public(&policy), policy })
     }
 
-    /// Sets the unique id of each user whom the policy names. `id_of` finds the id by the user's ARN. If it returns
-    /// `None`, that ARN matches no caller.
+    /// Sets the unique id of each user who is named in the policy. `id_of` finds the id by the user's ARN. If it
+    /// returns `None`, that ARN matches no caller.
     pub fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
         let principals = self.policy.statements.iter_mut().filter_map(|statement| statement.principals.as_mut());
         principals.for_each(|principals| principals.set_user_ids(&id_of));
@@ -155,8 +156,8 @@ impl BucketPolicy {
         principals.flat_map(|principals| principals.named())
     }
 
-    /// Returns whether the policy allows anything to everybody (S3's `PolicyStatus`). A statement is not public if a
-    /// condition limits it to specific callers, such as those from one network or one account.
+    /// Returns whether the policy grants at least one action to everybody (S3's `PolicyStatus`). A statement is not
+    /// public if a condition limits it to specific callers, such as those from one network or one account.
     pub fn is_public(&self) -> bool {
         self.is_public
     }
@@ -170,11 +171,12 @@ impl BucketPolicy {
 pub struct IdentityPolicy(Policy);
 
 impl IdentityPolicy {
-    /// Reads and compiles a policy that names no principal.
+    /// Reads and compiles the policy of a user.
     ///
     /// # Errors
     /// The document is not a valid policy for a user (IAM: `MalformedPolicyDocument`).
     pub fn parse(document: &[u8]) -> Result<Self, PolicyError> {
+        // Counts UTF-8 characters other than white space. A byte of the form `10xxxxxx` only continues a character.
         let characters = document.iter().filter(|byte| !byte.is_ascii_whitespace() && **byte & 0xc0 != 0x80).count();
         if document.len() > IDENTITY_POLICY_BYTES_MAX || characters > IDENTITY_POLICY_CHARACTERS_MAX {
             return Err(PolicyError::IdentityPolicyTooLarge);

@@ -1,4 +1,4 @@
-//! Parses `Principal` and `NotPrincipal`.
+//! Parses the elements `Principal` and `NotPrincipal`. They say to which callers a policy statement applies.
 
 use cairn_types::{AccountId, CanonicalId};
 
@@ -7,14 +7,14 @@ use super::elements::{Elements, Negatable, Scalars, texts};
 use super::json::Json;
 use crate::Principal;
 
-/// A principal that a bucket's policy names.
+/// A principal that is named in a bucket's policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NamedPrincipal {
     /// `*`: everybody, with or without an account.
     Everyone,
     /// An account, named by its number or its ARN.
     Account(AccountId),
-    /// An account, named by its canonical id.
+    /// An account, named by its canonical id (64 hexadecimal digits, as in ACLs).
     Canonical(CanonicalId),
     User {
         account: AccountId,

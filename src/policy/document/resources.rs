@@ -13,9 +13,9 @@ use crate::pattern::{Casing, Pattern, Syntax};
 pub(crate) struct Resources {
     is_negated: bool,
     patterns: Vec<Pattern>,
-    /// Whether the statement may cover the bucket itself. Only meaningful in a bucket's policy.
+    /// Whether the statement could cover the bucket itself. Only meaningful in a bucket's policy.
     pub(super) may_name_bucket: bool,
-    /// Whether the statement may cover objects. Only meaningful in a bucket's policy.
+    /// Whether the statement could cover objects. Only meaningful in a bucket's policy.
     pub(super) may_name_objects: bool,
 }
 
@@ -45,8 +45,11 @@ impl Resources {
     }
 
     /// Returns whether the statement covers the resource with these ARNs. The ARNs may stand for all keys of a bucket
-    /// at once. Then an `Allow` applies only if it covers every key, while a `Deny` applies if it may cover any key.
+    /// at once. Then an `Allow` applies only if it covers every key, while a `Deny` applies if it could cover even one
+    /// key.
     pub(super) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>, effect: Effect) -> bool {
+        // `NotResource` swaps "every key" and "even one key". For example, an `Allow` with `NotResource` covers every
+        // key only if its patterns match no key at all.
         let must_name_all = (effect == Effect::Allow) != self.is_negated;
         let names = |pattern: &Pattern, arn: &str| match (arns.is_prefix, must_name_all) {
             (false, _) => pattern.matches(arn, keys),
@@ -65,8 +68,8 @@ impl Resources {
 /// Returns the part of an ARN after the bucket's name: nothing, or `/` and a pattern of keys. Returns `None` if the ARN
 /// names another bucket.
 ///
-/// The ARN may contain the bucket's namespace, or `*` for any namespace: a bucket's policy covers only its own bucket
-/// anyway.
+/// An account can have its own namespace for bucket names. The ARN's namespace must be the bucket's namespace, or
+/// empty, or `*`. The wildcard is harmless, because a bucket's policy covers only its own bucket anyway.
 fn inside_bucket<'t>(text: &'t str, bucket: BucketRef<'_>) -> Option<&'t str> {
     let (namespace, rest) = text.strip_prefix(S3_ARN)?.strip_prefix(':')?.split_once(':')?;
     let inside = rest.strip_prefix(bucket.name.as_str())?;

@@ -25,7 +25,7 @@ pub(crate) struct Statement {
     pub(crate) sid: Option<String>,
     pub(crate) effect: Effect,
     pub(crate) actions: ActionSet,
-    /// The actions of replication that the statement names explicitly.
+    /// The replication actions that the statement names explicitly: `s3:Replicate*` counts, and `s3:*` does not.
     replicating: ActionSet,
     /// `None` in a user's policy, because such a policy always applies to that user.
     pub(crate) principals: Option<Principals>,
@@ -76,7 +76,7 @@ impl Statement {
         Ok(Self { sid, effect, actions, replicating, principals, resources, conditions })
     }
 
-    /// See [`crate::denies_trusted_source`].
+    /// Returns whether this statement forbids replication into the bucket. See [`crate::denies_trusted_source`].
     pub(crate) fn denies_trusted_source(&self, request: &AccessRequest<'_>) -> bool {
         let is_for_clients = self.conditions.iter().any(|condition| condition.key.fact().needs_client());
         let actions = if is_for_clients { self.replicating } else { self.actions };
@@ -92,6 +92,8 @@ impl Statement {
                 Some(principal_match) => principal_match,
             },
         };
+        // A resource or condition that depends on an unread object cannot be tested yet. Test the others anyway: if one
+        // of them fails, the statement does not apply, whatever the object is.
         let mut is_sure = request.is_object_read || !self.resources.needs_object();
         if is_sure && !self.resources.include(request.arns, &request.keys, self.effect) {
             return Applies::No;

@@ -4,7 +4,8 @@
 ///
 /// # Limits
 /// Matching never backtracks. The pieces between two `*` are searched from left to right, and the first match of a
-/// piece is final. So each character of the text costs at most one step for every 64 characters of the pattern.
+/// piece is final. One step compares a character of the text with up to 64 characters of a piece. So a pattern of up
+/// to 64 characters costs at most one step per character of the text, and a longer one proportionally more.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Glob {
     /// The part before the first `*`, or the whole pattern if there is none.
@@ -137,6 +138,7 @@ impl Segment {
         matches!(self, Self::Text(text) if text.is_empty())
     }
 
+    /// Returns the rest of `text` if `text` begins with the segment.
     fn after_start<'t>(&self, text: &'t str) -> Option<&'t str> {
         match self {
             Self::Text(segment) => text.strip_prefix(segment.as_str()),
@@ -170,8 +172,8 @@ fn is_wanted(wanted: Option<char>, found: Option<char>) -> bool {
     found.is_some_and(|found| wanted.is_none_or(|wanted| wanted == found))
 }
 
-/// Searches with the shift-and algorithm: bit `i` of the state tells whether the first `i + 1` characters of the
-/// segment match the text up to the current character.
+/// Returns the text after the leftmost match of a segment that contains `?`. Uses the shift-and algorithm: bit `i` of
+/// the state tells whether the first `i + 1` characters of the segment match the text up to the current character.
 fn after_first_mixed<'t>(chars: &[Option<char>], text: &'t str) -> Option<&'t str> {
     let words = chars.len().div_ceil(64);
     let mut state = vec![0u64; words];

@@ -7,7 +7,7 @@ use crate::condition_key::ConditionKey;
 use crate::context::{Keys, Values};
 use crate::document::PolicyError;
 
-/// Which special characters a value may contain.
+/// Which characters have a special meaning in a value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Syntax {
     pub(crate) has_wildcards: bool,
@@ -28,8 +28,8 @@ impl Casing {
         match self {
             Self::Exact => text.into(),
             Self::Folded if text.is_ascii() => text.to_ascii_lowercase().into(),
-            // Converted character by character, like patterns. `str::to_lowercase` would treat a sigma at the end of a
-            // word differently.
+            // Convert character by character, as is done for patterns. `str::to_lowercase` would give another result
+            // for the Greek letter sigma at the end of a word.
             Self::Folded => text.chars().flat_map(char::to_lowercase).collect::<String>().into(),
         }
     }
@@ -88,6 +88,7 @@ fn split_variable(text: &str) -> Option<(&str, &str)> {
 }
 
 fn parse_variable(inside: &str) -> Option<Piece> {
+    // `${*}`, `${?}` and `${$}` are escapes for these three characters.
     if let "*" | "?" | "$" = inside {
         return inside.chars().next().map(|char| Piece::Token(PatternToken::Char(char)));
     }
@@ -103,8 +104,8 @@ fn parse_variable(inside: &str) -> Option<Piece> {
 }
 
 impl Variable {
-    /// Returns the variable's value in this request, or its default if the request has no value. Returns `None` if
-    /// there is no default either, or if the condition key has several values.
+    /// Returns the variable's value in this request. If the request has no value, returns the variable's default.
+    /// Returns `None` if there is no default either, or if the condition key has several values.
     fn text(&self, keys: &Keys<'_>) -> Option<String> {
         match keys.values(&self.key) {
             Values::One(value) => Some(value.text().into_owned()),
@@ -134,6 +135,7 @@ impl Pattern {
     }
 
     pub(crate) fn new(pieces: Vec<Piece>, casing: Casing) -> Self {
+        // No variable gets a value here, so `complete` succeeds only if the pattern has no variables.
         match complete(&pieces, casing, |_| None) {
             Some(glob) => Self::Fixed(glob),
             None => Self::Open(pieces, casing),
@@ -168,8 +170,8 @@ impl Pattern {
         ends_with_star && self.matches(prefix, keys)
     }
 
-    /// Returns whether the pattern may match a text that begins with `prefix`. A variable counts as a `*`. Only for
-    /// patterns with [`Casing::Exact`].
+    /// Returns whether the pattern could match some text that begins with `prefix`. A variable counts as a `*`. Only
+    /// for patterns with [`Casing::Exact`].
     pub(crate) fn may_match_some_with(&self, prefix: &str) -> bool {
         match self {
             Self::Fixed(glob) => glob.matches_some_with(prefix),

@@ -16,6 +16,8 @@ const PERMISSIONS: [Permission; 5] =
     [Permission::Read, Permission::Write, Permission::ReadAcp, Permission::WriteAcp, Permission::FullControl];
 const GROUPS: [Group; 3] = [Group::AllUsers, Group::AuthenticatedUsers, Group::LogDelivery];
 
+/// Formats each grant as in `b FULL_CONTROL`. An account is shown as the first digit of its id: `a` for `OWNER`, `b`
+/// for `OTHER`.
 fn shown(acl: &Acl) -> Vec<String> {
     let grantee = |grantee: &Grantee| match grantee {
         Grantee::Account(account) => account.digits[..1].to_owned(),
@@ -54,7 +56,7 @@ fn canned_acls_have_the_same_grants_as_in_s3() {
             Ok(acl) => assert_eq!(shown(&acl), [&owners[..], of_object(canned, more)].concat(), "{canned:?}"),
             Err(error) => assert_eq!((canned, error), (LogDeliveryWrite, AclError::NotOfObjects)),
         }
-        // If one account owns bucket and object, it gets only one grant.
+        // If one account owns both the bucket and the object, that account gets only one grant.
         if let Ok(acl) = Acl::canned(canned, AclTarget::Object { owner: &owner, bucket_owner: &owner }) {
             assert_eq!(shown(&acl), [&owners[..], more].concat(), "{canned:?}");
         }

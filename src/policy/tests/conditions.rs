@@ -1,4 +1,5 @@
 //! Tests of conditions and variables: for every operator, values that match and values that do not.
+//! `caller.says(key, value)` gives the caller's request a value for a condition key.
 
 use std::cell::Cell;
 
@@ -10,7 +11,7 @@ use serde_json::{Value as Json, json};
 use crate::support;
 use crate::support::{Caller, OTHER, OWNER, bucket_with, key, policy_of, private_bucket, user};
 
-/// Returns a bucket that everybody may read under a condition.
+/// Returns a bucket that everybody is allowed to read if `condition` holds.
 fn readable(condition: Json) -> BucketAccess {
     bucket_with(&policy_of(json!({"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
         "Resource": "arn:aws:s3:::examplebucket/*", "Condition": condition})))

@@ -1,4 +1,5 @@
-//! Tests of each rule of a decision.
+//! Tests each rule of an access decision (see `decide/mod.rs`). `OWNER` is the account that owns the bucket; `OTHER`
+//! and `THIRD` are two other accounts.
 
 use cairn_policy::{
     AccessedResource, Acl, Action, Allowed, BucketAccess, BucketRef, Decision, Denied, IdentityPolicy, NoContext,
@@ -26,7 +27,7 @@ fn deny(principal: Json, action: &str) -> BucketAccess {
     bucket_with(&about("Deny", principal, action))
 }
 
-/// Returns a bucket whose policy allows all actions to everybody, and also contains the statements in `denied`.
+/// Returns a bucket whose policy grants all actions to everybody, and also contains the statements in `denied`.
 fn allow_but(mut denied: Json) -> BucketAccess {
     let mut document = about("Allow", json!("*"), "s3:*");
     let statements = document["Statement"].as_array_mut().expect("statements");
@@ -277,7 +278,7 @@ fn a_bucket_policy_allows_nobody_to_read_objects_of_other_accounts() {
         assert!(owner.ask_object(action, &private_bucket(), "k", private).is_allowed());
         assert!(Caller::account(THIRD).ask_object(action, &bucket, "k", private).is_allowed());
     }
-    // The bucket's owner may also deny every action on every object.
+    // The bucket's owner can also deny every action on every object.
     let denying = deny(json!({"AWS": OTHER_ARN}), "s3:GetObject");
     assert!(!Caller::account(OTHER).ask_object(Action::GetObject, &denying, "k", private).is_allowed());
 }
@@ -425,8 +426,8 @@ fn a_short_arn_means_the_shared_namespace_in_policies_of_other_accounts() {
         (OTHER, "arn:aws:s3::team:examplebucket", true),
         (OTHER, "arn:aws:s3::*:examplebucket", true),
     ] {
-        // A user of the owner's account needs permission from either its own policy or the bucket. A user of the other
-        // account needs both. The bucket's ACL lets everybody list.
+        // A user of the owner's account needs permission from either the user's policy or the bucket. A user of the
+        // other account needs both. The bucket's ACL lets everybody list the objects.
         let caller = bob(account, resource);
         assert_eq!(caller.may(Action::GetBucketTagging, &bucket), account == OWNER && is_named, "{account} {resource}");
         assert_eq!(caller.may(Action::ListBucket, &bucket), account == OWNER || is_named, "{account} {resource}");

@@ -1,4 +1,5 @@
 //! Well-known policies from the user guides of S3 and IAM, each with requests that it allows and refuses.
+//! `caller.says(key, value)` gives the caller's request a value for a condition key.
 
 use cairn_policy::{AccessedResource, Action, BucketAccess, ObjectState};
 use serde_json::{Value as Json, json};
@@ -10,7 +11,7 @@ fn bucket(statements: Json) -> BucketAccess {
     bucket_with(&json!({"Version": "2012-10-17", "Id": "example", "Statement": statements}))
 }
 
-/// Returns the bucket's owner as caller. The owner needs no `Allow`, so only the policy under test can refuse it.
+/// Returns the bucket's owner as caller. The owner needs no `Allow`, so only a `Deny` can stop its requests.
 fn owner() -> Caller {
     Caller::account(OWNER)
 }

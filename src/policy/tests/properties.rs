@@ -28,6 +28,7 @@ const ACTIONS: &[&str] = &[
     "s3:GetBucketPolicy",
     "s3:DeleteBucket",
 ];
+/// Action patterns for the random policies. Requests use `ACTIONS`.
 const NAMED_ACTIONS: &[&str] = &[
     "*",
     "s3:*",
@@ -60,7 +61,9 @@ const PRINCIPALS: &[&str] = &[
     "arn:aws:iam::333333333333:user/x",
 ];
 const KEYS: &[&str] = &["s3:x-amz-acl", "s3:prefix", "aws:username", "s3:ExistingObjectTag/t"];
+/// Values for the conditions in policies.
 const VALUES: &[&str] = &["a", "ab", "a*", "", "${aws:username}", "*b"];
+/// Values for the condition keys in requests.
 const SAID: &[&str] = &["a", "ab", "*", "7", "11", "xab"];
 
 fn not() -> impl Strategy<Value = Not> {
@@ -85,6 +88,7 @@ fn condition() -> impl Strategy<Value = (String, &'static str, Vec<&'static str>
     (tests, select(KEYS)).prop_map(|((operator, values), key)| (operator, key, values))
 }
 
+/// Generates a statement for a bucket policy if `of_bucket` is set, and otherwise for the policy of a user.
 fn statement(of_bucket: bool) -> impl Strategy<Value = Statement> {
     let principals = (not(), some_of(PRINCIPALS));
     // JSON keys must be unique, so drop conditions that repeat the same operator and key.
@@ -109,7 +113,8 @@ fn statement(of_bucket: bool) -> impl Strategy<Value = Statement> {
     })
 }
 
-/// Returns statements that are valid in a bucket's policy. For example, each action must fit a resource.
+/// Returns statements that are valid in a bucket's policy. For example, an action on objects needs a resource that
+/// names objects.
 fn bucket_statements() -> impl Strategy<Value = Vec<Statement>> {
     vec(statement(true), 0..5).prop_map(|mut statements| {
         statements.retain(|statement| parse_bucket_policy(&document(std::slice::from_ref(statement))).is_ok());

@@ -44,7 +44,8 @@ fn a_policy_for_callers_with_fixed_properties_is_not_public() {
     }
     for condition in [
         json!({"StringLike": {"aws:SourceVpc": "vpc-*"}}),
-        // Every account may have a user with this name, and every client may send this header.
+        // These two conditions exclude nobody: any account can create a user `alice`, and any client can send the
+        // encryption header.
         json!({"StringEquals": {"aws:username": "alice"}}),
         json!({"StringEquals": {"s3:x-amz-server-side-encryption-aws-kms-key-id": "payroll"}}),
         json!({"StringLike": {"aws:Referer": "http://www.example.com/"}}),

@@ -1,8 +1,8 @@
-//! Finds out whether blobs lack fragments because of one storage node. This is the node's "backlog". The node's
-//! readiness depends on the answer.
+//! Finds out whether blobs lack fragments because of one storage node. This is the node's "backlog". A restarted node
+//! uses the answer to decide when to report that it is ready.
 //!
-//! Only lost fragments count. A new disk that takes over places from working disks has no backlog, because the former
-//! disks keep their copies meanwhile.
+//! Only lost fragments count as backlog. A new disk that takes over places from working disks has no backlog, because
+//! the former disks keep their copies meanwhile.
 
 use std::collections::BTreeSet;
 
@@ -18,33 +18,36 @@ use super::{Filler, name_of};
 pub enum Backlog {
     /// The node has tried to rebuild the fragments, and can do no more for now.
     Exhausted,
-    /// The cluster has two nodes, and all fragments of these blobs are on the other node.
+    /// The cluster has two nodes, and some blobs have all their fragments on the other node, for example because they
+    /// were written while this node was down.
     OnOtherNode,
-    /// This disk works, and has yet to receive the fragments.
+    /// This disk works, but has not received the fragments yet.
     Filling(DiskId),
-    /// This disk is missing or was removed, and its fragments have yet to be rebuilt.
+    /// This disk is missing or was removed, and its fragments are not rebuilt yet.
     LostDisk(DiskId),
 }
 
 impl Filler {
     /// Returns the node's most serious kind of backlog and the number of blobs that it affects, or `None` if the node
-    /// has caught up. Asks all shards for their counts of blobs. `working` are the node's readable disks.
+    /// has caught up. Asks all shards for their counts of blobs. `working` is the set of the node's readable disks.
     pub async fn backlog(
         &self,
         working: &BTreeSet<DiskId>,
         deadline: Instant,
     ) -> Result<Option<(Backlog, u64)>, MetadataError> {
-        // Fetch the counts before the map. The map is then newer, and has every group that the counts name.
+        // Fetch the counts before the map. The map is then newer, so it has every group that occurs in the counts.
         let counts = self.client.all_group_counts(deadline).await?;
         let (_, map) = self.client.cluster_map(deadline).await?.unwrap_or_default();
         Ok(NodeView { map: &map, node: self.node, working, exhausted: self.work.exhausted_places() }.backlog(&counts))
     }
 }
 
+/// The facts from which the backlog of one node is computed.
 struct NodeView<'a> {
     map: &'a ClusterMap,
     node: NodeId,
     working: &'a BTreeSet<DiskId>,
+    /// Places in which the filler can do no more for now.
     exhausted: BTreeSet<PlaceName>,
 }
 
@@ -55,6 +58,8 @@ impl NodeView<'_> {
         Some((worst, all.iter().filter(|(backlog, _)| *backlog == worst).map(|(_, blobs)| blobs).sum()))
     }
 
+    /// Returns this node's most serious backlog for the blobs in `count`, which all share a group and lack the same
+    /// fragments.
     fn of_count(&self, count: &GroupCount) -> Option<Backlog> {
         let group = self.map.group(count.group).filter(|_| count.blobs > 0)?;
         let lost = self.map.lost_places(group, &|_| false).union(count.missing);

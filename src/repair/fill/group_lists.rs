@@ -1,4 +1,4 @@
-//! The blobs of a placement group, as the disks of the group list them.
+//! Finds the blobs of a placement group by listing the fragments on the group's disks.
 //!
 //! Each disk lists its fragments in the order of their blob ids. Merging these lists shows for every blob which disks
 //! have a fragment of it. The merge takes one pass and keeps only one page of each list in memory.
@@ -19,7 +19,7 @@ pub(super) struct Copy {
     pub(super) disk: DiskId,
 }
 
-/// A blob of the group, with all fragments that the listed disks can read back.
+/// A blob of the group, with all its undamaged fragments from the disks' lists.
 #[derive(Clone, Debug)]
 pub(super) struct GroupBlob {
     pub(super) label: Label,
@@ -27,7 +27,7 @@ pub(super) struct GroupBlob {
     pub(super) geometry: Geometry,
     pub(super) blob_bytes: u64,
     /// The oldest group epoch under which any of the blob's fragments was written. This is normally the epoch of the
-    /// original write, because rebuilt fragments have later epochs.
+    /// original write, because only rebuilt fragments have later epochs.
     pub(super) written: Epoch,
     pub(super) copies: Vec<Copy>,
 }
@@ -75,9 +75,11 @@ struct Cursor {
 }
 
 impl Cursor {
-    /// Returns whether another page must be read before the next blob is taken. That is so if the list goes on, and the
-    /// fragments in memory belong to at most one blob. A disk lists two fragments of one blob if it still has the old
-    /// copies of another place, and a page may end between the two.
+    /// Returns whether another page must be read before the next blob is taken. A page is needed if the disk has more
+    /// pages, and the fragments in memory belong to at most one blob.
+    ///
+    /// The next page could then begin with another fragment of that blob. A disk can have two fragments of one blob:
+    /// one for its current place, and a leftover from a place that it held before.
     fn needs_page(&self) -> bool {
         !self.is_at_end && self.page.front().map(|found| found.id.blob) == self.page.back().map(|found| found.id.blob)
     }

@@ -1,9 +1,9 @@
 //! Fills the places of a storage node's disks, and reports to the root shard's leader.
 //!
 //! A place is one position in a placement group, for example fragment 3 of group 17. The leader tells each node which
-//! of its places lack fragments, the most endangered first. The node that owns the disk does the work. It compares the
-//! disk's list of fragments with the lists of the group's other disks. Then it copies or computes the missing
-//! fragments, and tells its own disk to read them back.
+//! of the node's places lack fragments, the most endangered first. The node that owns the disk does the work. It
+//! compares the disk's list of fragments with the lists of the group's other disks. Then it copies or computes the
+//! missing fragments, and tells its own disk to read them back.
 //!
 //! # Crash
 //! The filler stores no state of its own. After a restart the leader sends the list of places again. Fragments that
@@ -35,7 +35,7 @@ use self::place::Place;
 use self::work::{Filled, Work};
 use crate::limits::{FILL_PAUSE, FILLS_AT_ONCE, REPORT_WAIT_MAX, SHARD_CALL_MAX};
 
-/// Sends a storage node's reports to the root shard's leader, and fills the places that the leader lists in its
+/// Sends a storage node's reports to the root shard's leader, and fills the places that are named in the leader's
 /// replies.
 pub struct Filler {
     context: Context,
@@ -45,7 +45,7 @@ pub struct Filler {
     local: Arc<dyn FragmentService>,
     peers: Peers,
     work: Work,
-    /// The last placement map that was looked up.
+    /// The cluster map, cached from the last lookup.
     map: Mutex<Arc<ClusterMap>>,
 }
 
@@ -97,7 +97,7 @@ impl Filler {
             Ok(answer) if answer.is_planned => self.work.set_places(answer.places),
             // The leader is new and has no plan yet. Keep working on the current list.
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "the root's leader did not take a report"),
+            Err(error) => tracing::debug!(%error, "could not send the disk report to the leader of the root shard"),
         }
     }
 
@@ -109,7 +109,10 @@ impl Filler {
                 continue;
             };
             let filled = self.fill(name).await.unwrap_or_else(|error| {
-                tracing::debug!(group = %name.group, index = name.index, %error, "a place could not be filled yet");
+                tracing::debug!(
+                    group = %name.group, index = name.index, %error,
+                    "could not yet copy or rebuild a placement group's fragments onto this node"
+                );
                 Filled::NotYet
             });
             self.work.end(name, filled, self.context.clock.now());
@@ -168,8 +171,8 @@ fn has_place(map: &ClusterMap, name: PlaceName) -> bool {
     map.group(name.group).and_then(|group| name_of(group, name.index)) == Some(name)
 }
 
-/// Returns the identifier of a place, or `None` if the group has no such place. Its field `since` is the epoch in which
-/// the disk got the place. For a place that is not being filled, `since` is the group's current epoch.
+/// Returns the identifier of a place, or `None` if the group has no such place. The identifier's field `since` is the
+/// epoch in which the disk got the place. For a place that is not being filled, `since` is the group's current epoch.
 pub(crate) fn name_of(group: &PlacementGroup, index: u8) -> Option<PlaceName> {
     let since = group.filling_of(group.geometry.index(index)?).map_or(group.epoch, |filling| filling.since);
     Some(PlaceName { group: group.id, index, since })

@@ -1,14 +1,14 @@
 //! Fills one place: gives its disk every fragment that belongs there, and proves that none is lacking.
 //!
 //! An example: disk 9 takes over fragment 2 of group 17 from disk 4. First, the disks of the group are told to refuse
-//! the older epoch, so that no gateway with an old map can still add a blob that disk 9 would miss. Then disk 9's list
-//! of fragments is compared with the lists of the other disks. The missing fragments are written, and the lists are
-//! compared again. When nothing is lacking, the place is "whole".
+//! the older epoch. Otherwise a gateway with an old map could still add a blob without sending a fragment to disk 9.
+//! Then disk 9's list of fragments is compared with the lists of the other disks. The missing fragments are written,
+//! and the lists are compared again. When nothing is lacking, the place is "whole".
 //!
 //! # Invariants
-//! P3: a place counts as whole only after two steps. First, enough disks must refuse the older epochs, so that a write
-//! with an older epoch cannot store enough fragments to be published (the write floor). Second, a later comparison of
-//! the lists must find no missing fragment.
+//! Reads must find every blob even while a place moves (P3 in `docs/architecture.md`). So a place counts as whole only
+//! after two steps. First, enough disks must refuse the older epochs. A write with an older epoch then stores too few
+//! fragments to be published. Second, a later comparison of the lists must find no missing fragment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,7 +39,8 @@ pub(super) struct Place<'a> {
     pub(super) group: &'a PlacementGroup,
     pub(super) index: FragmentIndex,
     pub(super) name: PlaceName,
-    /// Whether the disk has refused a fragment because it is full or fenced.
+    /// Whether the disk has refused a fragment because it is full or fenced (closed to writes after a failed write or
+    /// sync).
     pub(super) refuses_writes: AtomicBool,
 }
 
@@ -49,7 +50,7 @@ struct Lacking {
     note: Note,
 }
 
-/// What the catalog says about a fragment that the disk lacks.
+/// The metadata's verdict on a fragment that the disk lacks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Note {
     /// The catalog lists the fragment as missing.
@@ -67,10 +68,11 @@ struct Pass {
     lacking: u64,
     /// Fragments that could not be written.
     failed: u64,
-    /// Number of `failed` fragments that cannot be rebuilt, because the disks list fewer than `k` fragments of their
-    /// blob.
+    /// Number of `failed` fragments that cannot be rebuilt, because too few fragments of the blob are in the disks'
+    /// lists (fewer than four for 4 + 2).
     lost: u64,
-    /// Blobs with too few fragments left to be rebuilt. Holds only as many as fit into the node's report to the leader.
+    /// Blobs with too few fragments left to be rebuilt. The list is limited to the room in the node's report to the
+    /// leader.
     stuck: Vec<StuckBlob>,
     /// Whether the comparison ended early, because more endangered places wait.
     is_interrupted: bool,
@@ -137,8 +139,7 @@ impl Place<'_> {
     }
 
     /// Returns whether the lists from `disks` are enough to prove that no fragment is missing. All of `disks` refuse
-    /// the older epochs and have listed their fragments. Disks that an administrator has removed are counted
-    /// separately: they cannot be listed, but they cannot receive new blobs either.
+    /// the older epochs and have listed their fragments. `no_blob_can_hide` explains the proof.
     fn are_enough(&self, disks: &BTreeSet<DiskId>) -> bool {
         let (mut hidden, mut gone) = (0, 0);
         for index in self.group.geometry.indexes() {
@@ -168,9 +169,10 @@ impl Place<'_> {
         }
     }
 
-    /// Counts the fragments that the disk lacks and stores the count in `self.work`, so that the remaining time can be
-    /// estimated. Blobs that nothing references count too. Returns a different number: how many fragments of older
-    /// blobs (see `is_older`) the disk has already.
+    /// Returns how many fragments of older blobs (see `is_older`) the disk already has.
+    ///
+    /// Also counts the fragments that the disk lacks, even those of unreferenced blobs. Stores that count in
+    /// `self.work`, so that the remaining time can be estimated.
     async fn measure(&self, disks: &BTreeSet<DiskId>) -> usize {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
         let (mut left, mut present) = (Left::default(), 0);
@@ -186,8 +188,8 @@ impl Place<'_> {
         present
     }
 
-    /// Tells the disk to read back its fragments of this place. The disk marks damaged ones, so that the next
-    /// comparison finds them missing. Returns `false` if the device fails to read.
+    /// Tells the disk to read back its fragments of this place. The disk marks damaged ones, so that they count as
+    /// missing in the next comparison. Returns `false` if the device fails to read.
     async fn read_all_back(&self) -> bool {
         let disk = self.disk();
         let mut list = GroupLists::new(self.peers.clone(), self.group.id, [disk]);
@@ -238,9 +240,10 @@ impl Place<'_> {
         Ok(pass)
     }
 
-    /// Returns whether it is useless to wait for a disk to return with more fragments. That is so if the place's former
-    /// disks were removed, and `listed` contains every remaining disk of the group. Returns `false` if the group has
-    /// lost more places than it has parity: its blobs can only be saved by admitting a removed disk again.
+    /// Returns whether it is useless to wait for a disk that might come back with more fragments. Waiting is useless if
+    /// the place's former disks were removed, and all remaining disks of the group have sent their lists. `listed` has
+    /// the disks that have sent one. There is one exception: waiting goes on if the group has lost more places than it
+    /// has parity fragments. Its blobs can only be saved if an administrator admits a removed disk again.
     fn no_disk_can_return(&self, listed: &BTreeSet<DiskId>) -> bool {
         let is_gone = |disk: &DiskId| self.map.is_gone(*disk);
         let mut holders = self.group.geometry.indexes().flat_map(|index| self.older_holders(index));
@@ -250,8 +253,8 @@ impl Place<'_> {
     }
 
     /// Removes from `lacking` the blobs that have too few fragments left, and records their loss in the catalog.
-    /// Otherwise one such blob would keep the place from becoming whole, and the group could not replace further disks.
-    /// If a blob's shard did not answer, the blob stays in the list, because its loss cannot be recorded.
+    /// Otherwise, with even one such blob, the place would never become whole, and the group could not replace further
+    /// disks. If a blob's shard did not answer, the blob stays in the list, because its loss cannot be recorded.
     async fn without_lost_blobs(&self, lacking: Vec<Lacking>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
         let needed = self.group.geometry.data();
         let is_lost = |one: &Lacking| {
@@ -273,8 +276,8 @@ impl Place<'_> {
         blob.written < self.name.since
     }
 
-    /// Filters out the blobs whose fragments arrived after the disk was listed. This happens because clients keep
-    /// writing.
+    /// Asks the disk again, and returns the blobs whose fragment it still lacks. Clients keep writing, so a fragment
+    /// can arrive after the disk has sent its list.
     async fn still_absent(&self, blobs: Vec<GroupBlob>) -> Vec<GroupBlob> {
         if blobs.is_empty() {
             return blobs;
@@ -287,7 +290,7 @@ impl Place<'_> {
         }
     }
 
-    /// Filters out the blobs that nothing will ever reference. Their fragments do not need to be rebuilt.
+    /// Returns the blobs whose fragment must be rebuilt. Leaves out the blobs that nothing will ever reference.
     ///
     /// If a shard does not answer, it is unknown which of its blobs are unreferenced, so all of them are rebuilt. When
     /// the shard is back, the sweep deletes the needless fragments, and the collector corrects the rows that still list
@@ -316,6 +319,7 @@ impl Place<'_> {
         Ok(wanted)
     }
 
+    /// Asks `shard` about `blobs`, and returns the blobs whose fragment must be rebuilt.
     async fn check(&self, shard: ShardId, blobs: &[GroupBlob]) -> Result<Vec<Lacking>, MetadataError> {
         let check = |blob: &GroupBlob| BlobCheck { label: blob.label.clone(), blob: blob.blob, ..BlobCheck::default() };
         let query = CheckBlobs { blobs: blobs.iter().map(check).collect(), ..CheckBlobs::default() };
@@ -326,7 +330,7 @@ impl Place<'_> {
         let lacking = blobs.iter().zip(checked.states).zip(checked.missing).filter_map(|((blob, state), missing)| {
             let is_wanted = match state {
                 BlobState::Referenced => true,
-                // The blob may still be published. If it was written after the disk got the place, its writer sends
+                // The blob might still be published. If it was written after the disk got the place, its writer sends
                 // the fragment.
                 BlobState::Undecided => self.is_older(blob),
                 BlobState::Garbage | BlobState::Collectable | BlobState::WrongShard => false,
@@ -402,6 +406,8 @@ impl Place<'_> {
         }
     }
 
+    /// Adds bucket names and version ids to the blobs that cannot be rebuilt, and keeps them for the node's next
+    /// report.
     async fn report_stuck(&self, stuck: Vec<StuckBlob>) {
         let names = Names { client: self.client, deadline: self.deadline() };
         let named = join_all(stuck.into_iter().map(|stuck| names.add_to(stuck).boxed())).await;
@@ -424,12 +430,13 @@ impl Place<'_> {
     }
 }
 
-/// Returns whether every readable blob is certain to appear in at least one disk's list. `hidden` is the number of
-/// places with a disk that did not answer. `gone` is the number of other places with a permanently removed disk.
+/// Returns whether every readable blob is certain to appear in at least one disk's list. `hidden` counts the places
+/// with a disk that did not answer. `gone` counts the other places with a disk that was removed from the cluster.
 ///
-/// A blob is readable while k of its fragments exist. So if fewer than k places are hidden, a listed disk has one of
-/// them. Also, a published blob was written to at least `write_floor` places. So if fewer places than that are hidden
-/// or gone, a listed disk got one of its fragments.
+/// There are two proofs, and one is enough. First, a readable blob has at least k fragments (four for 4 + 2). So if
+/// fewer than k places are hidden, at least one of these fragments is on a disk that sent its list. Second, a published
+/// blob was written to at least `write_floor` places. So if fewer places than that are hidden or gone, at least one
+/// fragment was written to a disk that sent its list.
 ///
 /// For example, suppose that one disk of a 1 + 1 group is gone and the other is restarting. Then only the new disk can
 /// be listed, and its list proves nothing.

@@ -2,8 +2,9 @@
 //! other fragments.
 //!
 //! # Invariants
-//! D6: only cells that match their digests are copied or used for reconstruction. A damaged cell would otherwise become
-//! a fragment that looks good. D7: the fragment counts as restored only after its disk has read it back.
+//! Only cells that match their digests are copied or used for reconstruction. A damaged cell would otherwise become a
+//! fragment that looks good (D6 in `docs/architecture.md`). The fragment counts as restored only after its disk has
+//! read it back (D7).
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -40,7 +41,7 @@ pub(super) enum RestoreError {
     /// The fragment cannot be computed until another disk returns.
     #[error("only {readable} of the {needed} fragments that are needed can be read")]
     TooFew { readable: u8, needed: u8 },
-    #[error("disk {disk} did not take the fragment")]
+    #[error("disk {disk} could not store the fragment")]
     Disk {
         disk: DiskId,
         #[source]
@@ -89,8 +90,8 @@ impl Restore<'_> {
         BlobLayout::new(self.blob.geometry, self.blob.blob_bytes).map_err(none)
     }
 
-    /// Returns the fragment's cells in `stripes`. Copies them if another disk can read them, and otherwise computes
-    /// them from other fragments.
+    /// Returns the fragment's cells in `stripes`. Copies them if another disk has the same fragment, and otherwise
+    /// computes them from other fragments.
     async fn window(&self, layout: BlobLayout, stripes: Range<u32>) -> Result<Cells, RestoreError> {
         for copy in self.blob.copies.iter().filter(|copy| copy.index == self.index && copy.disk != self.disk) {
             if let Some(cells) = self.read(layout, *copy, stripes.clone()).await {
@@ -114,7 +115,8 @@ impl Restore<'_> {
         Ok(cells)
     }
 
-    /// Reads `stripes` from `k` other fragments. Tries an additional disk only when a read fails.
+    /// Reads `stripes` from as many other fragments as reconstruction needs: four for 4 + 2. Tries an additional disk
+    /// only when a read fails.
     async fn read_enough(
         &self,
         layout: BlobLayout,

@@ -51,6 +51,8 @@ impl Names<'_> {
         Some(found.version)
     }
 
+    /// Returns the version that was created by completing `upload`. Searches only the newest `VERSIONS_SEARCHED_MAX`
+    /// versions of the key.
     async fn version_of_upload(&self, scope: &KeyScope, upload: UploadId) -> Option<VersionRow> {
         let list = PagedList {
             scope: BucketScope { bucket: scope.bucket, config_version: scope.config_version },

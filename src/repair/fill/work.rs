@@ -41,7 +41,7 @@ pub(super) enum Filled {
     Interrupted,
 }
 
-/// State of a place that the root's leader has told this node to fill.
+/// State of a place that the root shard's leader has told this node to fill.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
     Waiting,
@@ -52,8 +52,8 @@ enum State {
     Retrying,
     /// The last attempt ended with [`Filled::NotYet`]. The next one begins at this time.
     Paused(Instant),
-    /// The last attempt found no missing fragment. If the leader still lists the place at this time, the place is
-    /// checked again, because it may have lost another fragment.
+    /// The last attempt found no missing fragment. The variant holds the time of the next check. That check happens if
+    /// the leader still lists the place, because the place may have lost another fragment.
     Whole(Instant),
 }
 
@@ -73,7 +73,8 @@ struct Content {
     times_whole: BTreeMap<PlaceName, u64>,
     /// Bytes rebuilt since the process started.
     rebuilt_bytes: u64,
-    /// Blobs that the last attempt at each place could not rebuild: at most [`STUCK_BLOBS_MAX`] in all.
+    /// For each place, the blobs that could not be rebuilt in the last attempt. All lists together have at most
+    /// [`STUCK_BLOBS_MAX`] blobs.
     stuck: BTreeMap<PlaceName, Vec<StuckBlob>>,
 }
 
@@ -102,7 +103,7 @@ impl Work {
         content.order = places;
     }
 
-    /// Returns the most urgent place that is due and that no task works on, and marks it as taken. While some places
+    /// Returns the most urgent place that is due and has no task yet. Marks that place as taken. As long as some places
     /// wait for their first attempt, at most `RETRIES_AT_ONCE` tasks retry other places.
     pub(super) fn take(&self, now: Instant) -> Option<PlaceName> {
         let mut content = self.0.lock();
@@ -118,10 +119,13 @@ impl Work {
         Some(place)
     }
 
-    /// Returns whether the task that fills `place` should stop. It should if a more endangered place needs the task, or
-    /// if `place` has been assigned to another disk.
+    /// Returns whether the task that fills `place` should stop. The task should stop if it is needed for a more
+    /// endangered place, or if `place` has been assigned to another disk.
     pub(super) fn must_give_way(&self, place: PlaceName, now: Instant) -> bool {
         let content = self.0.lock();
+        // Pretend to hand out all `FILLS_AT_ONCE` tasks again, the most endangered place first, and see whether `place`
+        // gets one. A place that is due for a retry gets a task only if the number of retries stays within
+        // `RETRIES_AT_ONCE`.
         let mut free_retries = content.count(State::Retrying)..RETRIES_AT_ONCE;
         let has_work = |other: &&PlaceName| match content.states[*other] {
             State::Waiting | State::Active | State::Retrying => true,
@@ -130,7 +134,7 @@ impl Work {
         !content.order.iter().filter(has_work).take(FILLS_AT_ONCE).any(|other| *other == place)
     }
 
-    /// Notes how much a place lacks.
+    /// Records the number and size of the fragments that a place lacks.
     pub(super) fn measured(&self, place: PlaceName, left: Left) {
         self.0.lock().left.insert(place, left);
     }
@@ -147,7 +151,7 @@ impl Work {
         }
     }
 
-    /// Returns how many stuck blobs of `place` fit into a report.
+    /// Returns how many stuck blobs (blobs that cannot be rebuilt) of `place` fit into a report.
     pub(super) fn room_for_stuck(&self, place: PlaceName) -> usize {
         self.0.lock().room_for_stuck(place)
     }
@@ -181,9 +185,9 @@ impl Work {
         }
     }
 
-    /// Returns the places in which more work changes nothing: their remaining blobs cannot be rebuilt, or they were
-    /// found whole twice in a row. Being found whole once is not enough: after a disk returns, gateways avoid it for a
-    /// moment, so new blobs may still lack their fragment on it.
+    /// Returns the places in which more work changes nothing. Either the fragments that the place still lacks cannot be
+    /// rebuilt, or two attempts in a row found the place whole. One such attempt is not enough. After a disk returns,
+    /// gateways still avoid it for a moment, so the disk can miss the fragments of new blobs.
     pub(super) fn exhausted_places(&self) -> BTreeSet<PlaceName> {
         let content = self.0.lock();
         let stuck = content.only_lost.iter().copied();

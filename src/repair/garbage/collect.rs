@@ -1,4 +1,4 @@
-//! Deletes garbage runs: first the fragments, then the rows.
+//! Deletes the runs (lists of blobs) that are on the garbage table: first their fragments, then their rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,13 +18,14 @@ use crate::places::BlobGroup;
 use crate::report::CollectionReport;
 use crate::round::Round;
 
-/// Deletes, in every shard, the runs that were garbage at the time of `snapshot` and that no open read needs.
+/// Deletes the runs that were garbage at the time of `snapshot`, in every shard. Keeps runs that an open read still
+/// needs.
 pub(crate) async fn collect(round: &Round, snapshot: &GarbageSnapshot) -> CollectionReport {
     let mut collected = CollectionReport::default();
     let disks = round.disks();
     let oldest = oldest_reads(round).await.map_err(|error| collected.fail(error)).ok();
     for (shard, at) in &snapshot.to {
-        // If the oldest read is unknown, assume one that began before everything else.
+        // If the oldest read is unknown, assume that a read has been open since the beginning of the log.
         let oldest_read = oldest.as_ref().map_or(Some(LogIndex(0)), |oldest| oldest.get(shard).copied());
         let now = round.core.context.clock.now();
         let aged = round.core.progress(*shard, |progress| progress.past_positions.older_than(now, READERS_AWAITED_MAX));
@@ -59,11 +60,13 @@ impl ShardCollector<'_> {
         // Clear `has_garbage`. It is set again below if garbage remains, or by another task that finds new garbage in
         // the meantime.
         let had_garbage = core.progress(shard, |progress| std::mem::take(&mut progress.has_garbage));
+        // `Ok(true)` means that some garbage had to be kept.
         let result = match (had_garbage, self.to) {
             (false, _) => Ok(false),
             (true, LogIndex(0)) => Ok(true),
             (true, _) => self.collect_rows().await,
         };
+        // Whether the collector has seen garbage that is too new to be deleted now.
         let newer = core.progress(shard, |progress| progress.unrolled_to.index > self.to);
         let is_left = *result.as_ref().unwrap_or(&true) || newer;
         core.progress(shard, |progress| progress.has_garbage |= had_garbage && is_left);
@@ -153,8 +156,9 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    /// Deletes the fragments, then the rows of their runs. A run keeps its row if one of its disks was busy. Returns
-    /// whether all runs were deleted. Empties the batch.
+    /// Deletes the fragments, then the rows of their runs. A disk can be up and still fail to delete fragments, for
+    /// example because it is busy. The runs of these fragments keep their rows. Returns whether all runs were deleted.
+    /// Empties the batch.
     async fn finish(&mut self, collected: &mut CollectionReport) -> Result<bool, CollectError> {
         let fragments = std::mem::take(&mut self.fragments);
         let runs = std::mem::take(&mut self.runs);

@@ -1,4 +1,7 @@
 //! Decides which garbage can be deleted without breaking a read in progress.
+//!
+//! Time is measured by the index (position) in a shard's Raft log. A read that began at index 7 might still need data
+//! that became garbage at index 8, but never data that was already garbage at index 7.
 
 use std::collections::VecDeque;
 use std::time::Duration;

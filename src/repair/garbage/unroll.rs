@@ -59,6 +59,7 @@ async fn unroll_shard(
             });
         }
         collected.rows_unrolled += unrolled;
+        // Unrolling appends new rows, so list again even after the last page if any row was unrolled.
         if !page.more && unrolled == 0 {
             core.progress(shard, |progress| progress.past_positions.note(core.context.clock.now(), at));
             return Ok(at);

@@ -1,4 +1,5 @@
-//! The blob counts of one turn, and estimates for the blobs of shards that did not answer.
+//! The number of blobs in each placement group, which the healer needs for its plan. For a shard that did not answer (a
+//! "silent" shard), the numbers are estimated.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,8 @@ impl Counts {
         self.silent.is_empty().then_some(&self.known)
     }
 
-    /// Returns the groups that have blobs or may get some. A silent shard may have blobs in every group.
+    /// Returns the groups that have blobs or can get some. Returns all groups if a shard is silent, because that shard
+    /// might have blobs in any of them.
     pub(super) fn live_groups(&self, map: &ClusterMap) -> BTreeSet<GroupId> {
         match self.complete() {
             Some(counts) => map.live_groups(counts),
@@ -37,7 +39,8 @@ impl Counts {
     }
 }
 
-/// Adds counts to `known`, so that all counts together explain the number of `fragments` on the `reporting` disks.
+/// Returns `known` plus estimated counts. The `reporting` disks hold `fragments` fragments in all. Some of these
+/// fragments are not included in `known`. The estimates stand for them.
 fn with_uncounted(
     known: &[GroupCount],
     map: &ClusterMap,

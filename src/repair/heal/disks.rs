@@ -1,4 +1,7 @@
 //! Determines which disks are available, and which disks must hand their places over to others.
+//!
+//! "The leader" is the leader of the root shard, which receives the reports of the storage nodes. A disk is "fenced" if
+//! it takes no more writes because a write or sync has failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,8 +27,8 @@ pub(super) enum Presence {
     Missing,
 }
 
-/// The time since which each full, stalled or fenced disk has refused writes. The healer keeps this value from one plan
-/// to the next.
+/// For each full, stalled or fenced disk, the time at which the healer first noticed that the disk refuses writes. The
+/// healer keeps this value from one plan to the next.
 #[derive(Default)]
 pub(super) struct WriteRefusals(BTreeMap<DiskId, Instant>);
 
@@ -46,7 +49,7 @@ impl<'a> Disks<'a> {
         Self { members, reports, removed_nodes, refusing_for_long: BTreeSet::new(), now, wall }
     }
 
-    /// Brings `refusals` up to date, and finds the disks that have refused writes for [`WRITES_REFUSED_MAX`].
+    /// Updates `refusals`, and finds the disks that have refused writes for the duration [`WRITES_REFUSED_MAX`].
     pub(super) fn with_refusals(self, refusals: &mut WriteRefusals) -> Self {
         let reports = self.reports.nodes.values().flat_map(|received| &received.report.disks);
         let refusing = reports.filter(|report| !report.takes_writes).map(|report| report.disk);
@@ -95,8 +98,8 @@ impl<'a> Disks<'a> {
         self.presence(disk) == Presence::Missing
     }
 
-    /// Returns whether a disk is missing only because its device hangs. Such a hang is still brief, because a node
-    /// reports a long hang as a failure instead.
+    /// Returns whether a disk is missing only because its device hangs. The hang has been short so far: a node reports
+    /// a long hang as a failure instead.
     pub(super) fn hangs_briefly(&self, disk: DiskId) -> bool {
         self.report(disk).is_some_and(|report| report.is_hanging)
     }
@@ -127,8 +130,8 @@ impl<'a> Disks<'a> {
         changed.collect()
     }
 
-    /// Returns `(missing, total)` if so many disks are missing that no place may move. In that case the likely cause is
-    /// a network or power failure, and the disks themselves are fine.
+    /// Returns `(missing, total)` if more than a third of the disks are missing. The healer then moves no place,
+    /// because the likely cause is a network or power failure, and the disks themselves are fine.
     pub(super) fn too_many_missing(&self) -> Option<(u64, u64)> {
         let all = self.all().count();
         let missing = self.all().filter(|disk| self.is_missing(disk.disk)).count();

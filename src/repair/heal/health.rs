@@ -23,16 +23,19 @@ pub(super) struct Summary<'a> {
     pub(super) reports: &'a Reports,
     pub(super) disks: &'a Disks<'a>,
     pub(super) danger: Option<&'a Danger>,
+    /// Shards that did not answer.
     pub(super) silent: &'a [ShardId],
+    /// Places that should move to another disk, but cannot.
     pub(super) stuck: &'a [StuckPlace],
-    /// Some disks could take a stuck place if they had more room. This is the free space that they have, in bytes.
+    /// Free bytes on the disks that could take a place in `stuck` if they had more room.
     pub(super) room_bytes: u64,
     pub(super) shards: u64,
     /// Bytes that each place still lacks.
     pub(super) left: &'a BTreeMap<PlaceName, u64>,
-    /// Groups that have blobs or may get some.
+    /// Groups that have blobs, or can still be chosen for new blobs.
     pub(super) live_groups: &'a BTreeSet<GroupId>,
-    /// Shards with fewer than three live voters; `None` while they are unknown.
+    /// Shards with fewer than three live voters (members that count for the Raft majority). `None` if this is not known
+    /// yet.
     pub(super) lacking_voters: Option<&'a [VoterLack]>,
 }
 
@@ -66,7 +69,8 @@ impl Summary<'_> {
     fn disk(&self, disk: &MemberDisk) -> DiskHealth {
         let places = self.places_of(disk.disk);
         let report = self.disks.report(disk.disk);
-        // Only the disk knows that it is fenced. Its row keeps the state that an administrator has chosen.
+        // Only the disk's report shows that the disk is fenced. The disk's row keeps the state that an administrator
+        // has chosen.
         let is_fenced = disk.row.state == DiskState::Active && report.is_some_and(|report| report.is_fenced);
         DiskHealth {
             disk: disk.disk,
@@ -186,8 +190,8 @@ impl Summary<'_> {
 }
 
 /// Returns the notice about a shard that lacks live voters. Returns `None` if the shard has no leader, because the
-/// summary already lists such a shard as not answering. Also returns `None` for a single live voter without a free
-/// node, which is normal in a cluster with one metadata node.
+/// summary already lists such a shard as not answering. Also returns `None` if the shard has one live voter and no
+/// other node could become a voter. That is normal in a cluster with one metadata node.
 fn voter_needed(lack: &VoterLack) -> Option<Notice> {
     let live = lack.live.filter(|live| *live > 1 || lack.has_free_node)?;
     Some(Notice::VoterNeeded(VoterNeeded {

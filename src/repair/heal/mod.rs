@@ -1,12 +1,12 @@
 //! Decides which disks give their places to others, and tells operators how much data is in danger.
 //!
-//! A healer runs beside every member of the root shard and acts only while that member leads. It works in turns, one
-//! about every `HEAL_INTERVAL`. In each turn it reads the storage nodes' reports and the shards' blob counts, plans
-//! moves, and writes the new map. The storage nodes then copy or rebuild the fragments.
+//! A healer runs beside every member of the root shard and acts only while that member is the leader. It works in
+//! turns, one about every `HEAL_INTERVAL`. In each turn it reads the storage nodes' reports and the shards' blob
+//! counts, plans moves, and writes the new map. The storage nodes then copy or rebuild the fragments.
 //!
 //! # Crash
-//! The healer's only stored state is the time at which a disk went missing or was fenced, kept in the disk's row.
-//! A new leader plans again from the map, the rows and new reports.
+//! The healer stores only one thing, in each disk's row: the time at which the disk went missing or was fenced (closed
+//! to writes after a failure). A new leader plans again from the map, the rows and new reports.
 
 mod counts;
 mod disks;
@@ -85,7 +85,7 @@ impl Healer {
                 continue;
             };
             if let Err(error) = self.turn(&board, &mut rate, &mut refusals).await {
-                tracing::warn!(%error, "could not plan the healing; it is tried again");
+                tracing::warn!(%error, "could not plan the healing; retrying");
             }
         }
     }
@@ -97,8 +97,8 @@ impl Healer {
         refusals: &mut WriteRefusals,
     ) -> Result<(), MetadataError> {
         let deadline = self.context.clock.now() + HEAL_TURN_MAX;
-        // Read the map before the node and disk rows. Otherwise `take_members` could overwrite states in the map with
-        // older ones.
+        // `take_members` copies the states of nodes and disks from their rows into the map. Read the map before these
+        // rows, so that the rows cannot be older than the map.
         let (epoch, mut map) = current_map(&self.client, deadline).await?;
         let members = members(&self.client, deadline).await?;
         let before = map.clone();
@@ -109,12 +109,12 @@ impl Healer {
         let (now, wall) = (self.context.clock.now(), self.context.clock.wall());
         let disks = Disks::new(&members, &reports, now, wall).with_refusals(refusals);
         if disks.any_unknown() {
-            // A new leader waits until it knows the state of every disk. It publishes no summary until then, because it
-            // might wrongly report that no blobs are in danger.
+            // A new leader waits until it knows the state of every disk. Until then it publishes no summary, because a
+            // summary might wrongly say that no blobs are in danger.
             return Ok(());
         }
         if let Err(error) = self.note(&disks, deadline).await {
-            tracing::info!(%error, "could not note which disks are missing; the next turn tries again");
+            tracing::info!(%error, "could not record which disks are missing; retrying");
         }
 
         let plan = plan(map, &disks, &reports, &counts, self.settings);
@@ -131,26 +131,28 @@ impl Healer {
             silent: &counts.silent,
             stuck: &plan.stuck,
             room_bytes: plan.room_bytes,
-            // The root shard has answered too.
+            // `counts.shards` leaves out the root shard.
             shards: counts.shards + 1,
             left: &left,
             live_groups: &live_groups,
             lacking_voters: lacking_voters.as_deref(),
         };
         let progress = rate.progress(&reports, left.values().sum(), now);
-        board.set_health(reports.term, summary.health(progress));
-        if plan.map != before {
-            let update = MapUpdate { expected: epoch, map: &plan.map };
-            if !update.submit(&self.client, deadline).await? {
-                // Another process has changed the map. The next turn plans again.
-                return Ok(());
-            }
+        let update = MapUpdate { expected: epoch, map: &plan.map };
+        let is_current = if plan.map == before { Ok(true) } else { update.submit(&self.client, deadline).await };
+        if is_current == Ok(false) {
+            // Another process has changed the map. The next turn plans again.
+            return Ok(());
         }
+        // The summary describes the planned map, so publish it after storing that map. Publish it even if storing has
+        // failed, because operators also need the numbers while the root shard cannot write.
+        board.set_health(reports.term, summary.health(progress));
+        is_current?;
         board.set_work(reports.term, work(&plan.map, &disks, plan.danger.as_ref(), &counts.known));
         Ok(())
     }
 
-    /// Stores the time at which a disk went missing or was fenced in the disk's row, so that the next leader knows it.
+    /// Records in each disk's row when the disk went missing or was fenced, so that the next leader knows that time.
     async fn note(&self, disks: &Disks<'_>, deadline: Instant) -> Result<(), MetadataError> {
         let note = |(disk, missing_since)| DiskNote { disk, missing_since };
         let notes: Vec<DiskNote> = disks.notes().into_iter().map(note).collect();

@@ -2,13 +2,16 @@
 //! the blob counts.
 //!
 //! # Rules
-//! A place moves if its disk is draining or removed, or has been missing or fenced for too long. It moves at once if
-//! its disk is missing and blobs of the group cannot afford to lose another fragment, or if the disk has refused
-//! writes for a minute while it fills the place. When no such move is needed and no blob is in danger, places move to
-//! make the disks equally full. While more than a third of all disks are missing, nothing moves.
+//! A place moves if its disk is draining or removed. It also moves if the disk has been missing or fenced (closed to
+//! writes after a failure) for longer than `rebuild_after`. In two cases the place moves sooner. The first case is a
+//! missing disk in a group where some blobs cannot afford to lose another fragment. The second is a disk that is still
+//! filling the place, but has refused writes for a minute.
+//!
+//! When no such move is needed and no blob is in danger, places move to make the disks equally full. While more than a
+//! third of all disks are missing, nothing moves.
 //!
 //! A shard that does not answer (a "silent" shard) delays only the moves that make the disks equally full. The other
-//! moves are planned with an estimate of its blobs.
+//! moves are planned with an estimate of that shard's blob counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,13 +28,13 @@ use crate::limits::{MOVES_PER_TURN_MAX, PLACES_FILLING_MAX};
 
 /// The decisions of one turn.
 pub(super) struct Plan {
-    /// The map with the planned moves applied and the filled places marked as whole.
+    /// The new map: the planned moves are applied, and the filled places are marked as whole.
     pub(super) map: ClusterMap,
     /// Blobs in danger; `None` if a shard did not answer.
     pub(super) danger: Option<Danger>,
     /// Places that should move to another disk, but cannot.
     pub(super) stuck: Vec<StuckPlace>,
-    /// Some disks could take a stuck place if they had more room. This is the free space that they have, in bytes.
+    /// Free bytes on the disks that could take a place in `stuck` if they had more room.
     pub(super) room_bytes: u64,
 }
 
@@ -80,7 +83,7 @@ fn finish_whole_places(map: &mut ClusterMap, reports: &Reports, counts: Option<&
     }
 }
 
-/// Returns the groups with degraded blobs that would become unreadable if they lost one more fragment. The missing
+/// Returns the groups in which some blob has lost fragments and cannot afford to lose another one. The missing
 /// disks of these groups are replaced at once, without waiting for `rebuild_after`.
 fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) -> BTreeSet<GroupId> {
     let is_exposed = |count: &&GroupCount| {
@@ -91,14 +94,16 @@ fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
     counts.iter().filter(is_exposed).map(|count| count.group).collect()
 }
 
-/// Plans the moves that empty disks. If there is nothing to empty, plans the moves that make the disks equally full.
+/// Plans the moves of places that must leave their disks. If there are none, plans moves that make the disks equally
+/// full.
 fn planned_moves(map: &ClusterMap, disks: &Disks<'_>, counts: &Counts, leaving: &BTreeSet<DiskId>) -> Evacuation {
     let Some(counts) = counts.complete() else { return estimated_evacuation(map, disks, counts, leaving) };
     let mut planned = evacuation(map, disks, counts, leaving, &exposed_groups(map, disks, counts));
     if planned.moves.is_empty() && planned.stuck.is_empty() {
         planned.moves = rebalance(map, &disks.loads(), counts, moves_max(map));
         if has_endangered(map, disks, counts) {
-            // While data is being rebuilt, keep only the moves that return a place to a former disk that has come back.
+            // While data is being rebuilt, allow only one kind of move: a former disk has come back and gets its place
+            // again.
             planned.moves.retain(|one| map.group(one.group).is_some_and(|group| !group.filling.is_empty()));
         }
     }
@@ -114,13 +119,13 @@ fn estimated_evacuation(
 ) -> Evacuation {
     let mut estimated = counts.estimated(map, disks);
     let exposed = exposed_groups(map, disks, &estimated);
-    // The planner skips outdated groups without blobs. A silent shard may have blobs there, so pretend that each such
-    // group has one blob.
+    // The planner skips outdated groups (those that no longer take new blobs) if they are empty. A silent shard might
+    // have blobs there, so pretend that each such group has one blob.
     let live = map.live_groups(&estimated);
     let doubtful = map.groups.iter().filter(|group| !live.contains(&group.id) && !map.is_broken(group));
     estimated.extend(doubtful.map(|group| GroupCount { group: group.id, blobs: 1, ..GroupCount::default() }));
     let mut planned = evacuation(map, disks, &estimated, leaving, &exposed);
-    // Do not ask the operator for a disk because of a group that is probably empty.
+    // For a stuck place, the healer asks the operator for more disks. Do not ask if the group is probably empty.
     planned.stuck.retain(|stuck| live.contains(&stuck.group));
     planned
 }
@@ -158,7 +163,7 @@ fn has_endangered(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
     danger.is_none_or(|danger| danger.unreadable > 0 || danger.can_lose.values().any(|blobs| *blobs > 0))
 }
 
-/// Returns for each node the places that it must fill, the most endangered first. `known` holds the counts
+/// Lists the places that each node must fill, the most endangered first. `known` holds the counts
 /// of the shards that answered.
 pub(super) fn work(
     map: &ClusterMap,
@@ -169,8 +174,8 @@ pub(super) fn work(
     let from_counts = |counts: &[GroupCount]| cairn_placement::danger(map, &|disk| disks.is_missing(disk), counts);
     let places = match danger {
         Some(danger) => danger.places.clone(),
-        // The counts are unusable if they name a group that the map lacks. Without them, the result has only the places
-        // that are being filled.
+        // The counts are unusable if one of their groups is not in the map. Without the counts, the result has only the
+        // places that are being filled.
         None => from_counts(known).or_else(|| from_counts(&[])).map(|danger| danger.places).unwrap_or_default(),
     };
     let mut work: BTreeMap<NodeId, Vec<PlaceName>> = BTreeMap::new();

@@ -1,10 +1,11 @@
-//! Compares restored metadata with the disks, which have changed since the backup.
+//! The check after a restore: compares metadata that was restored from a backup with the disks, which have changed
+//! since that backup.
 //!
 //! A blob's fragments may be missing from their places for three reasons:
 //!
 //! 1. The places have moved. The fragments are on other disks, and the map is corrected.
-//! 2. The blob was re-encoded. Its bytes are now in a blob that the backup does not know. The check reads them there
-//!    and stores them as a new blob.
+//! 2. The blob was re-encoded. Its bytes are now in a blob that was written after the backup. The check reads the bytes
+//!    from that blob and stores them as a new blob.
 //! 3. The object was deleted or overwritten, or too many disks are lost. The object is named in the report.
 //!
 //! # Crash
@@ -60,7 +61,7 @@ pub struct CheckPosition {
 #[derive(Default, Debug)]
 pub struct RestoreCheck {
     pub blobs: u64,
-    /// Fragments that were found on other disks than the map said.
+    /// Fragments that were found on a disk where the map did not expect them.
     pub moved_fragments: u64,
     /// Blobs whose bytes were found in another blob.
     pub reencoded_blobs: u64,
@@ -68,7 +69,7 @@ pub struct RestoreCheck {
     pub lost: Vec<LostObject>,
     /// Objects whose bytes were found in another blob, but could not be stored again.
     pub not_stored: Vec<LostObject>,
-    /// The reason for `not_stored`.
+    /// Why the objects in `not_stored` could not be stored.
     pub store_failure: Option<String>,
     /// Disks that did not answer. The report counts their fragments as lost, but the check does not record them as
     /// missing in the catalog.
@@ -77,7 +78,7 @@ pub struct RestoreCheck {
     pub next: Option<CheckPosition>,
 }
 
-/// A blob, and the label of its run.
+/// A blob, and the label (bucket, object key and run id) of its run.
 struct RunBlob {
     label: Label,
     place: BlobPlace,
@@ -92,12 +93,12 @@ impl Collector {
         store: &dyn BlobStore,
         deadline: Instant,
     ) -> Result<RestoreCheck, CollectError> {
-        // Put all registered disks on the map first, which `change_map` always does. Disks that were added after the
+        // The empty change makes `change_map` put all registered disks on the map. Disks that were added after the
         // backup may have registered only now.
         change_map(&self.0.client, deadline, |_| Ok::<_, MetadataError>(())).await.map_err(CollectError::Maps)?;
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
-        // The parts of a deleted object look as if they were still in use, until its garbage row is split into one row
-        // per run ("unrolled").
+        // First split ("unroll") each garbage row into one row per run. Until then, the parts of a deleted object look
+        // as if they were still in use.
         let mut unrolled = CollectionReport::default();
         garbage::unroll(&round, &mut unrolled).await;
         if let Some(error) = unrolled.failed.pop() {
@@ -203,7 +204,7 @@ impl Search<'_> {
         Ok(present)
     }
 
-    /// Asks all disks for the fragments that `present` lacks, and adds those that turn up.
+    /// Asks all disks for the fragments that are not yet in `present`, and adds those that are found.
     async fn find_elsewhere(
         &mut self,
         blobs: &[RunBlob],
@@ -232,8 +233,8 @@ impl Search<'_> {
         Ok(found)
     }
 
-    /// Records the fragments that a blob lacks, so that they are counted and rebuilt. Skips the places with a silent
-    /// disk, because that disk may still have the fragment (E8).
+    /// Records the fragments that a blob lacks, so that they are counted and rebuilt. Skips a place if one of its disks
+    /// did not answer, because that disk might still have the fragment.
     async fn note_losses(
         &self,
         shard: ShardId,

@@ -1,8 +1,8 @@
 //! Finds the objects that unreadable blobs belong to.
 //!
-//! A run's label names the key under which the run was written. That is nearly always the object's key. After a rename
-//! it is an earlier key, and only a search of the whole bucket finds the object. If that search takes too long, the
-//! report names the earlier key.
+//! Each run (list of blobs) has a label: the bucket and key that the run was written for, and the run's id. The label's
+//! key is nearly always the object's present key. After a rename it is an earlier key, and only a search of the whole
+//! bucket finds the object. If that search takes too long, the report shows the earlier key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +23,8 @@ use crate::error::{CollectError, ShardStep};
 use crate::limits::{RENAMED_SEARCH_TIME, VERSIONS_SEARCHED_MAX};
 use crate::round::Round;
 
-/// The highest possible version of a bucket's configuration. A shard refuses queries with an outdated version. These
-/// lookups do not depend on the configuration, so they send a version that is never outdated.
+/// The highest possible version of a bucket's configuration. A shard refuses a query whose configuration version is
+/// outdated. These lookups do not depend on the configuration, so they send a version that is never outdated.
 const ANY_CONFIGURATION: ConfigVersion = ConfigVersion(u64::MAX);
 
 /// A version or an open upload with a blob that cannot be read.
@@ -38,7 +38,8 @@ pub struct LostObject {
     pub version: Option<VersionId>,
     /// Set instead of `version` if the blob belongs to a part of an open upload.
     pub upload: Option<UploadId>,
-    /// Set only for a renamed object whose present key is unknown. It tells apart objects with the same earlier key.
+    /// Set only for a renamed object whose present key is unknown. The run id distinguishes objects with the same
+    /// earlier key.
     pub run: Option<RunId>,
 }
 
@@ -122,6 +123,7 @@ impl BucketSearch<'_> {
         now >= self.began + RENAMED_SEARCH_TIME || now + RENAMED_SEARCH_TIME >= self.round.deadline
     }
 
+    /// Adds `version` to `self.lost` if it uses an unreadable blob, and removes the run of that blob from `self.runs`.
     async fn check_version(&mut self, version: ListedVersion) -> Result<(), CollectError> {
         let ListedVersion { key, order, null, reserved_id, .. } = version;
         let (mut offset, mut is_lost) = (0, false);
@@ -147,8 +149,8 @@ impl BucketSearch<'_> {
         Ok(())
     }
 
-    /// Removes the run from `self.runs` if no version can own it: the run is gone, is garbage or belongs to an open
-    /// upload. An open upload is added to `self.lost`.
+    /// Removes the run from `self.runs` if searching the versions for it would be useless. That is so if the run is
+    /// gone, is garbage, or belongs to an open multipart upload. Adds such an upload to `self.lost`.
     async fn check_holder(&mut self, label: Label) -> Result<(), CollectError> {
         let key = label.key.as_bytes();
         let query = RunBlobs { label: label.clone(), ..RunBlobs::default() };
@@ -159,6 +161,7 @@ impl BucketSearch<'_> {
                 Holder::Part(part) => {
                     let query =
                         GetUpload { scope: self.scope(&label.key), upload: part.upload, ..GetUpload::default() };
+                    // If the upload is not open, it might have been completed, so keep searching the versions.
                     if self.ask_about(key, query).await?.is_none() {
                         return Ok(());
                     }

@@ -1,9 +1,10 @@
-//! Rescues blobs that were encoded again after the backup.
+//! Rescues the blobs that were encoded again between a backup of the metadata and the restore of that backup.
 //!
-//! An example: after the backup, a server grew from one disk to six, and replaced each blob by a new one in 4 + 2, its
-//! "successor". The backup knows only the old blobs, which are deleted. But a successor has the same label and length,
-//! and the old blob's digest proves that it has the same bytes. The restored metadata cannot refer to the successor,
-//! because it does not know the successor's placement group. So the bytes are stored again as a new blob.
+//! An example: after the backup, a server grew from one disk to six, and replaced each blob with a new 4 + 2 blob, the
+//! old blob's *successor*. The backup knows only the old blobs, and they no longer exist. But a successor has the same
+//! label (bucket, key and run id) and length as the old blob, and the old blob's digest proves that both have the same
+//! bytes. The restored metadata cannot refer to the successor, because the successor's placement group is not in the
+//! restored map. So the bytes are stored again as a new blob.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,7 @@ use crate::disks::Disks;
 use crate::error::{CollectError, DiskStep};
 use crate::round::Round;
 
-/// A blob on the disks with the label and the length of an unreadable blob.
+/// A blob that was found on the disks. It has the same label and length as an unreadable blob.
 struct Candidate {
     blob: BlobId,
     label: Label,

@@ -1,21 +1,22 @@
-//! Sweeps disks: asks the shards about every fragment, and deletes the fragments that nothing references.
+//! Sweeps disks: asks the shards about every fragment, and deletes the fragments that nothing references ("orphans").
 //!
-//! Three kinds of fragments are found only by the sweep: fragments from crashed writers and fenced sessions, fragments
-//! that became durable after their run was collected, and fragments on a disk that was down when their run was
-//! collected.
+//! Only the sweep finds the fragments of crashed writers and fenced sessions. It also finds leftovers of runs that were
+//! already collected. A fragment is left over if it reached its disk after the collection, or if its disk was down
+//! during the collection.
 //!
 //! # Invariants
-//! P3: after a place has moved, the old copy of a fragment is deleted only if the new disk has finished filling the
-//! place and confirms that it has the fragment. D5: any other fragment is deleted only if the shard that is responsible
-//! for its label allows it. The shard is asked after the disk has listed the fragment. A fragment stays if its blob may
-//! still be published, if a row references it, or if no shard is responsible for it.
+//! After a place has moved, the old copy of a fragment is deleted only if the new disk has finished filling the place
+//! and confirms that it has the fragment (P3 in `docs/architecture.md`). Any other fragment is deleted only with the
+//! permission of the shard that holds the fragment's object key (D5). The shard is asked after the disk has listed the
+//! fragment. A fragment stays if its blob might still be published, if a row references it, or if no shard is
+//! responsible for it.
 //!
 //! # Not here
 //! A disk can be told to refuse a session's fragments below a given blob number (the "swept floor"). That would keep
 //! new orphans from arriving after a sweep. The sweep does not use this feature, for two reasons. First, the disk would
-//! also refuse late fragments of published blobs, which would then stay degraded. Second, the disk could not tell the
-//! floors of ended sessions from the floors that are still needed. Orphans that arrive late are found by the next sweep
-//! anyway.
+//! also refuse late fragments of published blobs, which would then stay degraded. Second, the disk does not know which
+//! sessions have ended, so it would not know which floors it may forget. Orphans that arrive late are found by the next
+//! sweep anyway.
 
 mod orphan_finder;
 mod own_disks;
@@ -113,7 +114,7 @@ impl<'a> Sweep<'a> {
         if !found.iter().any(has_moved) || Bug::MovedCopiesKept.is_planted() {
             return Ok(Vec::new());
         }
-        // Fetch the map again, because a place may have returned to this disk since the sweep began.
+        // Fetch the map again, because a place may have returned to this disk during the sweep.
         let refreshed = places.refresh(&self.round.core, self.round.call_deadline()).await;
         refreshed.map_err(DiskFailure::Later)?;
         let mut by_successor: BTreeMap<DiskId, Vec<ListedFragment>> = BTreeMap::new();

@@ -1,5 +1,5 @@
 //! Finds orphans, which are fragments that nothing references. For each fragment on a disk, it asks the shard that owns
-//! the object key in the fragment's label whether the fragment may be deleted.
+//! the fragment's object key. The shard says whether the fragment may be deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ impl<'a> OrphanFinder<'a> {
         Self { round, silent: BTreeSet::new(), unowned: 0, failed: Vec::new() }
     }
 
-    /// Takes one page of the disk's listing, and returns the fragments that nothing references and nothing ever will. A
+    /// Takes one page of the disk's listing, and returns the fragments that are unreferenced and will stay so. A
     /// fragment whose state is in doubt is not returned.
     pub(super) async fn orphans(&mut self, found: Vec<ListedFragment>) -> Vec<ListedFragment> {
         let mut orphans = Vec::new();
@@ -50,8 +50,9 @@ impl<'a> OrphanFinder<'a> {
         }
     }
 
-    /// Asks each shard once about the fragments that it owns according to the current shard map, and adds those that
-    /// may be deleted to `orphans`. Returns the fragments for which the map names no shard or the wrong shard.
+    /// Asks each shard once about its fragments. The current shard map decides which shard owns a fragment. If a
+    /// fragment may be deleted, adds it to `orphans`. Returns the fragments that have no shard in the map, or the wrong
+    /// one.
     async fn pass(&mut self, found: Vec<ListedFragment>, orphans: &mut Vec<ListedFragment>) -> Vec<ListedFragment> {
         let (owned, mut unowned) = match self.by_owner(found).await {
             Ok(sorted) => sorted,
@@ -83,6 +84,8 @@ impl<'a> OrphanFinder<'a> {
         unowned
     }
 
+    /// Groups the fragments by the shard that owns their object key. The second result lists the fragments without a
+    /// shard.
     async fn by_owner(
         &self,
         found: Vec<ListedFragment>,

@@ -1,8 +1,9 @@
-//! Decides which fragments a storage node sweeps on its own disks.
+//! Decides when a storage node sweeps its own disks, and which groups it sweeps. A sweep deletes the fragments that are
+//! no longer needed.
 //!
-//! Each disk is swept completely soon after the start, and then once in each sweep interval. In between, a disk may
-//! lose a place in a placement group, because another disk has taken over its fragments. Then only the fragments of
-//! that group are swept. This extra sweep frees the space of the old copies long before the next complete sweep.
+//! Each disk gets a complete sweep soon after the start, and then once in each sweep interval. In between, one of the
+//! disk's places can move to another disk. When that move has finished, the old disk gets an extra sweep of only that
+//! group. This extra sweep frees the space of the old copies long before the next complete sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,9 +62,11 @@ impl Schedule {
                 collected.add(Sweep::new(round, &disks, disk).run(Some(*group)).await);
             }
         }
-        // If the disk was down and listed nothing, keep its sweep due, so that it is swept as soon as it returns. A
-        // disk that is fenced, but not marked so in the map, also counts as down. It lists its fragments but cannot
-        // delete them, so it waits for the normal interval: trying again at once would only load the shards.
+        // If the disk was down and listed nothing, keep its sweep due, so that it is swept as soon as it returns.
+        //
+        // A disk that has stopped taking writes after a failure also counts as down, but it still lists its fragments.
+        // Such a disk waits for the normal interval. It cannot delete anything, so another sweep would only load the
+        // shards.
         if disks.down().contains(&disk) && collected.fragments_swept == 0 {
             self.due = clock.now();
         }

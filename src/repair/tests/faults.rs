@@ -147,7 +147,10 @@ fn a_fenced_disk_and_one_that_is_gone_are_left_alone() {
 fn failures_name_the_step_and_the_shard_or_disk() {
     let source = cairn_metadata::MetadataError::Busy { shard: ShardId(3) };
     let shard = CollectError::Shard { shard: ShardId(3), step: ShardStep::Unroll, source };
-    assert_eq!(shard.to_string(), "could not unroll garbage in shard s3");
+    assert_eq!(
+        shard.to_string(),
+        "could not split a deleted upload or bucket into smaller pieces of garbage in shard s3"
+    );
     let disk = CollectError::Disk { disk: DiskId(2), step: DiskStep::List, source: StorageError::Corrupt };
     assert_eq!(disk.to_string(), "could not list fragments on disk d2");
     use cairn_types::{ErrorKind, HasKind};

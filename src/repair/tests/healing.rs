@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{CommandBody, HoldNode, RegisterDisk, RegisterNode, SetDiskState};
+use cairn_catalog::command::{CommandBody, HoldNode, RegisterDisk, RegisterNode};
 use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_metadata::{EndangeredBlobs, Health, Notice, Redundancy, Route};
 use cairn_placement::PlacementGroup;
@@ -98,6 +98,24 @@ fn a_disk_that_is_away_for_long_is_rebuilt_on_another_one() {
 }
 
 #[test]
+fn the_summary_reports_a_rebuild_as_finished_only_after_the_map_is_stored() {
+    on_cluster(70, |cluster| async move {
+        cluster.put("a", 3).await;
+        cluster.heal().await;
+        cluster.remove_disk(2).await;
+        cluster.metadata_disk.set_latency(Duration::from_millis(100)..Duration::from_millis(101));
+        let (board, deadline) = (cluster.metadata.health_board(), cluster.deadline(MINUTE));
+        let healed = Redundancy::Known(EndangeredBlobs::default());
+        while !board.health().is_ok_and(|health| health.redundancy == healed) {
+            assert!(cluster.context.clock.now() < deadline, "the rebuild does not finish");
+            cluster.context.clock.sleep(Duration::from_millis(10)).await;
+        }
+        let group = cluster.group().await;
+        assert_eq!((group.disks[1], group.filling), (DiskId(4), Vec::new()));
+    });
+}
+
+#[test]
 fn a_disk_that_returns_catches_up_and_the_catalog_is_told() {
     on_cluster(2, |cluster| async move {
         cluster.heal().await;
@@ -136,9 +154,7 @@ fn a_removed_disk_is_rebuilt_at_once() {
     on_cluster(4, |cluster| async move {
         cluster.put("a", 3).await;
         cluster.heal().await;
-        cluster.faults(2).down = true;
-        let remove = SetDiskState { disk: DiskId(2), state: DiskState::Removed, ..SetDiskState::default() };
-        cluster.client.submit(Route::ROOT, CommandBody::SetDiskState(remove), cluster.deadline(10)).await.unwrap();
+        cluster.remove_disk(2).await;
         cluster.sleep(20).await;
         assert_eq!(cluster.blobs_on(4).await.len(), 3);
     });

@@ -1,5 +1,5 @@
 //! Tests of moving a place (one position in a placement group) to another disk, also while disks fail or a gateway
-//! still has the old placement map.
+//! still has the old cluster map.
 //!
 //! In most tests, disk 2 is drained or removed, and the unused disk 4 takes over its place.
 
@@ -176,7 +176,7 @@ fn a_disk_that_gets_another_place_before_its_sweep_loses_only_the_old_copies() {
     on_cluster(46, |cluster| async move {
         cluster.put("a", 5).await;
         cluster.heal().await;
-        // Both moves happen between two turns of the sweep, and no complete sweep follows the first one.
+        // Both moves happen between two turns of the sweep. Only the first turn is a complete sweep.
         let (interval, sweep_interval) = (Duration::from_secs(10 * MINUTE), Duration::from_secs(600 * MINUTE));
         let settings = CollectorSettings { interval, sweep_interval, ..CollectorSettings::default() };
         let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;

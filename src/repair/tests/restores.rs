@@ -1,4 +1,5 @@
-//! The metadata is older than the disks, as after a restore from a backup.
+//! Tests of `check_restore`, which compares the metadata with the disks after a restore from a backup. In these tests,
+//! the metadata is older than the contents of the disks.
 
 use async_trait::async_trait;
 use cairn_catalog::command::{CommandBody, RegisterDisk, SetDiskState};
@@ -14,10 +15,11 @@ use super::rounds::{abort_an_upload, rename};
 use super::support::{Cluster, on_cluster, three_copies};
 use crate::{BlobStore, CheckPosition, RestoreCheck, change_map};
 
-/// The disks that had the group at the time of the backup. The disks 1 to 3 have replaced them since.
+/// The group's disks at the time of the backup. Later, the disks 1 to 3 replaced them.
 const OLD_DISKS: [DiskId; 3] = [DiskId(5), DiskId(6), DiskId(7)];
 
-/// No test here has a blob that was encoded again.
+/// A store that panics when it is used. `check_restore` uses the store only for blobs that were encoded again after the
+/// backup. No test here has such a blob.
 struct NoStore;
 
 #[async_trait]
@@ -28,7 +30,7 @@ impl BlobStore for NoStore {
 }
 
 impl Cluster {
-    /// Runs a whole check, which may take `seconds`.
+    /// Runs a whole check, with a time limit of `seconds`.
     async fn check_restore(&self, seconds: u64) -> RestoreCheck {
         let deadline = self.deadline(seconds);
         let check = self.collector.check_restore(CheckPosition::default(), &NoStore, deadline).await.unwrap();
@@ -63,7 +65,8 @@ impl Cluster {
         }
     }
 
-    /// Checks that all places are whole, and that only `unreadable` blobs lack fragments.
+    /// Checks that all places are whole, and that no readable blob lacks a fragment. `unreadable` is the expected
+    /// number of unreadable blobs.
     async fn assert_healed(&self, unreadable: u64) {
         assert_eq!(self.group().await.filling, []);
         assert_eq!(self.endangered().await, EndangeredBlobs { unreadable, ..EndangeredBlobs::default() });
@@ -127,8 +130,9 @@ fn a_group_whose_disks_were_all_replaced_heals_if_they_are_removed_before_the_ch
     on_cluster(64, |cluster| async move {
         cluster.put("kept", 3).await;
         cluster.go_back_to_old_disks().await;
-        // The healer moves two places at most, and cannot know where the fragments are. Here it picks disk 3 for the
-        // first place, so the last place cannot go to the disk that has its fragments.
+        // Imitate an unlucky choice of the healer, which does not know where the fragments are. The healer moves at
+        // most two places of this group at once, and gives the first place to disk 3. But disk 3 has the fragments of
+        // the last place, and one disk cannot hold two places of a group.
         let choose_disks = cluster.edit_map(|map| {
             for (index, disk) in three_copies().indexes().zip([3, 1]) {
                 map.groups[0].give_place(index, DiskId(disk));

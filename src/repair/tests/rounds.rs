@@ -9,6 +9,7 @@ use cairn_types::{DiskId, FragmentId, LogIndex, UploadId};
 use super::support::{Cluster, facts, on_cluster, three_copies};
 use crate::DegradedMarks;
 
+/// Creates a multipart upload with 70 parts of one blob each, and aborts it.
 pub(super) async fn abort_an_upload(cluster: &Cluster, name: &str) {
     let (scope, upload) = (cluster.scope(name), UploadId([7; 16]));
     let meta = ObjectMeta { owner: owner(), ..ObjectMeta::default() };

@@ -1,4 +1,5 @@
-//! One shard has stopped. Healing goes on, and the number of endangered blobs is unknown meanwhile.
+//! Tests of healing while one shard does not answer (is "silent"). Healing goes on, and the number of endangered blobs
+//! is unknown meanwhile.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,7 +80,8 @@ fn a_removed_disk_is_rebuilt_while_a_shard_is_silent_and_the_count_is_unknown() 
 #[test]
 fn an_outdated_group_that_only_a_silent_shard_uses_is_rebuilt_too() {
     on_cluster(52, |mut cluster| async move {
-        // With four nodes the target geometry is 2 + 2, so the group of three copies takes no new blobs.
+        // `put` always writes to a group that keeps three copies. That group is outdated, because with four nodes the
+        // target geometry is 2 + 2.
         cluster.put("a", 3).await;
         cluster.silence_shard().await;
         cluster.heal().await;

@@ -1,4 +1,5 @@
-//! A collector on a [`TestCluster`] with four disks. One placement group keeps three copies on the disks 1 to 3.
+//! Test setup: a garbage collector on a [`TestCluster`] with four disks. One placement group keeps three copies on the
+//! disks 1 to 3.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -121,12 +122,12 @@ impl Cluster {
         Label { bucket: self.bucket.bucket, key: key(name), run: RunId(run) }
     }
 
-    /// Stages a run of `blobs` blobs on all disks.
+    /// Stores a run of `blobs` blobs on the disks 1 to 3, without publishing it. This is called staging.
     pub(super) async fn stage(&self, session: &WriterSession, name: &str, blobs: usize) -> Staged {
         self.stage_but(session, name, blobs, None).await
     }
 
-    /// Stages a run on all disks except for `missing`.
+    /// Like `stage`, but skips the disk `missing`.
     pub(super) async fn stage_but(
         &self,
         session: &WriterSession,

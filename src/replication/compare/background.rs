@@ -1,7 +1,12 @@
 //! The comparison that a replicator runs in the background: for a backfill, after a gap or a recovery, and once a day.
 //!
-//! A comparison covers the source's own versions. But a gap can also hold changes that clients have made to replicas in
-//! this bucket, which must go back to their source. So after a gap, two more stages send all such changes again.
+//! A reader has a *gap* if the feed lacks changes that the destination needs. In a *recovery*, a cluster continues from
+//! an older copy of its metadata, and its *recovery mark* (a number) changes. The versions that the cluster has lost
+//! are then *fetched back* from the destination.
+//!
+//! The first stage compares the versions that were written in this bucket. But the feed may also have lost changes that
+//! clients made to replicas in this bucket. Those changes must go back to the replicas' source. So after a gap or a
+//! recovery, two more stages send all such changes again.
 //!
 //! # Crash
 //! After every step, the comparison stores its position in the reader's row. The next replicator continues from there.
@@ -15,12 +20,12 @@ use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
 
 use super::repair::Resend;
-use super::{Comparison, ComparisonOptions, Progress, Tally, deadline, delivery};
+use super::{Comparison, ComparisonOptions, Progress, Tally, deadline};
 use crate::limits::{
     COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, RULE_STORE_WAIT,
 };
 use crate::ship::Shipper;
-use crate::site::SiteError;
+use crate::site::{SiteError, delivery};
 
 record_enum! {
     pub enum Stage {
@@ -34,13 +39,14 @@ record_enum! {
 record! {
     /// The value of `ReaderRow::resume`.
     pub struct Resume {
-        /// Digest of the rules, gaps, recovery marks and destination. If one changes, the comparison begins again.
+        /// Digest of the rules, gaps, recovery marks and destination. If any of them changes, the comparison begins
+        /// again.
         1 => pub basis: Digest128,
         2 => pub stage: Stage,
         3 => pub cursor: VersionCursor,
         /// Whether a difference was found before the cursor.
         4 => pub has_differences: bool,
-        /// What was found before the cursor.
+        /// The findings for the versions before the cursor.
         5 => pub findings: Findings,
     }
 }
@@ -53,14 +59,14 @@ pub fn is_due(reader: &ReaderRow, marks: RecoveryMarks, now: UnixMillis) -> bool
     reader.gap.is_some() || reader.resume.is_some() || reader.marks != marks || is_old
 }
 
-/// Returns whether lost versions may still have to be fetched back. `own_mark` is this cluster's recovery mark.
+/// Returns whether there might still be lost versions to fetch back. `own_mark` is this cluster's recovery mark.
 pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
     reader.marks.source != own_mark || reader.findings.must_fetch_back
 }
 
-/// Compares a route from start to end, repairs the destination, and closes the reader's gap. Changes that the
-/// destination refuses are set aside. Returns what this call has found; an earlier call may have done a part of the
-/// work.
+/// Compares the shipper's source and destination from start to end, repairs the destination, and closes the reader's
+/// gap. Changes that the destination refuses are set aside. Returns only the findings of this call, even if an earlier
+/// call has done a part of the work.
 ///
 /// # Cancel safety
 /// Cancel-safe. At most one step is repeated.
@@ -132,9 +138,9 @@ impl Resume {
     }
 }
 
-/// Handles a gap that was opened for a rule which is not stored yet. If the rule is still missing after a while, the
-/// process that was storing it has crashed. This function then raises the configuration version, so that a comparison
-/// can close the gap.
+/// Waits until a new rule is stored. When a rule is added, its gap is recorded first and the rule afterwards. If the
+/// rule is still missing after a while, the process that was storing it has crashed. This function then raises the
+/// configuration version, so that a comparison can close the gap.
 async fn await_new_configuration(shipper: &Shipper) -> SiteError {
     let (replication, view) = (&shipper.replication, &shipper.source.view);
     let clock = &replication.context.clock;
@@ -168,7 +174,7 @@ impl Comparison {
     }
 
     /// Reads one page of the replicas that came from the destination, and sends back the changes that clients have made
-    /// to them here. Returns where the next page begins.
+    /// to these replicas in this bucket. Returns where the next page begins.
     async fn return_changes(&self, from: VersionCursor) -> Result<VersionCursor, SiteError> {
         let Shipper { replication, source, route, .. } = &self.shipper;
         if !route.selection.filters.iter().any(|filter| filter.replica_modifications) {
@@ -178,7 +184,7 @@ impl Comparison {
         let page = replication.objects.list_fingerprints(&source.view, &filter, from..VersionCursor::end()).await?;
         let names: Vec<_> = page.entries.into_iter().map(|entry| entry.name).collect();
         let states = replication.objects.export(&source.view, &names, 0).await?;
-        // A replica gets a feed mark only when a client of this bucket changes it.
+        // A replica's field `feed` is set only when a client of this bucket changes it.
         let is_changed = |state: &Exported| matches!(state, Exported::Version(replica) if replica.row.feed.is_some());
         let changed = names.into_iter().zip(&states).filter(|(_, state)| is_changed(state));
         self.send_again(changed.map(|(name, _)| name).collect(), FeedEvent::Changed).await?;

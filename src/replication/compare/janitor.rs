@@ -1,8 +1,9 @@
-//! Deletes the rows that replication no longer needs: removal rows, and arriving uploads that were given up.
+//! The janitor deletes the rows that replication no longer needs: removal rows, and abandoned arriving uploads. An
+//! *arriving upload* collects the parts of a large version that comes from another bucket.
 //!
 //! # Invariants
-//! A removal row stays while any other bucket holds the version, or cannot be asked. The row then keeps a comparison
-//! from bringing the version back.
+//! A removal row stays as long as another bucket holds the version. The row also stays if the other bucket is
+//! unreachable. Without the row, a comparison could bring the version back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,8 +20,8 @@ use crate::link::LinkError;
 use crate::rules::Rules;
 use crate::site::{LocalBucket, SiteError, reason};
 
-/// Cleans up every bucket once. A removal row is deleted when two passes in a row find it unneeded. A bucket that fails
-/// does not stop the others, and the last error is returned.
+/// Cleans up every bucket once. A removal row is deleted when two consecutive passes find that it is not needed. If the
+/// cleanup of one bucket fails, the other buckets are still cleaned up. The last error is returned.
 ///
 /// # Cancel safety
 /// Cancel-safe.
@@ -69,6 +70,7 @@ async fn forget_removals(replication: &Replication, bucket: &Arc<LocalBucket>) -
         let unneeded = page.entries.iter().filter(|entry| !needed.contains(&entry.name));
         let commands: Vec<_> = unneeded.map(|entry| forget(replication, bucket, &entry.name)).collect();
         stream::iter(commands).buffered(REMOVALS_FORGOTTEN_AT_ONCE).try_collect::<()>().await?;
+        // An earlier pass may have marked a row as unneeded. If the row is needed after all, clear that mark.
         let marked = page.entries.iter().filter(|entry| entry.row.unneeded_since.is_some());
         for entry in marked.filter(|entry| needed.contains(&entry.name)) {
             let kept = replication.objects.keep_removal(&bucket.view, &entry.name).await;
@@ -84,8 +86,8 @@ async fn forget(replication: &Replication, bucket: &LocalBucket, name: &VersionN
     forgotten.map(drop).map_err(|error| SiteError::unavailable(&error))
 }
 
-/// Returns the removed versions that another bucket still holds. For a replica, that bucket is its source. For an own
-/// version, it is any of `destinations`.
+/// Returns the removed versions that another bucket still holds. For a replica, that bucket is its source. For a
+/// version that was written in `bucket`, it is any of `destinations`.
 async fn held_elsewhere(
     replication: &Replication,
     bucket: &Arc<LocalBucket>,

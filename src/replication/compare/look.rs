@@ -1,20 +1,21 @@
 //! Examines the versions that may differ (the candidates) one by one, while both buckets go on changing.
 //!
-//! The order of the reads matters: first the source's cursors, then the destination, then the source. So the
-//! destination shows every change that the cursors had passed, and the source's state includes every delivered change
-//! that the destination shows. Every other change is beyond the cursors, and counts as in flight.
+//! The order of the reads matters: first the source's cursors, then the destination, then the source. If the cursors
+//! had passed a change, that change was sent before the destination was read. So the destination must show it. The
+//! source is read last, so the state read there includes every change that the source has delivered. A change that the
+//! cursors had not passed may still be on its way. Such a change is *in flight*, and does not count as a difference.
 
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::VersionName;
 use futures::future::join;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::delivery::{Cursors, LastChange, Tracked};
 use super::scan::Candidate;
 use super::verdict::{Evidence, Judgement, Remedy};
 use super::{Comparison, DifferenceKind, deadline};
 use crate::limits::{BODIES_COMPARED_AT_ONCE, SMALL_BODIES_COMPARED_AT_ONCE, SMALL_COMPARED_BODY_BYTES_MAX};
 use crate::ship::Shipper;
+use crate::site::delivery::{Cursors, LastChange, Tracked};
 use crate::site::{SiteError, body_digest};
 
 /// The result for one candidate.
@@ -29,8 +30,9 @@ pub(super) struct Finding {
 }
 
 impl Comparison {
-    /// Judges the candidates. Looks again at those judged `Different` or `RemovedAtSource`. Between two reads of the
-    /// first look, a client may have changed the replica, and that change may have reached the source.
+    /// Judges the candidates. If the result is `Different` or `RemovedAtSource`, it can be wrong, so the candidate is
+    /// judged a second time. For example, just after the destination was read, a client removes the replica, and the
+    /// removal reaches the source before the source is read.
     pub(super) async fn look_twice(&self, candidates: Vec<Candidate>) -> Result<Vec<Finding>, SiteError> {
         let mut findings = self.look(candidates).await?;
         let is_doubtful = |finding: &&mut Finding| {
@@ -58,9 +60,12 @@ impl Comparison {
         let returning = self.returning(&names, &replicas).await?;
         let own = cursors.export(deadline(replication)).await?;
         let judge = |((candidate, own), destination): ((Candidate, Tracked), Exported)| {
-            // If a recovery lost the reader, the reader was added again later than its route. Use the earlier time.
+            // Compute the time `since`. From that time on, every removal has left a removal row. The bucket began to
+            // write these rows when the rule and its reader were added. A recovery may have lost the reader, which was
+            // then added again later. So use the earlier of the two times.
             let added = own.reader_added.min(route.added.unwrap_or(own.reader_added));
-            // A recovery can also bring back a rule that was deleted, with its old date.
+            // A recovery can also bring back a deleted rule with its old date. While the rule was gone, removals left
+            // no rows.
             let since = added.max(own.removal_rows_since);
             let evidence = Evidence {
                 name: &candidate.name,
@@ -82,8 +87,7 @@ impl Comparison {
         Ok(candidates.into_iter().zip(own).zip(replicas).map(judge).collect())
     }
 
-    /// Returns the replicas that were changed or removed at the destination, if the source has yet to receive that
-    /// change.
+    /// Returns the replicas whose change or removal at the destination has not reached the source yet.
     async fn returning(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Vec<VersionName>, SiteError> {
         let is_touched = |replica: &Exported| match replica {
             Exported::Version(version) => version.row.feed.is_some(),
@@ -96,7 +100,7 @@ impl Comparison {
         Ok(touched.into_iter().zip(answers).filter(|(_, is_returning)| *is_returning).map(|(name, _)| name).collect())
     }
 
-    /// Reads the bodies of the versions that are otherwise the same, and changes the verdict where they differ.
+    /// Compares the bodies of the versions that were judged `Same`, and changes the verdict if the bodies differ.
     pub(super) async fn compare_bodies(&self, findings: &mut [Finding]) -> Result<(), SiteError> {
         let has_body = |finding: &&mut Finding| finding.verdict == Judgement::Same && !finding.candidate.is_marker;
         let is_small = |finding: &&mut Finding| finding.candidate.size <= SMALL_COMPARED_BODY_BYTES_MAX;
@@ -112,7 +116,7 @@ impl Comparison {
 
     async fn compare_body(&self, finding: &mut Finding) -> Result<(), SiteError> {
         let name = &finding.candidate.name;
-        let own = body_digest(self.replication(), &self.shipper.source, name);
+        let own = body_digest(&self.replication().sites, &self.shipper.source, name);
         finding.reason = match join(own, self.other_side().await.body_digest(name)).await {
             (Ok(Some(own)), Ok(Some(theirs))) if own != theirs => None,
             // If a body is absent, its version was removed a moment ago.

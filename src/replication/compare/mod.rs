@@ -1,25 +1,26 @@
 //! Compares a bucket with its replicas in one destination, and repairs the destination.
 //!
-//! One comparison serves verify, backfill, resync and repair. It runs at the source, in steps of a few seconds:
+//! The same code serves the commands `replication verify` and `replication resync`, the backfill of old versions, and
+//! the repair after a loss. A comparison runs at the source, in steps of a few seconds:
 //!
 //! 1. Both sides compute digests of the same ranges of versions (`scan.rs`).
 //! 2. Where the digests differ, both sides list their versions. A version is a *candidate* if only one side lists it,
-//!    or if its two fingerprints differ.
+//!    or if its two fingerprints (hashes of its metadata) differ.
 //! 3. Both buckets may change all the time, so each candidate is looked at again (`look.rs`) and judged (`verdict.rs`).
-//! 4. If the comparison repairs, it ships the versions that the destination needs (`repair.rs`).
+//! 4. With the option `repair`, the comparison ships the versions that the destination needs (`repair.rs`).
 //!
 //! # Invariants
 //! A comparison never restores a version that has a removal row on either side. It removes a replica only if the source
 //! has a removal row for it. A change that the replicator has not delivered yet is never reported as a difference.
 //!
 //! # Cancel safety
-//! Every step can be dropped and repeated. A [`Progress`] always describes the versions before its cursor.
+//! Every step can be cancelled and repeated. A [`Progress`] always has the results for exactly the versions before its
+//! cursor.
 //!
 //! # Not here
 //! Digests and fingerprints (`cairn-catalog`), and the choice of when to compare ([`crate::replicator`]).
 
 mod background;
-mod delivery;
 mod janitor;
 mod look;
 mod repair;
@@ -37,14 +38,14 @@ use cairn_types::{BucketId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
 pub use self::background::{is_due, mend_route};
-pub(crate) use self::delivery::{Cursors, LastChange};
 pub use self::janitor::run_janitor;
 use self::scan::{Candidate, Stretch};
-pub use self::tally::{Difference, DifferenceKind, Tally};
+pub use self::tally::{Difference, Tally};
+pub use self::verdict::DifferenceKind;
 use crate::Replication;
 use crate::limits::{COMPARED_BYTES_AT_ONCE, COMPARED_VERSIONS_AT_ONCE, COMPARISON_STEP, SITE_CATALOG_WAIT_MAX};
 use crate::ship::Shipper;
-use crate::site::{Counterpart, SiteError};
+use crate::site::{Counterpart, SiteError, delivery};
 use crate::throttle::{Rates, Throttle};
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -80,16 +81,16 @@ impl Progress {
     }
 }
 
-/// Compares one route under one version of the source's configuration.
+/// Compares a bucket with one destination, under one version of the bucket's configuration.
 pub struct Comparison {
     shipper: Shipper,
     counterpart: Counterpart,
     options: ComparisonOptions,
     /// Whether this cluster may have lost versions in a recovery of its metadata.
     is_recovered: bool,
-    /// Whether the background comparison after that recovery has not ended yet.
+    /// Whether the background comparison after that recovery is still unfinished.
     is_recovering: bool,
-    /// Whether a repair also tries the changes that the replicator has set aside as failed.
+    /// Whether a repair also resends the changes that the replicator has set aside as failed.
     retries_failures: bool,
 }
 
@@ -126,9 +127,9 @@ impl Comparison {
         Ok(Some(Self { shipper, counterpart, options, is_recovered, is_recovering, retries_failures: true }))
     }
 
-    /// Forbids the repair to fetch versions back from the destination. A fetched version becomes an original in this
-    /// bucket, with whatever owner and ACL the destination reports. So a request that comes from the destination must
-    /// never cause such a fetch.
+    /// Forbids the repair to fetch back (copy to the source) versions that only the destination has. A fetched version
+    /// becomes an original in this bucket, with whatever owner and ACL the destination reports. So a request that comes
+    /// from the destination must never cause such a fetch.
     pub fn never_fetch_back(&mut self) {
         self.is_recovered = false;
     }
@@ -137,7 +138,7 @@ impl Comparison {
         self.shipper.route.paused
     }
 
-    /// Compares the next versions for a few seconds. The last step records the result in the reader.
+    /// Continues the comparison for a few seconds. The last step records the result in the reader.
     ///
     /// After an error, the comparison can go on from `progress`.
     pub async fn step(&self, progress: &mut Progress) -> Result<(), SiteError> {
@@ -199,7 +200,7 @@ impl Comparison {
         Ok(())
     }
 
-    /// Examines the first versions from the cursor to `end`, and moves the cursor past them.
+    /// Examines one page of the versions between the cursor and `end`, and moves the cursor past that page.
     async fn examine_page(&self, progress: &mut Progress, end: &VersionCursor) -> Result<(), SiteError> {
         let (listed, mut next) = self.list(progress.cursor()..end.clone()).await?;
         let (mut candidates, mut bytes, mut versions) = (Vec::<Candidate>::new(), 0u64, 0);
@@ -210,6 +211,7 @@ impl Comparison {
             }
             versions += u64::from(entry.is_at_source);
             if !entry.is_alike || (self.options.deep && !entry.is_marker) {
+                // Sizes count only if bodies are read or shipped, that is, with `deep` or `repair`.
                 bytes = bytes.saturating_add(if self.options == ComparisonOptions::default() { 0 } else { entry.size });
                 candidates.push(entry);
             }
@@ -230,7 +232,7 @@ impl Comparison {
         &self.shipper.replication
     }
 
-    /// Returns the destination, once the region's limits allow another request.
+    /// Waits until the region's rate limits allow another request, then returns the destination.
     async fn other_side(&self) -> &Counterpart {
         self.shipper.throttle.admit(0).await;
         &self.counterpart
@@ -246,7 +248,8 @@ impl Comparison {
         delivery::readers(replication.metadata(), source.view.id, route.reader, deadline(replication)).await
     }
 
-    /// Records `note` in each of `readers`, unless a new gap was opened in that reader after it was read.
+    /// Records `note` in each of `readers`, unless the reader got a new gap after its row was fetched. A *gap* means
+    /// that the feed lacks changes which the destination needs.
     async fn note(&self, readers: &[(ShardId, ListedReader)], note: ComparisonNote) -> Result<(), SiteError> {
         for (shard, reader) in readers {
             let (bucket, gap, note) = (reader.bucket, reader.row.gap_id(), note.clone());

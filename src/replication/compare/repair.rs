@@ -8,7 +8,6 @@ use cairn_metadata::Route;
 use cairn_types::ShardId;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::delivery::LastChange;
 use super::look::Finding;
 use super::verdict::{Judgement, Remedy};
 use super::{Comparison, DifferenceKind, deadline};
@@ -17,6 +16,7 @@ use crate::link::empty_body;
 use crate::ship::{Change, ChangeKind, ShipOutcome};
 use crate::site::SiteError;
 use crate::site::calls::{Batch, Entries, Item, RemovalItem};
+use crate::site::delivery::LastChange;
 
 /// A version whose present state must go to the destination.
 pub(super) struct Resend {
@@ -133,7 +133,8 @@ impl Comparison {
         Ok(())
     }
 
-    /// Removes a replica without a removal row. Only the planted bug `ResyncRemovesUnsent` does this.
+    /// Removes a replica although the source has no removal row for it. This is wrong on purpose: it runs only when a
+    /// test switches on the bug `ResyncRemovesUnsent`.
     async fn remove_replica(&self, name: &VersionName) -> Result<(), SiteError> {
         let items =
             Entries(vec![Item::Removal(Box::new(RemovalItem { name: name.clone(), ..RemovalItem::default() }))]);

@@ -33,7 +33,7 @@ pub(super) struct Candidate {
     pub(super) size: u64,
     pub(super) is_marker: bool,
     pub(super) is_at_source: bool,
-    /// Whether both sides have listed the version with the same fingerprint.
+    /// Whether both sides have listed the version with the same fingerprint (hash of its metadata).
     pub(super) is_alike: bool,
 }
 
@@ -73,8 +73,9 @@ impl Comparison {
         let ends: Vec<_> = ranges.iter().map(|range| range.end.clone()).collect();
         let theirs = match self.other_side().await.digests(&from, &ends).await {
             Ok(theirs) => theirs,
-            // The destination may have millions of rows where the source has none. List these ranges instead: a listing
-            // keeps its call alive, however long it takes.
+            // The call can time out if the destination has millions of rows where the source has none. Go on without
+            // digests, so that these ranges are listed. A slow listing does not time out, because it keeps its call
+            // alive.
             Err(SiteError::Link(LinkError::TimedOut)) => Vec::new(),
             Err(error) => return Err(error),
         };
@@ -87,7 +88,7 @@ impl Comparison {
         Ok(ranges.into_iter().enumerate().map(stretch).collect())
     }
 
-    /// Lists the first versions of `range` on both sides. Returns them in order, and the cursor after them.
+    /// Lists the first page of `range` on both sides. Returns the versions in order, and the cursor after them.
     pub(super) async fn list(&self, range: Range<VersionCursor>) -> Result<(Vec<Candidate>, VersionCursor), SiteError> {
         let (objects, view, filter) = (&self.replication().objects, &self.shipper.source.view, self.filter());
         let own = async { Ok::<_, SiteError>(objects.list_fingerprints(view, &filter, range.clone()).await?) };
@@ -105,8 +106,8 @@ fn append(stretches: &mut Vec<Stretch>, next: Stretch) {
     }
 }
 
-/// Merges the lists of the source and the destination. Leaves out the versions from `until` on, because only one of the
-/// lists reaches that far.
+/// Merges the lists of the source and the destination. Leaves out the versions at or after `until`, because only one of
+/// the lists reaches that far.
 fn merge(own: Vec<ListedFingerprint>, theirs: Vec<ListedFingerprint>, until: &VersionCursor) -> Vec<Candidate> {
     let by_cursor = |entries: Vec<ListedFingerprint>| -> BTreeMap<VersionCursor, ListedFingerprint> {
         entries.into_iter().map(|entry| (VersionCursor::before(&entry.name.key, entry.name.order), entry)).collect()

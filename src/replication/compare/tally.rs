@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::look::Finding;
-use super::verdict::{Judgement, Remedy};
+use super::verdict::{DifferenceKind, Judgement, Remedy};
 use crate::limits::{NOTED_VERSIONS_NAMED_MAX, UNEQUAL_VERSIONS_NAMED_MAX};
 
-/// Counts what a comparison has found so far.
+/// The results of a comparison so far.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
 #[serde(default)]
 pub struct Tally {
@@ -14,14 +14,15 @@ pub struct Tally {
     pub versions: u64,
     /// Number of versions that differ only by a change that is on its way.
     pub in_flight: u64,
-    /// Number of differences for which [`DifferenceKind::is_unequal`] holds, including the repaired ones.
+    /// Number of differences that should not exist under the rules ([`DifferenceKind::is_unequal`]), including the
+    /// repaired ones.
     pub unequal: u64,
     pub repaired: u64,
     /// Number of the unequal versions that are neither repaired nor set aside for another attempt.
     pub lasting: u64,
-    /// Number of the `lasting` versions that should have been fetched back.
+    /// Number of the `lasting` versions that were lost at the source and could not be copied back from the destination.
     pub unfetched: u64,
-    /// Number of the differences that the rules intend, such as a delete that is not replicated.
+    /// Number of the differences that are expected under the rules, such as a delete that is not replicated.
     pub noted: u64,
     /// The first differences that were found. Later ones appear only in the counts above.
     pub differences: Vec<Difference>,
@@ -35,50 +36,6 @@ pub struct Difference {
     pub repaired: bool,
     /// Why the difference exists or remains, if that is known.
     pub reason: Option<String>,
-}
-
-#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
-#[serde(rename_all = "kebab-case")]
-pub enum DifferenceKind {
-    /// The destination lacks the version.
-    Missing,
-    /// The replica's metadata differs.
-    Different,
-    /// The stored bytes differ, or one side cannot read them.
-    DifferentBody,
-    /// The destination has a replica of which the source knows nothing.
-    Extra,
-    /// The source has removed the version, and the rule replicates removals, but the replica still exists.
-    NotRemoved,
-    /// The replica was removed by its id, and the source still has the version.
-    RemovedAtDestination,
-    /// The replica's tags, ACL or lock were changed later than the source's.
-    ChangedAtDestination,
-    /// The source has removed the version, and the rule keeps that removal local.
-    RemovedAtSource,
-    /// The destination has a replica of a version that no present rule selects.
-    NotSelected,
-}
-
-impl DifferenceKind {
-    /// Returns whether the difference makes the buckets unequal. The rules intend the other kinds.
-    pub fn is_unequal(self) -> bool {
-        !matches!(self, Self::RemovedAtSource | Self::NotSelected)
-    }
-
-    pub fn words(self) -> &'static str {
-        match self {
-            Self::Missing => "missing at the destination",
-            Self::Different => "different metadata",
-            Self::DifferentBody => "different body",
-            Self::Extra => "only at the destination",
-            Self::NotRemoved => "not removed at the destination",
-            Self::RemovedAtDestination => "removed at the destination",
-            Self::ChangedAtDestination => "changed at the destination",
-            Self::RemovedAtSource => "removed only at the source, as the rule says",
-            Self::NotSelected => "replica that no rule covers any more",
-        }
-    }
 }
 
 impl Tally {
@@ -116,7 +73,7 @@ impl Tally {
     }
 }
 
-/// Adds one without overflow. A count may come from another region.
+/// Adds one without overflow. The count may have come from another region, so it can have any value.
 fn increase(count: &mut u64) {
     *count = count.saturating_add(1);
 }

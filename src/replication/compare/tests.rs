@@ -28,7 +28,8 @@ const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false };
 async fn comparison(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Comparison {
     let started = Comparison::start(&source.cluster.replication, &source.address, &destination.address, options).await;
     let comparison = started.unwrap().expect("the source has a rule");
-    // No replicator has reported, so the roster's epoch is below the one that the tests ship with.
+    // No replicator runs, so the comparison's epoch is lower than the epoch of the tests' shipper. The destination
+    // would refuse that lower epoch. Use the tests' shipper instead.
     Comparison { shipper: source.shipper(destination).await, ..comparison }
 }
 
@@ -63,10 +64,11 @@ async fn pass_changes(bucket: &Bucket) {
     let cursors = (0..LANES).map(|lane| CursorMove { lane, to: reader.head }).collect();
     let advance = AdvanceReader { bucket: reader.bucket, reader: reader.id, cursors, ..AdvanceReader::default() };
     bucket.objects().metadata().advance_reader(shard, advance, bucket.cluster.deadline()).await.unwrap();
-    // The comparison uses a removal's time to tell whether the cursors have passed it, so let the clock advance.
+    // Let the clock advance: the comparison decides by a removal's time whether the cursors have passed that removal.
     bucket.cluster.replication.context.clock.sleep(Duration::from_millis(5)).await;
 }
 
+/// Marks the reader as having missed changes of the feed, so that a comparison is due.
 async fn open_gap(bucket: &Bucket) {
     let (_, reader) = reader(bucket).await;
     let gap = OpenGap {
@@ -94,7 +96,7 @@ async fn put_many(bucket: &Bucket, count: usize) -> Vec<VersionName> {
     names
 }
 
-/// Gives the destination a replica of `source` that `source` does not have, as if `source` had lost the version.
+/// Gives the destination a replica that seems to come from `source`. So it looks as if `source` had lost the version.
 async fn lost_version(world: &World, source: &Bucket, destination: &Bucket, key: &str) -> VersionName {
     let double = world.east.bucket(&format!("double-{key}")).await;
     double.add_rule(destination).await;
@@ -372,7 +374,8 @@ fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
     });
 }
 
-/// Gives the reader a recovery mark that differs from the cluster's.
+/// Makes it look as if the source's metadata was recovered from an old copy. The sign of that is a reader whose
+/// recovery mark differs from the cluster's.
 async fn fake_recovery(source: &Bucket, destination: &Bucket) {
     let marks = RecoveryMarks { source: 5, destination: 0 };
     let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });

@@ -1,12 +1,14 @@
 //! Judges one version from its states in the two buckets. This file has no I/O.
+//!
+//! If the source's metadata was *recovered* from an old copy, the source may have lost versions and changes. Only then
+//! does the source take a state from the destination.
 
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::{BucketAddress, RemovalRow, Selection, VersionName, VersionRow, VersionState};
 use cairn_types::planted::Bug;
 use cairn_types::s3::RetentionMode;
 use cairn_types::{UnixMillis, VersionOrder};
-
-use super::DifferenceKind;
+use serde::{Deserialize, Serialize};
 
 /// Everything that is known about one version.
 pub(super) struct Evidence<'a> {
@@ -19,9 +21,9 @@ pub(super) struct Evidence<'a> {
     pub(super) is_leaving: bool,
     /// Whether the destination's last change of the replica is on its way to the source.
     pub(super) is_returning: bool,
-    /// If the source's metadata was recovered: the time since which every removal has left a removal row.
+    /// Set only if the source's metadata was recovered. From this time on, every removal has left a removal row.
     pub(super) recovered_with_removals_since: Option<UnixMillis>,
-    /// Whether the comparison after that recovery has not ended yet.
+    /// Whether the comparison after that recovery is still unfinished.
     pub(super) is_recovering: bool,
 }
 
@@ -41,8 +43,52 @@ pub(super) enum Remedy {
     Ship,
     /// The source takes the destination's state.
     FetchBack,
-    /// Only for [`Bug::ResyncRemovesUnsent`].
+    /// Deletes the replica. Used only when a test switches on [`Bug::ResyncRemovesUnsent`].
     RemoveReplica,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum DifferenceKind {
+    /// The destination lacks the version.
+    Missing,
+    /// The replica's metadata differs.
+    Different,
+    /// The stored bytes differ, or one side cannot read them.
+    DifferentBody,
+    /// The destination has a replica of which the source knows nothing.
+    Extra,
+    /// The source has removed the version, and the rule replicates removals, but the replica still exists.
+    NotRemoved,
+    /// The replica was removed by its id, and the source still has the version.
+    RemovedAtDestination,
+    /// The tags, ACL or lock were changed more recently on the replica than on the source's version.
+    ChangedAtDestination,
+    /// The source has removed the version, and the rule keeps that removal local.
+    RemovedAtSource,
+    /// The destination has a replica of a version that no present rule selects.
+    NotSelected,
+}
+
+impl DifferenceKind {
+    /// Returns whether the difference makes the buckets unequal. The other kinds are expected under the rules.
+    pub fn is_unequal(self) -> bool {
+        !matches!(self, Self::RemovedAtSource | Self::NotSelected)
+    }
+
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Missing => "missing at the destination",
+            Self::Different => "different metadata",
+            Self::DifferentBody => "different body",
+            Self::Extra => "only at the destination",
+            Self::NotRemoved => "not removed at the destination",
+            Self::RemovedAtDestination => "removed at the destination",
+            Self::ChangedAtDestination => "changed at the destination",
+            Self::RemovedAtSource => "removed only at the source, as the rule says",
+            Self::NotSelected => "replica that no rule covers any more",
+        }
+    }
 }
 
 impl Evidence<'_> {
@@ -70,7 +116,8 @@ impl Evidence<'_> {
             return Judgement::Same;
         }
         let is_replica_newer = own.is_same_version(&replica) && replica.has_newer_change_than(&own);
-        // While the source lacked the version, it dropped any change that the destination sent back for this version.
+        // "Restored" means that the version was lost and then fetched back. While the version was lost, the source
+        // dropped all changes that the destination sent for it.
         let has_lost_change = is_restored || has_change_by_source(&replica, &own);
         if is_replica_newer && has_lost_change && self.recovered_with_removals_since.is_some() {
             // The source's own newer changes need no remedy: after the merge, the feed ships the whole state.
@@ -102,9 +149,9 @@ impl Evidence<'_> {
         }
     }
 
-    /// Judges a replica of which the source knows nothing. If the version is older than
-    /// `recovered_with_removals_since`, it may have been removed while the bucket had no rule, which leaves no removal
-    /// row. If it is newer, the source must have lost it.
+    /// Judges a replica of which the source knows nothing. The source has either lost the version, or removed it at a
+    /// time when removals left no removal rows. A version that is newer than `recovered_with_removals_since` must have
+    /// been lost, so it is fetched back. An older one is left alone.
     fn only_at_destination(&self) -> Judgement {
         let remedy = match self.recovered_with_removals_since {
             _ if Bug::ResyncRemovesUnsent.is_planted() => Remedy::RemoveReplica,
@@ -115,11 +162,12 @@ impl Evidence<'_> {
     }
 }
 
-/// Returns whether the replica has a change that the source made and then lost. A stamp names the region of its change.
+/// Returns whether the replica has a change that the source made and then lost. Each change has a stamp, which says in
+/// which region the change was made.
 fn has_change_by_source(replica: &VersionState, own: &VersionState) -> bool {
     let is_lost = |theirs: VersionOrder, ours: VersionOrder| theirs.region == own.order.region && theirs > ours;
     let (theirs, ours) = (&replica.stamps, &own.stamps);
-    // An older compliance retention can win against a newer retention.
+    // A retention in compliance mode can win even with a lower stamp. So for this mode, any different stamp counts.
     let is_retention_lost = theirs.retention.region == own.order.region
         && theirs.retention != ours.retention
         && replica

@@ -1,4 +1,5 @@
-//! Divides the work among the members of the roster.
+//! Divides the work among the replicators. The *roster* is the list of running replicators, which are called its
+//! *members*.
 
 use cairn_catalog::limits::LANES;
 use cairn_catalog::rows::ReplicatorRoster;
@@ -19,19 +20,21 @@ impl Assignment {
         Some(Self { epoch: roster.epoch, place: roster.place_of(id)?, members: roster.members.len() })
     }
 
-    /// Returns whether this member does the work that only one member must do.
+    /// Returns whether this member is the coordinator. The coordinator does the work that is not divided among the
+    /// members, such as the daily clean-up.
     pub(super) fn is_coordinator(self) -> bool {
         self.place == 0
     }
 
     /// Returns the lanes of a bucket that belong to this member, in ascending order. A hash of the bucket id picks the
-    /// owner of lane 0. That owner also compares the bucket, so the comparisons are spread over the members.
+    /// owner of lane 0, and the following lanes go to the following members in turn. The owner of lane 0 also compares
+    /// the bucket with its destinations, so the comparisons are spread over the members.
     pub(super) fn lanes(self, bucket: BucketId) -> Vec<u8> {
         let first = (Digest128::of(0, &bucket.0.to_be_bytes()).0 % self.members as u128) as usize;
         (0..LANES).filter(|lane| (first + usize::from(*lane)) % self.members == self.place).collect()
     }
 
-    /// Returns whether this member compares the bucket, and removes its unused readers.
+    /// Returns whether this member is responsible for the bucket's comparisons and for removing its unused readers.
     pub(super) fn looks_after(self, bucket: BucketId) -> bool {
         self.lanes(bucket).first() == Some(&0)
     }

@@ -30,8 +30,9 @@ impl<Name: Ord + Copy + Send + 'static> Jobs<Name> {
         Self { context, running: Arc::default() }
     }
 
-    /// Makes sure that the job begins a round after this call. A running round may handle the wake-up itself, by
-    /// waiting on its `Notify`. If the round ends with the wake-up still pending, another round follows.
+    /// Wakes the job, so that it runs another round. A round is one call of `round`. A running round may handle the
+    /// wake-up itself, by waiting on its `Notify`. If the round ends with the wake-up still pending, another round
+    /// follows.
     pub(super) fn wake<F>(&self, name: Name, round: impl Fn(Arc<Notify>) -> F + Send + 'static)
     where
         F: Future<Output = Next> + Send,

@@ -1,5 +1,6 @@
-//! Adds readers again after a recovery has lost them. Rules are stored in the root shard and readers in the data
-//! shards, so a recovery can lose a reader but keep its rule.
+//! Adds readers again after a recovery has lost them. In a recovery, a shard continues from an older copy of its data.
+//! Rules are stored in the root shard and readers in the data shards, so a recovery can lose a reader but keep its
+//! rule.
 
 use std::collections::BTreeSet;
 
@@ -39,8 +40,13 @@ async fn add_to_bucket(replication: &Replication, id: BucketId) -> Result<(), Si
         if readers.iter().filter(|(_, reader)| reader.id == route.reader).count() >= shards.len() {
             continue;
         }
-        tracing::warn!(bucket = bucket.address.name, "a recovery had stopped the bucket's replication; it now goes on");
-        // The rule is stored already, so a comparison under the present version may close the gap.
+        tracing::warn!(
+            bucket = bucket.address.name,
+            "a metadata recovery had stopped the bucket's replication; restarting it"
+        );
+        // The new reader gets a gap: a mark that forces a comparison. Only a comparison under a higher configuration
+        // version than `added_under` can clear the mark. The rule is stored already, so a comparison under the present
+        // version must be able to clear the mark. Therefore subtract one.
         let added_under = ConfigVersion(bucket.view.config_version.0.saturating_sub(1));
         let (destination, gap) = (route.destination.clone(), Some(GapCause::Recovery));
         let add = AddReader { bucket: id, destination, added_under, gap, ..AddReader::default() };
@@ -69,4 +75,14 @@ async fn ask<Q: TypedQuery>(replication: &Replication, query: Q) -> Result<Q::An
 
 fn deadline(replication: &Replication) -> Instant {
     replication.context.clock.now() + REPLICATOR_WAIT_MAX
+}
+
+/// Returns this cluster's recovery mark, a number that changes with each recovery. If the mark differs from `checked`,
+/// the metadata was recovered after the last check. In that case, first adds the lost readers again.
+pub(super) async fn after_recovery(replication: &Replication, checked: u64) -> Result<u64, SiteError> {
+    let mark = replication.metadata().recovery_mark(replication.context.clock.now() + REPLICATOR_WAIT_MAX).await?;
+    if mark != checked {
+        add_lost_readers(replication).await?;
+    }
+    Ok(mark)
 }

@@ -12,9 +12,10 @@ use parking_lot::Mutex;
 use super::peers::{PeerCluster, THIS_CLUSTER};
 use crate::limits::{PROBLEM_SHOWN_FOR, REPORTED_ROUTES_MAX};
 use crate::regions::Region;
+use crate::reports::RouteReport;
 use crate::ship::ShipOutcome;
 use crate::site::{SiteError, printable};
-use crate::status::{RouteReport, Undelivered};
+use crate::status::Undelivered;
 
 /// Names a route: a bucket of this cluster, and the reader for one of its destinations.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -23,7 +24,7 @@ pub(super) struct RouteName {
     pub(super) reader: ReaderId,
 }
 
-/// The recent rates and errors of one member's routes. A route that has neither is forgotten.
+/// The recent rates and errors of one replicator's routes. A route that has neither is forgotten.
 pub(super) struct Meter {
     clock: Clock,
     state: Mutex<MeterState>,
@@ -37,7 +38,7 @@ struct MeterState {
 
 #[derive(Default)]
 struct RouteMeter {
-    /// Delivered since the rates were last computed.
+    /// The versions that were delivered after the rates were last computed.
     versions: u64,
     bytes: u64,
     versions_per_second: f64,
@@ -89,7 +90,7 @@ impl Meter {
         }
     }
 
-    /// Computes the rates since the last call, and returns them with the errors.
+    /// Computes the rates for the time between the previous call and now. Returns the rates and the errors.
     pub(super) fn take_rates(&self) -> Vec<RouteReport> {
         let (now, mut state) = (self.clock.now(), self.state.lock());
         let seconds = (now - std::mem::replace(&mut state.since, now)).as_secs_f64().max(1.0);
@@ -121,7 +122,8 @@ impl RouteMeter {
     }
 }
 
-/// The backlog for each region, as the metrics show it. Only the coordinator fills it in.
+/// The backlog for each region, as the metrics show it. Only the coordinator (the first of the running replicators)
+/// fills it in.
 #[derive(Default)]
 pub(super) struct Backlogs(Mutex<BTreeMap<String, ShownBacklog>>);
 

@@ -1,28 +1,26 @@
 //! The replicator: ships the changes of every replicated bucket to the bucket's destinations.
 //!
-//! Any number of replicators may run. Each one reports to the roster in the root shard, and computes its part of the
-//! work from its place there (`assignment`). Whenever the roster changes, every member drops its work and begins again.
-//! A member (`member`) asks the shards which readers have work to do, and wakes up to three jobs for each of them:
+//! Any number of replicators may run. The root shard lists them in the *roster*, and they are called its *members*.
+//! Each member reports regularly, and computes its part of the work from its position in the roster (`assignment`).
+//! Whenever the roster changes, every member drops its work and begins again. A member (`member`) asks the shards which
+//! readers have work to do, and wakes up to three jobs for each of them:
 //!
 //! - `follow` ships the changes in the feed, as `schedule` decides.
 //! - `aside` ships the changes that were set aside.
-//! - `upkeep` starts a comparison of the two buckets if the feed is not enough.
+//! - `upkeep` starts a comparison of the two buckets when one is due, for example because the feed lacks changes.
 //!
 //! # Crash
 //! A replicator stores nothing of its own. All progress is in the readers' rows, and every delivery may be repeated. So
-//! every future here is safe to cancel. Two members may work on one lane for a moment, while one of them has an old
-//! roster. This costs repeated deliveries only.
+//! every future here is safe to cancel. If one member still has an old roster, two members can work on the same lane
+//! for a moment. The only harm is that some changes are delivered twice.
 
-mod aside;
 mod assignment;
-mod follow;
 mod jobs;
 mod lost_readers;
 mod member;
 mod meter;
 mod peers;
 mod schedule;
-mod upkeep;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -38,6 +36,7 @@ use cairn_runtime::{Instant, Tasks};
 use cairn_types::LogIndex;
 
 use self::assignment::Assignment;
+#[cfg(test)]
 pub(crate) use self::lost_readers::add_lost_readers;
 use self::member::Member;
 use self::meter::Backlogs;
@@ -46,7 +45,7 @@ use crate::homes::FollowHomes;
 use crate::limits::{BUSY_LOOK_PAUSE, IDLE_LOOK_PAUSE, REPLICATOR_WAIT_MAX, ROSTER_REPORT_PAUSE};
 use crate::ship::{Change, ChangeKind};
 
-/// How long the jobs of an old epoch may take to end. They end at their next poll.
+/// Longest wait for the jobs of an old epoch to end. A job ends as soon as its future is polled again.
 const JOBS_END_WAIT_MAX: Duration = Duration::from_secs(2);
 
 pub struct Replicator {
@@ -64,7 +63,7 @@ struct Shift {
 }
 
 impl Replicator {
-    /// Creates a replicator. Without `homes`, it leaves carried accounts alone.
+    /// Creates a replicator. With `homes`, it also copies the accounts that are shared with linked regions.
     pub fn new(replication: Replication, homes: Option<Arc<dyn FollowHomes>>) -> Self {
         let id = replication.context.entropy.u64();
         Self { replication, homes, id, backlogs: Backlogs::shown_in_metrics() }
@@ -101,7 +100,7 @@ impl Replicator {
                 match self.has_work().await {
                     Ok(true) => return,
                     // A recovery may have lost the only reader. If so, add it again, and the next check finds it.
-                    Ok(false) => match upkeep::after_recovery(&self.replication, checked_mark).await {
+                    Ok(false) => match lost_readers::after_recovery(&self.replication, checked_mark).await {
                         Ok(mark) if mark == checked_mark => idle_at = Some(index),
                         Ok(mark) => checked_mark = mark,
                         Err(_) => {}

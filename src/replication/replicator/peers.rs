@@ -1,54 +1,44 @@
-//! A member's periodic work: calls every linked region, and stores the member's report for the status.
+//! A replicator's state about each cluster that holds destinations: the cluster's limits, and the result of the last
+//! call to it.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use cairn_catalog::command::VersionCheck;
-use cairn_metadata::MetadataError;
 use cairn_runtime::Clock;
 use cairn_runtime::permits::ByteBudget;
-use cairn_types::record::Record;
-use cairn_types::{ClusterId, ShardId};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::assignment::Assignment;
-use super::jobs::Next;
-use super::member::{Job, Member};
-use super::meter::Backlogs;
-use crate::limits::{
-    ANNOUNCE_PAUSE, ANNOUNCE_WAIT_MAX, ASIDE_TRANSFERS_PER_REGION_MAX, BATCH_MEMORY_BYTES, FEEDS_PER_REGION_MAX,
-    MENDS_PER_REGION_MAX,
-};
-use crate::link::LinkError;
+use crate::limits::{ASIDE_TRANSFERS_PER_REGION_MAX, BATCH_MEMORY_BYTES, FEEDS_PER_REGION_MAX, MENDS_PER_REGION_MAX};
 use crate::regions::Region;
 use crate::site::RegionBacklog;
-use crate::status::{RegionMark, RegionProblem, Report, backlogs, report_name};
 use crate::throttle::{Rates, Throttle};
 
 /// The value of the metrics' label `region` for destinations in this cluster. No region can have this name.
 pub(super) const THIS_CLUSTER: &str = "(here)";
 
-/// A member's state about one cluster that holds destinations.
+/// A replicator's state about one cluster that holds destinations.
 pub(super) struct PeerCluster {
     pub(super) throttle: Throttle,
-    /// Bounds the batches of all feeds together, from the moment at which their versions are read.
+    /// Limits the memory of the batches of all feeds together. The memory for a batch is reserved before its versions
+    /// are read.
     pub(super) batch_memory: ByteBudget,
     /// Permits for feeds that are being shipped, for transfers of set-aside versions, and for comparisons.
     pub(super) feeds: Semaphore,
     pub(super) transfers: Arc<Semaphore>,
     pub(super) mends: Semaphore,
-    state: Mutex<PeerState>,
+    pub(super) state: Mutex<PeerState>,
 }
 
 #[derive(Default)]
-struct PeerState {
+pub(super) struct PeerState {
     name: String,
-    /// The backlog to announce. Only the coordinator has one.
-    backlog: Option<RegionBacklog>,
-    recovery_mark: Option<u64>,
+    /// The undelivered changes, to be announced to the cluster. Only the first of the running replicators sets this.
+    pub(super) backlog: Option<RegionBacklog>,
+    pub(super) recovery_mark: Option<u64>,
     /// Why the last call failed.
-    problem: Option<String>,
+    pub(super) problem: Option<String>,
 }
 
 impl PeerCluster {
@@ -64,7 +54,7 @@ impl PeerCluster {
         }
     }
 
-    /// Takes over the region's present name and limits.
+    /// Copies the present name and limits from `region`.
     pub(super) fn follow(&self, region: &Region, assignment: Assignment) {
         let rates = Rates {
             bytes_per_second: region.bytes_per_second.and_then(NonZeroU64::new),
@@ -78,120 +68,9 @@ impl PeerCluster {
         self.state.lock().name.clone()
     }
 
-    /// Returns the region's recovery mark; `None` until the region has answered.
+    /// Returns the region's recovery mark, a number that changes whenever its metadata is recovered. Returns `None`
+    /// until the region has answered.
     pub(super) fn recovery_mark(&self) -> Option<u64> {
         self.state.lock().recovery_mark
     }
-}
-
-/// Runs the periodic work of a member. Never returns.
-pub(super) async fn run_rounds(member: Arc<Member>, shown: Arc<Backlogs>) {
-    let mut rounds = Rounds { member, shown, shards: Vec::new(), own_mark: None, stored: None };
-    loop {
-        // Ignore errors: other tasks already log that a shard does not answer.
-        let _ = rounds.run().await;
-        rounds.member.clock().sleep_about(ANNOUNCE_PAUSE).await;
-    }
-}
-
-struct Rounds {
-    member: Arc<Member>,
-    shown: Arc<Backlogs>,
-    /// The shards that this member polls for work.
-    shards: Vec<ShardId>,
-    /// This cluster's recovery mark.
-    own_mark: Option<u64>,
-    /// The report that was stored last.
-    stored: Option<Report>,
-}
-
-impl Rounds {
-    async fn run(&mut self) -> Result<(), MetadataError> {
-        let member = Arc::clone(&self.member);
-        for shard in member.metadata().data_shards(member.deadline()).await? {
-            if !self.shards.contains(&shard) {
-                self.shards.push(shard);
-                member.wake(Job::News(shard));
-            }
-        }
-        let regions = member.replication.regions.all().await?;
-        regions.iter().for_each(|region| member.peer(region.cluster).follow(region, member.assignment));
-        self.store_report(&regions).await?;
-        if member.assignment.is_coordinator() {
-            let found = backlogs(&member.replication).await?;
-            for region in &regions {
-                let backlog = found.get(&region.cluster).map(|found| found.announced()).unwrap_or_default();
-                member.peer(region.cluster).state.lock().backlog = Some(backlog);
-            }
-            self.shown.set(&found, member.replication.cluster, &regions, member.clock().wall());
-        }
-        // Each region is called in a job of its own, so that a hung one delays nothing.
-        regions.iter().for_each(|region| member.wake(Job::Announce(region.cluster)));
-        let mark = member.metadata().recovery_mark(member.deadline()).await?;
-        if self.own_mark.replace(mark).is_some_and(|before| before != mark) {
-            member.wake(Job::DueSearch);
-        }
-        Ok(())
-    }
-
-    async fn store_report(&mut self, regions: &[Arc<Region>]) -> Result<(), MetadataError> {
-        let member = &self.member;
-        let problem_of = |region: &Arc<Region>| {
-            let problem = member.peer(region.cluster).state.lock().problem.clone()?;
-            Some(RegionProblem { cluster: region.cluster, problem, ..RegionProblem::default() })
-        };
-        let mark_of = |region: &Arc<Region>| {
-            let mark = member.peer(region.cluster).recovery_mark().filter(|mark| *mark != 0)?;
-            Some(RegionMark { cluster: region.cluster, mark, ..RegionMark::default() })
-        };
-        let report = Report {
-            marks: regions.iter().filter_map(mark_of).collect(),
-            epoch: member.assignment.epoch,
-            routes: member.meter.take_rates(),
-            regions: regions.iter().filter_map(problem_of).collect(),
-            ..Report::default()
-        };
-        if self.stored.as_ref() != Some(&report) {
-            let (name, check) = (report_name(member.assignment.place), VersionCheck::Any);
-            member.replication.session().put_region_document(&name, check, report.encode(), member.deadline()).await?;
-            // The reader of a rule that was stored before this report may have an outdated recovery mark. Such a reader
-            // needs a comparison.
-            if !report.marks.is_empty() && self.stored.as_ref().is_none_or(|stored| stored.marks != report.marks) {
-                member.wake(Job::DueSearch);
-            }
-            self.stored = Some(report);
-        }
-        Ok(())
-    }
-}
-
-/// Calls a region once. The coordinator announces the backlog, and every member learns the region's recovery mark.
-pub(super) async fn announce(member: &Arc<Member>, cluster: ClusterId) -> Next {
-    let (peer, site) = (member.peer(cluster), member.replication.sites.of(cluster));
-    let backlog = peer.state.lock().backlog;
-    let call = async {
-        match backlog {
-            Some(backlog) => site.announce(backlog).await,
-            None => site.recovery_mark().await,
-        }
-    };
-    let answer =
-        member.clock().within(ANNOUNCE_WAIT_MAX, call).await.unwrap_or_else(|_| Err(LinkError::TimedOut.into()));
-    let (region, mut state) = (peer.name(), peer.state.lock());
-    match answer {
-        Ok(mark) => {
-            if state.problem.take().is_some() {
-                tracing::info!(region, "the region answers again");
-            }
-            if state.recovery_mark.replace(mark) != Some(mark) {
-                member.wake(Job::DueSearch);
-            }
-        }
-        Err(error) => {
-            if state.problem.replace(error.to_string()).is_none() {
-                tracing::warn!(region, %error, "the region does not answer; replication goes on when it does");
-            }
-        }
-    }
-    Next::Done
 }

@@ -41,7 +41,7 @@ pub(super) struct Schedule {
     /// set aside.
     window: BTreeMap<u64, WindowEntry>,
     window_bytes: usize,
-    /// The versions that are in no batch yet.
+    /// The versions that are not in a batch yet.
     waiting: BTreeMap<ObjectKey, BTreeMap<VersionOrder, Pending>>,
     /// The keys that are in a batch.
     busy: BTreeSet<ObjectKey>,
@@ -59,6 +59,7 @@ pub(super) struct Schedule {
 
 struct WindowEntry {
     position: FeedPosition,
+    /// Whether the change has yet to be delivered or set aside.
     is_open: bool,
     bytes: usize,
 }
@@ -184,7 +185,7 @@ impl Schedule {
     pub(super) fn answered(&mut self, id: BatchId, outcomes: Vec<ShipOutcome>, wall: UnixMillis) {
         let Some(batch) = self.batches.remove(&id) else { return };
         assert_eq!(outcomes.len(), batch.versions.len(), "a batch has one outcome for each change");
-        // The other outcomes can be found without a call, so they do not show that the destination works.
+        // Only `Delivered` proves that the destination works. The source can produce the other outcomes without a call.
         if outcomes.iter().any(|outcome| matches!(outcome, ShipOutcome::Delivered { .. })) {
             self.answered_attempt = self.answered_attempt.max(batch.attempt);
         }
@@ -207,7 +208,8 @@ impl Schedule {
     /// Notes that a batch got no answer. The cursor cannot pass the batch, which is sent again after a pause.
     ///
     /// One bad version may be the cause. So the batch is cut in two at each failure. A batch that keeps failing is set
-    /// aside, if any later attempt has got through. The versions of such a batch are then sent one by one.
+    /// aside, but only if the destination has answered an attempt that began after the batch's first one. The versions
+    /// of such a batch are then sent one by one.
     pub(super) fn failed(&mut self, id: BatchId, now: Instant) {
         let Some(mut batch) = self.batches.remove(&id) else { return };
         batch.failures = batch.failures.saturating_add(1);
@@ -224,8 +226,8 @@ impl Schedule {
         self.batches.insert(id, batch);
     }
 
-    /// Sets aside the batches that take long although a later batch has arrived. If no batch arrives at all, the
-    /// problem is the destination, so nothing is set aside.
+    /// Sets a slow batch aside if a later batch has overtaken it. If no batch gets through at all, the problem is
+    /// the destination, so nothing is set aside.
     pub(super) fn set_slow_batches_aside(&mut self, now: Instant) {
         let is_slow = |batch: &Batch| self.slow_at(batch).is_some_and(|at| at <= now);
         let slow: Vec<BatchId> = self.batches.iter().filter(|(_, batch)| is_slow(batch)).map(|(id, _)| *id).collect();
@@ -328,7 +330,7 @@ impl Schedule {
         BatchId(self.last_batch)
     }
 
-    /// Returns when a batch counts as slow; `None` unless a later batch has arrived.
+    /// Returns the time from which a batch counts as slow. Returns `None` if no later batch has overtaken it.
     fn slow_at(&self, batch: &Batch) -> Option<Instant> {
         match batch.state {
             BatchState::Sent { at } if self.answered_attempt > batch.attempt => Some(at + BATCH_SLOW_AFTER),

@@ -23,7 +23,7 @@ impl HasKind for UnreadableRules {
 }
 
 record! {
-    /// The options of a rule that S3's document cannot express.
+    /// The options of a rule that S3's XML document cannot express. Some come from OSS, Alibaba Cloud's object store.
     #[derive(Eq)]
     pub struct ExtraOptions {
         /// If not empty, these prefixes replace the prefix of the S3 rule (OSS's `PrefixSet`).

@@ -1,10 +1,13 @@
-//! Works out from which configuration version on each rule applies.
+//! Computes the time at which each rule began to apply. Time is counted in versions of the bucket's configuration.
 //!
-//! A rule applies to the versions that are written after it was set. That alone would lose work: if the prefix `a/` is
-//! widened to all keys, the versions under `a/` that still wait in the feed are older than the new rule. So a new rule
-//! inherits a filter from each rule that it replaces. The inherited filter selects the versions that both rules select.
+//! A rule applies to the object versions that are written after it was set. If that were all, editing a rule could drop
+//! versions that are not delivered yet. For example, a rule for the prefix `a/` is widened to all keys, while some
+//! versions under `a/` still wait in the feed. These versions are older than the new rule, so it would skip them. So a
+//! new rule inherits a filter from each rule that it replaces. The inherited filter selects the versions that both
+//! rules select.
 //!
-//! A removal by id cannot be undone. So editing the rules never causes a removal from before the edit to be replicated.
+//! A removal by id cannot be undone. So if a removal was not replicated under the old rules, it is not replicated after
+//! an edit of the rules either.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +18,8 @@ use super::{Rule, Rules};
 use crate::limits::INHERITED_FILTERS_MAX;
 
 impl Rules {
-    /// Sets the filters of all rules, which replace `earlier` in the configuration version `since`. Returns the
-    /// destinations that need a backfill.
+    /// Computes the filters of these rules. The rules replace the rules `earlier`. The argument `since` is the first
+    /// configuration version that has the new rules. Returns the destinations that need a backfill.
     pub(super) fn succeed(&mut self, earlier: &Self, since: ConfigVersion) -> BTreeSet<BucketAddress> {
         for rule in &mut self.rules {
             rule.filters = rule.s3.is_enabled().then(|| rule.own_filter(since)).into_iter().collect();
@@ -38,7 +41,8 @@ impl Rules {
         backfills
     }
 
-    /// Records when each route was added. A route that `earlier` has too keeps its time.
+    /// Records when each destination got its first enabled rule. A destination that had one in `earlier` keeps its
+    /// time.
     pub(super) fn date_routes(&mut self, earlier: &Self, now: UnixMillis) {
         let routes = earlier.routes();
         for rule in &mut self.rules {
@@ -47,10 +51,12 @@ impl Rules {
         }
     }
 
-    /// Returns the configuration version since which the `earlier` rules have replicated the removals that `rule`
-    /// selects. Returns `None` if `rule` may select a removal that those rules did not replicate.
+    /// Checks whether the `earlier` rules already replicated all removals that `rule` selects. If so, returns the
+    /// configuration version at which they began to do that. Returns `None` if `rule` might select a removal that those
+    /// rules did not replicate.
     fn removals_since(&self, rule: &Rule, earlier: &Self) -> Option<ConfigVersion> {
         let own = rule.filters.first()?;
+        // `keeping` holds the filters that outrank `rule` and do not replicate removals.
         let above = self.filters_to(&rule.destination).take_while(|filter| !std::ptr::eq(*filter, own));
         let keeping: Vec<_> = above.filter(|filter| !filter.removals).collect();
         for old in earlier.filters_to(&rule.destination) {
@@ -102,7 +108,8 @@ impl Rule {
         }
     }
 
-    /// Returns whether both rules are enabled and send the same versions to the same bucket, apart from their age.
+    /// Returns whether both rules are enabled and send the same versions to the same bucket. Ignores when each rule was
+    /// set.
     fn selects_like(&self, other: &Self) -> bool {
         let (Some(own), Some(others)) = (self.filters.first(), other.filters.first()) else { return false };
         self.destination == other.destination && is_alike(own, others)
@@ -113,7 +120,7 @@ impl Rule {
         self.filters.extend_from_slice(&same.filters[1..]);
     }
 
-    /// Adds a filter for each replaced filter that overlaps this rule.
+    /// Inherits filters from the `replaced` rules: one for each of their filters that overlaps this rule.
     fn inherit(&mut self, replaced: &[&Self]) -> Backfill {
         let Some(own) = self.filters.first().cloned() else { return Backfill::NotNeeded };
         if own.existing {
@@ -129,8 +136,8 @@ impl Rule {
         if self.filters.len() <= 1 + INHERITED_FILTERS_MAX {
             return Backfill::NotNeeded;
         }
-        // There are too many filters to keep. Instead, let the rule apply from the oldest filter's configuration
-        // version on. It then selects more versions than it must, but misses none.
+        // There are too many filters to keep. Instead, date the rule back to the configuration version of the oldest
+        // filter. The rule then selects more versions than necessary, but misses none.
         let since = self.filters.iter().map(|filter| filter.since).fold(own.since, ConfigVersion::min);
         let existing = self.filters.iter().any(|filter| filter.existing);
         self.filters = vec![own.clone(), RuleFilter { since, existing, ..own }];
@@ -151,8 +158,8 @@ fn has_same_conditions(one: &RuleFilter, other: &RuleFilter) -> bool {
         && one.excluded_tags == other.excluded_tags
 }
 
-/// Returns a filter for the versions that `old` has selected and whose keys and tags also meet `new`. Returns `None` if
-/// the prefixes or tags of the two filters exclude each other.
+/// Returns the filter for the versions that meet two conditions: `old` selects them, and their key and tags match
+/// `new`. Returns `None` if the prefixes or tags of the two filters exclude each other.
 fn overlap(old: &RuleFilter, new: &RuleFilter) -> Option<RuleFilter> {
     let contradicts = |(key, value): &(String, String)| new.tags.iter().any(|tag| tag.0 == *key && tag.1 != *value);
     if old.tags.iter().any(contradicts) {
@@ -171,7 +178,8 @@ fn overlap(old: &RuleFilter, new: &RuleFilter) -> Option<RuleFilter> {
     })
 }
 
-/// Returns the prefixes of the keys that match both lists; `None` if no key does. An empty list matches every key.
+/// Returns a list of prefixes that a key matches exactly if it matches both given lists; `None` if there is no such
+/// key. An empty list matches every key.
 fn common_prefixes(one: &[String], other: &[String]) -> Option<Vec<String>> {
     if one.is_empty() || other.is_empty() {
         return Some(union(one, other));

@@ -1,10 +1,9 @@
-//! The replication rules of a bucket: S3's configuration, together with the facts that S3's document has no place for.
+//! The replication rules of a bucket: S3's configuration, and extra facts that cannot be expressed in S3's document.
 //!
 //! # Invariants
 //! Once [`store()`] has succeeded, every later write of the bucket is in a feed that the rule's reader will read.
 //! Editing a rule never drops a version that both the old and the new rule select.
 
-mod destination;
 mod document;
 mod history;
 mod route;
@@ -19,7 +18,6 @@ use cairn_s3::replication::{
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketName, CanonicalId, UnixMillis};
 
-pub use destination::{Source, resolve};
 pub use document::{DOCUMENT, ExtraOptions, UnreadableRules};
 pub use route::{ReplicationRoute, Translation, shown_replication};
 pub use store::{BaseConfiguration, RulesError, change, check_source, store};
@@ -42,20 +40,20 @@ pub struct Rules {
 pub struct Rule {
     /// The rule as `GetBucketReplication` shows it.
     pub s3: ReplicationRule,
-    /// The bucket that the rule's ARN meant when the rule was set.
+    /// The bucket to which the rule's ARN referred when the rule was set.
     pub destination: BucketAddress,
     /// The owner of the destination at that time. If another account later creates a bucket of that name, nothing is
     /// shipped to it.
     pub destination_owner: Option<CanonicalId>,
     pub options: ExtraOptions,
     /// The rule's own filter, followed by those that it has inherited from earlier rules. Set by [`store()`].
-    filters: Vec<RuleFilter>,
+    pub(crate) filters: Vec<RuleFilter>,
     /// See [`ReplicationRoute::added`]. Set by [`store()`]; `None` for a disabled rule.
-    route_added: Option<UnixMillis>,
+    pub(crate) route_added: Option<UnixMillis>,
 }
 
-/// The rule that `cairn admin replication enable` asks for. It also replicates delete markers, objects with KMS keys,
-/// and changes to replicas.
+/// The rule that `cairn admin replication enable` asks for. Such a rule always replicates delete markers, objects with
+/// KMS keys, and changes to replicas.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct NewRule {
     pub destination: BucketAddress,
@@ -105,7 +103,7 @@ impl Rules {
         Ok(())
     }
 
-    /// Records the owner that `destination` must have, in all its rules.
+    /// Records the expected owner of `destination` in all rules for that destination.
     pub fn expect_owner(&mut self, destination: &BucketAddress, owner: &CanonicalId) {
         for rule in self.rules.iter_mut().filter(|rule| rule.destination == *destination) {
             rule.destination_owner = Some(owner.clone());
@@ -118,7 +116,8 @@ impl Rules {
         self.paused.remove(destination);
     }
 
-    /// Rewrites the rules of S3's first schema without changing their meaning. S3 forbids mixing the schemas.
+    /// Converts rules from S3's first schema (with `Prefix`) to its second (with `Filter` and `Priority`), without
+    /// changing their meaning. S3 forbids mixing the schemas.
     fn use_second_schema(&mut self) {
         for (rule, priority) in self.rules.iter_mut().zip(1..) {
             if let RuleScope::Prefix(prefix) = &rule.s3.scope {
@@ -152,9 +151,9 @@ impl NewRule {
         }
         let name = &self.destination.name;
         let bucket = BucketName::parse(name).map_err(|_| invalid(format!("{name:?} is not a valid bucket name.")))?;
-        // Parsed once here, so that the stored document can be read again.
+        // Parse the ARN now. An invalid ARN would make the stored document unreadable.
         let arn = BucketArn::parse(&BucketArn::new(self.region, bucket).to_string())?;
-        // S3's document has room for one prefix.
+        // S3's document has room for only one prefix. Several prefixes go into `ExtraOptions` instead.
         let (filter, prefixes) = match self.prefixes.as_slice() {
             [prefix] => (Filter::Prefix(prefix.clone()), Vec::new()),
             _ => (Filter::Everything, self.prefixes),

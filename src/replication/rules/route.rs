@@ -19,7 +19,7 @@ pub struct ReplicationRoute {
     pub destination_owner: Option<CanonicalId>,
     /// The reader that follows the bucket's feed for this route.
     pub reader: ReaderId,
-    /// Since when the destination has had an enabled rule without a break. The reader has such a time too, but a
+    /// From this time on, the destination has always had an enabled rule. The reader stores such a time too, but a
     /// recovery can lose the reader.
     pub added: Option<UnixMillis>,
     pub selection: Selection,
@@ -33,9 +33,10 @@ record! {
     #[derive(Eq)]
     pub struct Translation {
         1 => pub class: Option<StorageClass>,
-        /// Whether the replica belongs to the owner of the destination bucket, even if its own account is carried.
+        /// Whether the replica belongs to the owner of the destination bucket, even if the original's owner exists in
+        /// both regions.
         2 => pub to_bucket_owner: bool,
-        /// The destination's KMS key for the replica of an object that has a KMS key.
+        /// The KMS key that encrypts the replica at the destination. Used only if the original has a KMS key.
         3 => pub kms_key: Option<String>,
     }
 }

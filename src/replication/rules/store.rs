@@ -1,8 +1,8 @@
 //! Stores the rules of a bucket, and keeps the readers of its feed in step with them.
 //!
 //! # Crash
-//! The readers are added before the document is set, and removed afterwards. So a stored rule always has its reader. A
-//! crash can leave a reader without a rule; the replicator removes such a reader.
+//! New readers are added before the document is set. Unused readers are removed after it is set. So a stored rule
+//! always has its reader. A crash can leave a reader without a rule; the replicator removes such a reader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,9 +20,9 @@ use futures::future::try_join_all;
 
 use super::{DOCUMENT, Rules, UnreadableRules};
 use crate::limits::{PLANTED_READER_DELAY, RULES_CHANGE_ATTEMPTS_MAX};
-use crate::status::known_marks;
+use crate::reports::known_marks;
 
-/// The configuration of a bucket that new rules are based on.
+/// The bucket configuration on which the new rules are based.
 #[derive(Clone, Copy)]
 pub struct BaseConfiguration<'a> {
     pub id: BucketId,
@@ -114,8 +114,9 @@ pub async fn store(
     rules.date_routes(&earlier, session.client().context().clock.wall());
     let routes = rules.routes();
     let mut marks = BTreeMap::new();
-    // Only the readers of new routes get recovery marks. If the reader of an earlier route is missing, a recovery has
-    // lost it. That reader is added without marks, which causes a comparison.
+    // A cluster's recovery mark changes whenever its metadata is recovered. A reader with outdated marks causes a
+    // comparison. Only the readers of new destinations get the present marks. If an earlier destination lacks its
+    // reader, a recovery has lost that reader, so the comparison is needed.
     for route in routes.iter().filter(|route| earlier.routes().iter().all(|old| old.reader != route.reader)) {
         marks.insert(route.reader, known_marks(session.client(), route.destination.cluster, deadline).await?);
     }
@@ -154,7 +155,8 @@ async fn add_readers(client: &MetadataClient, readers: Vec<AddReader>, deadline:
     try_join_all(readers.into_iter().map(|reader| client.add_reader(reader, deadline))).await.map(drop)
 }
 
-/// Implements the planted bug [`Bug::WriteMissedAfterEnable`]: the readers are added after the caller has answered.
+/// Implements [`Bug::WriteMissedAfterEnable`], a deliberate bug for tests: the readers are added only after the client
+/// has got its answer.
 fn add_readers_too_late(client: MetadataClient, readers: Vec<AddReader>, deadline: Instant) {
     let context = client.context().clone();
     context.tasks.spawn("late readers", OnExit::Ignore, async move {

@@ -73,7 +73,8 @@ impl Edited {
         self.rules.routes().iter().any(|route| route.selection.selects(&key(name), version))
     }
 
-    /// Returns the configuration versions under which a write of this key is selected now.
+    /// Imagines one write of this key under each configuration version. If the present rules select a write, its
+    /// configuration version is in the result.
     fn selected(&self, name: &str) -> Vec<u64> {
         (0..=self.version.0).filter(|version| self.selects(name, &written_under(*version))).collect()
     }
@@ -112,8 +113,8 @@ fn switching_delete_markers_on_selects_only_later_markers() {
 #[test]
 fn no_edit_makes_an_earlier_removal_travel() {
     let mut bucket = Edited::default();
-    // Stores rules, of which the last `deleting` ones replicate removals. Returns the configuration versions under
-    // which a removal of `a/1` is selected then.
+    // Stores rules, of which the last `deleting` ones replicate removals. Then imagines one removal of `a/1` under each
+    // configuration version, and returns the configuration versions whose removal is selected.
     let mut set = |text: &str, deleting: usize| -> Vec<u64> {
         let mut rules = parse(text);
         rules.rules.iter_mut().rev().take(deleting).for_each(|rule| rule.options.removals = true);

@@ -49,7 +49,7 @@ impl Shipper {
                 ChangeKind::Created | ChangeKind::Changed => round.push(pending),
             }
         }
-        // There are at most two rounds, because a change that has its body is finished after its round.
+        // There are at most two rounds, because a change that is sent with its body never needs another round.
         let mut outcomes = vec![ShipOutcome::NothingToDo; changes.len()];
         while !steps.is_empty() || !round.is_empty() {
             for step in steps {
@@ -97,8 +97,8 @@ impl Shipper {
         Ok(steps)
     }
 
-    /// Adds the data key to an item with an attached body, and returns the body. The inner error is the outcome of a
-    /// change that cannot be sent in this batch.
+    /// If the item is to be sent with its body, adds the body's encryption key to the item and returns the body.
+    /// Returns `Ok(Err(outcome))` if the change cannot be sent in this batch.
     async fn load(&self, planned: &mut Planned) -> Result<Result<Vec<Bytes>, ShipOutcome>, SiteError> {
         let (Item::Version(item), Some(row)) = (&mut planned.item, &planned.row) else { return Ok(Ok(Vec::new())) };
         if !matches!(item.body, ItemBody::Attached) {
@@ -146,14 +146,15 @@ impl Pending {
                 return Ok(Step::NeedsBody(Box::new(self)));
             }
             (Verdict::Accepted(Effect::Missing), _) => {
-                return Err(SiteError::protocol("the destination misses a body that it was sent"));
+                return Err(SiteError::protocol("the destination asks for a body that was already sent"));
             }
         };
         Ok(Step::Finished(self.position, outcome))
     }
 }
 
-/// Divides changes into groups whose head and body fit one call.
+/// Divides changes into groups that each fit in one call. A call has a head (the items) and a body (their bytes), and
+/// each has a size limit.
 fn groups_of(changes: Vec<Pending>) -> Vec<Group> {
     let mut groups = Vec::new();
     let mut group = Group::default();

@@ -1,7 +1,8 @@
 //! Transfers one version with a body of any length, to the destination or back from it.
 //!
-//! The state is sent first, without the body: the receiver may have the version already, or may refuse it. A body of
-//! one piece is then sent in one call. A longer body, and every body with parts, is collected in an arriving upload.
+//! The state is sent first, without the body: the receiver may have the version already, or may refuse it. A body of up
+//! to `PIECE_BYTES` is then sent in one call. A longer body is sent piece by piece, and a multipart body part by part.
+//! The receiver collects these in an *arriving upload*, which S3 clients cannot see.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -99,7 +100,9 @@ impl<'a> Transfer<'a> {
         }
         match self.deliver(now.taken, item, body).await? {
             Effect::Merged => Ok(ShipOutcome::Delivered { bytes }),
-            Effect::Missing => Err(SiteError::Unavailable("the parts that had arrived are gone".to_owned())),
+            Effect::Missing => {
+                Err(SiteError::Unavailable("the destination no longer has the parts that were sent".to_owned()))
+            }
         }
     }
 
@@ -155,7 +158,10 @@ impl<'a> Transfer<'a> {
         };
         let places = || index.iter().map(|place| (place.number, place.length));
         if !states.iter().map(|part| (part.number, part.length)).eq(places()) {
-            return Err(SiteError::refused(reason::SRC_OBJECT_UNREADABLE, "the parts do not fit their version"));
+            return Err(SiteError::refused(
+                reason::SRC_OBJECT_UNREADABLE,
+                "the stored parts do not match the version's list of parts",
+            ));
         }
         let ranges = index.iter().map(|place| place.offset..place.offset + place.length);
         Ok(states.into_iter().zip(ranges).map(|(state, range)| PlacedPart { state, range }).collect())
@@ -176,8 +182,8 @@ impl<'a> Transfer<'a> {
         let paced = body.and_then(move |bytes| {
             let (throttle, clock) = (throttle.clone(), clock.clone());
             async move {
-                // A longer pause would make the call time out. The throttle still counts bytes that are sent too early,
-                // and delays later calls instead.
+                // Wait at most `PACE_WAIT_MAX`, or the call could time out. Bytes that are sent too early still count:
+                // the throttle then delays later calls.
                 let _ = clock.within(PACE_WAIT_MAX, throttle.pace(bytes.len() as u64)).await;
                 Ok(bytes)
             }
@@ -189,7 +195,7 @@ impl<'a> Transfer<'a> {
 /// Divides a body without parts into pieces of [`PIECE_BYTES`].
 fn pieces_of(length: u64) -> Result<Vec<PlacedPart>, SiteError> {
     if length.div_ceil(PIECE_BYTES) > u64::from(PART_NUMBER_MAX) {
-        return Err(SiteError::refused(reason::INVALID_VERSION, "the body is longer than any body without parts"));
+        return Err(SiteError::refused(reason::INVALID_VERSION, "the body is too long for an object without parts"));
     }
     let piece = |(number, start): (u16, u64)| {
         let end = length.min(start + PIECE_BYTES);

@@ -8,7 +8,8 @@
 //! source. Bodies are sent as they are stored and never touch this process's disk.
 //!
 //! # Cancel safety
-//! Every call can be dropped. The parts of a large version that have arrived stay at the destination for the next call.
+//! Every call can be dropped. The destination keeps the parts of a large version that it has received, so the next call
+//! can skip them.
 //!
 //! # Limits
 //! The bodies of batches take at most [`BATCH_MEMORY_BYTES`](crate::limits::BATCH_MEMORY_BYTES) for each destination
@@ -74,7 +75,7 @@ pub enum ShipOutcome {
     Refused(SiteRefusal),
 }
 
-/// The item that brings the destination up to date about one version.
+/// The item that gives the destination the present state of one version.
 struct Planned {
     /// The item, without a body so far.
     item: Item,
@@ -88,8 +89,8 @@ impl Shipper {
     /// Ships changes in batches, and returns their outcomes in the same order.
     ///
     /// # Errors
-    /// An error says nothing about any of the changes: all of them must be shipped again. If the destination refuses
-    /// the whole bucket, each change has the outcome [`ShipOutcome::Refused`].
+    /// After an error, it is unknown which changes have arrived, so all of them must be shipped again. If the
+    /// destination refuses the whole bucket, each change has the outcome [`ShipOutcome::Refused`].
     pub async fn ship(&self, changes: &[Change]) -> Result<Vec<ShipOutcome>, SiteError> {
         let mut outcomes = Vec::with_capacity(changes.len());
         for changes in changes.chunks(BATCH_CHANGES_MAX) {
@@ -103,12 +104,13 @@ impl Shipper {
         Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)
     }
 
-    /// Copies a replica from the destination into the source bucket, as a version of the source's own.
+    /// Copies a replica from the destination into the source bucket. In the source bucket, the copy counts as an
+    /// original. This restores a version that the source has lost.
     pub async fn fetch_back(&self, name: &VersionName) -> Result<ShipOutcome, SiteError> {
         let fetch = async || Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome);
         let outcome = fetch().await?;
-        // A client may have changed the replica meanwhile. If that change reached the source before the version did,
-        // the source dropped the change. So fetch the state again; the body is not sent twice.
+        // A client may have changed the replica meanwhile. If that change reached the source while the version was
+        // still missing there, the source dropped the change. So fetch the state again; the body is not sent twice.
         if matches!(outcome, ShipOutcome::Delivered { .. }) {
             fetch().await?;
         }

@@ -1,13 +1,14 @@
 //! Decides whether a bucket takes versions from another bucket.
 //!
-//! A bucket trusts a source in three cases: the source and its owner are on the bucket's list of accepted sources; both
-//! buckets are in this cluster and have one owner; or both belong to one carried account. A trusted source has every
-//! right that the bucket's policy does not deny. Any other source has only the rights that the policy gives to the
-//! source's owner.
+//! A bucket trusts a source in three cases. First, the source and its owner are on the bucket's list of accepted
+//! sources. Second, both buckets are in this cluster and have the same owner. Third, both belong to the same *carried*
+//! account (an account that exists in both regions). A trusted source has every right that the bucket's policy does not
+//! deny. Any other source has only the rights that the policy gives to the source's owner.
 //!
 //! # Invariants
-//! A caller changes a bucket's own versions only if the bucket replicates to the caller, and removes them only if the
-//! bucket replicates its own removals to the caller. A standby may neither change nor remove them.
+//! A bucket's *own versions* are those that are not replicas. A caller can change them only if the bucket replicates to
+//! the caller. The caller can remove them only if the bucket also replicates removals to the caller. A standby (see
+//! `Standing::Standby`) can do neither.
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use super::{
 };
 use crate::limits::CANONICAL_ID_BYTES_MAX;
 
-/// One call of a bucket, with everything that is known about the caller's rights.
+/// One call to a bucket, with everything that is known about the caller's rights.
 pub(super) struct Visit<'a> {
     pub(super) site: &'a LocalSite,
     /// The bucket that is called.
@@ -34,8 +35,9 @@ pub(super) struct Visit<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Standing {
     Trusted,
-    /// The destination of this bucket's one-way rule, after a failover. The other region can announce a takeover at any
-    /// time, so it is trusted with its own versions only.
+    /// The caller is the destination of this bucket's one-way rule, and a failover has happened. The caller's region
+    /// can declare a failover by itself at any time. So the caller has rights only on the versions that were written in
+    /// the calling bucket.
     Standby,
     /// The bucket's policy decides. Holds the 12-digit id of the caller's owner.
     ByPolicy(AccountId),
@@ -82,7 +84,7 @@ impl<'a> Visit<'a> {
         }
     }
 
-    /// Returns whether the caller may have a right on some key. If not, the bucket is never scanned for it.
+    /// Returns `false` if the caller certainly has no right on any key. The bucket is never scanned for such a caller.
     pub(super) async fn may_have_rights(&self) -> Result<bool, SiteError> {
         match self.standing {
             Standing::Trusted | Standing::Standby => Ok(true),
@@ -91,12 +93,12 @@ impl<'a> Visit<'a> {
         }
     }
 
-    /// Returns the versions whose attributes the caller may change.
+    /// Returns on which kind of versions the caller may change attributes.
     pub(super) fn access_for_changes(&self) -> SenderAccess {
         if self.standing == Standing::Standby { SenderAccess::Replicas } else { self.access }
     }
 
-    /// Returns the versions that the caller may remove.
+    /// Returns which kind of versions the caller may remove.
     pub(super) fn access_for_removals(&self) -> SenderAccess {
         let route = self.bucket.route_to(&self.caller.bucket);
         let shares_removals = route.is_some_and(|route| route.selection.filters.iter().any(|filter| filter.removals));
@@ -152,7 +154,8 @@ async fn standing_of(site: &LocalSite, caller: &CallingBucket, bucket: &LocalBuc
         Some(_) if is_shared && caller.owner == bucket.row.owner => Standing::Trusted,
         _ if acceptance.is_some() && bucket.has_failed_over_with(&caller.bucket) => Standing::Standby,
         Some(number) if is_shared => Standing::ByPolicy(number),
-        // Another region may not act as an account of this cluster, by its canonical id or by its 12-digit id.
+        // Another region is not allowed to act as an account of this cluster, by its canonical id or by its 12-digit
+        // id.
         Some(_) => Standing::Stranger,
         None if site.host.has_account_number(caller.number).await? => Standing::Stranger,
         None => Standing::ByPolicy(caller.number),

@@ -1,16 +1,15 @@
-//! Keeps the backlog that a linked region has announced. After the loss of that region, this backlog shows how much is
-//! missing.
+//! Stores the backlog that a linked region has announced: the changes that the region has yet to deliver to this
+//! cluster. After the loss of that region, this backlog shows how much is missing.
 
 use cairn_catalog::command::VersionCheck;
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, UnixMillis};
 
-use super::{LocalSite, RegionBacklog, SiteError};
-use crate::Replication;
+use super::{LocalSite, RegionBacklog, SiteError, Sites};
 use crate::limits::ANNOUNCEMENT_PAUSE_MS;
 
 record! {
-    /// The region document `announced/CLUSTER`.
+    /// The document `announced/CLUSTER` in the root shard.
     #[derive(Eq)]
     pub struct Announced {
         1 => pub backlog: RegionBacklog,
@@ -20,8 +19,8 @@ record! {
 }
 
 /// Returns the last backlog that the region `from` has announced to this cluster.
-pub async fn announced(replication: &Replication, from: ClusterId) -> Result<Option<Announced>, SiteError> {
-    replication.sites.local().announced(from).await
+pub async fn announced(sites: &Sites, from: ClusterId) -> Result<Option<Announced>, SiteError> {
+    sites.local().announced(from).await
 }
 
 impl LocalSite {

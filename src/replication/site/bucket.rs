@@ -16,7 +16,7 @@ use crate::rules::{ReplicationRoute, Rules};
 pub const SOURCES_DOCUMENT: &str = "replication-sources";
 
 record! {
-    /// The buckets that may replicate into a bucket without a right in its policy.
+    /// The sources that may replicate into a bucket even if the bucket's policy gives them no right.
     #[derive(Eq)]
     pub struct AcceptedSources {
         1 => pub sources: Vec<AcceptedSource>,
@@ -37,9 +37,11 @@ record_enum! {
     /// How a source got onto a bucket's list.
     pub enum Acceptance {
         /// The source is the destination of this bucket's one-way rule. It has no rights until a failover has moved the
-        /// bucket. Then it may add versions, but not change or remove this bucket's own ones.
+        /// client writes to it. Then the source may add versions. It still cannot change or remove the versions that
+        /// were written in this bucket.
         1 => Standby,
-        /// The source's region has created this bucket for root, and no administrator of this cluster has agreed yet.
+        /// The source's region has created this bucket, with the account `root` as its owner, and no administrator of
+        /// this cluster has agreed yet.
         2 => Creator,
         /// An administrator of this cluster has agreed, or both buckets belong to one account.
         3 => Agreed,
@@ -56,7 +58,8 @@ impl AcceptedSources {
         self.find(bucket).is_some_and(|source| source.acceptance != Acceptance::Standby)
     }
 
-    /// Returns the list among the documents of a bucket. A document that cannot be read accepts nobody.
+    /// Finds the list of accepted sources among the documents of a bucket. If the list's document cannot be read,
+    /// returns an empty list, so no source is accepted.
     pub fn of_documents(documents: &[(String, Bytes)]) -> Self {
         let document = documents.iter().find(|(name, _)| name == SOURCES_DOCUMENT);
         document.and_then(|(_, bytes)| Self::decode(bytes.clone()).ok()).unwrap_or_default()
@@ -68,8 +71,8 @@ impl AcceptedSources {
     }
 }
 
-/// A bucket of this cluster under one configuration version. Once there is a newer version, the shards refuse requests
-/// that use this one.
+/// A bucket of this cluster under one configuration version. Once the configuration changes, the shards refuse requests
+/// that use this value.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LocalBucket {
     pub address: BucketAddress,
@@ -114,7 +117,7 @@ impl LocalBucket {
         AcceptedSources::of_documents(&self.documents)
     }
 
-    /// Returns whether a handover or a takeover has ever moved the client writes between this bucket and `partner`.
+    /// Returns whether a failover, planned or not, has ever moved the client writes between this bucket and `partner`.
     pub(super) fn has_failed_over_with(&self, partner: &BucketAddress) -> bool {
         let writer = WriterDocument::decode(self.document(WRITER_DOCUMENT).cloned().unwrap_or_default());
         writer.is_ok_and(|writer| writer.partner(partner).is_some_and(|partner| partner.is_exclusive))

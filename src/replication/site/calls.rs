@@ -1,4 +1,7 @@
 //! The calls of the service `site` and their answers (docs/formats/site-calls.md).
+//!
+//! A *site* is a cluster that receives calls from other buckets. Each call and each answer has a *head*, which is one
+//! of the records below, and a *body*, which is a stream of bytes.
 
 use std::fmt;
 
@@ -16,8 +19,9 @@ use crate::rules::Translation;
 record_choice! {
     /// The head of a call.
     pub enum SiteCall {
+        /// Asks for a number that changes whenever the site's metadata is recovered or restored.
         1 => RecoveryMark,
-        /// Answered like `RecoveryMark`.
+        /// Tells the site how much the caller has yet to deliver. The answer is the same as for `RecoveryMark`.
         2 => Announce(RegionBacklog),
         3 => Describe(BucketAddress),
         4 => Bucket(Box<BucketCall>),
@@ -51,7 +55,7 @@ record! {
     /// The bucket that makes a call, and its owner.
     #[derive(Eq)]
     pub struct CallingBucket {
-        /// The bucket. Its cluster must be the one whose link key came with the call.
+        /// The bucket. It must be in the cluster whose link key came with the call.
         1 => pub bucket: BucketAddress,
         2 => pub owner: CanonicalId,
         /// The owner's 12-digit id.
@@ -69,15 +73,17 @@ record_choice! {
         4 => Digests(DigestRanges),
         5 => List(FingerprintRange),
         6 => Export(Names),
+        /// Asks, for each of these versions, whether the called bucket has it.
         7 => Holds(Names),
         8 => BodyDigest(Piece),
-        /// Asks for a version with its data key, in order to fetch the version back.
+        /// Asks for a version with its data key (the key that encrypts its body). The caller has lost the version, and
+        /// wants to copy it back.
         9 => Offer(VersionName),
         10 => Parts(PartsFrom),
         /// The body of the answer holds the stored bytes.
         11 => Fetch(Piece),
-        /// Asks for each replica whether the called bucket has changed or removed it, and has yet to deliver that to
-        /// the caller. Answered like `Holds`.
+        /// Asks which of the replicas have a change or removal that is still on its way back to the caller. The answer
+        /// has the same form as for `Holds`.
         12 => Returning(Names),
     }
 }
@@ -114,13 +120,13 @@ record! {
 record_choice! {
     /// Where the destination finds the stored bytes of a version that it lacks.
     pub enum ItemBody {
-        /// Nowhere. The item can create only a delete marker.
+        /// Nowhere. So the only kind of version that the item can create is a delete marker.
         1 => Absent,
         /// Nowhere, and the item creates nothing. It carries a change of a replica back to the replica's source.
         2 => ChangeOnly,
         /// In the body of the call.
         3 => Attached,
-        /// In this arriving upload.
+        /// In this upload, whose parts were sent with `DeliverPart`.
         4 => Upload(UploadId),
     }
 }
@@ -272,7 +278,7 @@ record! {
 
 record! {
     pub struct Exports {
-        /// The first versions of the call, in the same order; at least one.
+        /// The states of the requested versions, in the same order. The list may end early, but has at least one entry.
         1 => pub entries: Entries<Exported>,
     }
 }
@@ -307,8 +313,8 @@ impl Item {
     }
 }
 
-/// A list of at most [`CALL_ENTRIES_MAX`] entries. Two bytes on the wire can decode to a large entry, so the limit of a
-/// head's length alone would not bound the memory.
+/// A list of at most [`CALL_ENTRIES_MAX`] entries. Two bytes on the wire can decode to a large entry. So limiting only
+/// the length of the head would not bound the memory.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct Entries<T>(pub Vec<T>);
 
@@ -329,7 +335,7 @@ impl<T: Field> Field for Entries<T> {
     }
 }
 
-/// Bytes that no log may show.
+/// Bytes that must never appear in a log.
 #[derive(Clone, PartialEq, Default)]
 pub struct Secret(pub Bytes);
 

@@ -17,12 +17,13 @@ use super::{LocalBucket, Site, SiteError, SiteRefusal, wrong_answer};
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::link::{LinkBody, empty_body};
 
-/// Another bucket, as a bucket of this cluster sees it. Reads return only the replicas that came from `own`.
+/// A handle with which the local bucket `own` calls another bucket. Reads return only the replicas that came from
+/// `own`.
 #[derive(Clone)]
 pub struct Counterpart {
     site: Site,
     own: Arc<LocalBucket>,
-    /// The address under which `own` calls.
+    /// The bucket that is given as the sender in each call. It is the address of `own`, except after `restoring`.
     caller: BucketAddress,
     other: BucketAddress,
 }
@@ -38,7 +39,8 @@ impl Counterpart {
         Self { site, own: Arc::clone(&self.own), caller: self.other.clone(), other: self.own.address.clone() }
     }
 
-    /// Returns the digest of each of the consecutive ranges that begin at `from` and end at `ends`, which must ascend.
+    /// Returns the digests of consecutive ranges. The first range begins at `from`. `ends` lists the end of each range,
+    /// in ascending order.
     pub async fn digests(&self, from: &VersionCursor, ends: &[VersionCursor]) -> Result<Vec<RangeDigest>, SiteError> {
         let mut digests: Vec<RangeDigest> = Vec::with_capacity(ends.len());
         for ends in ends.chunks(CALL_ENTRIES_MAX) {
@@ -54,7 +56,8 @@ impl Counterpart {
         Ok(digests)
     }
 
-    /// Lists the first replicas of a range. The range is complete once the page's `next` is not below its end.
+    /// Lists the first replicas of a range. The listing is complete once the page's `next` has reached the end of the
+    /// range.
     pub async fn list(&self, range: Range<VersionCursor>) -> Result<FingerprintPage, SiteError> {
         let list =
             FingerprintRange { from: range.start.clone(), until: range.end.clone(), ..FingerprintRange::default() };
@@ -90,7 +93,7 @@ impl Counterpart {
         self.ask_about_each(names, Request::Holds).await
     }
 
-    /// Returns for each replica whether the other bucket has changed or removed it, and has yet to deliver that change.
+    /// Returns, for each replica, whether a change or removal is still on its way back from the other bucket.
     pub async fn returning(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
         self.ask_about_each(names, Request::Returning).await
     }

@@ -1,4 +1,4 @@
-//! Why a call to a site, or the shipping of a version, did not succeed.
+//! Why a call to a site (the cluster of another bucket), or the shipping of a version, did not succeed.
 
 use std::error::Error;
 use std::fmt;
@@ -11,7 +11,7 @@ use cairn_types::{ErrorKind, HasKind};
 use crate::limits::FAILURE_TEXT_BYTES_MAX;
 use crate::link::LinkError;
 
-/// The reasons of a [`SiteRefusal`]. They are S3's replication failure reasons where S3 has one for the case.
+/// The reasons of a [`SiteRefusal`]. Where S3 has a name for such a failure, that name is used.
 pub mod reason {
     pub const DST_BUCKET_NOT_FOUND: &str = "DstBucketNotFound";
     pub const DST_BUCKET_UNVERSIONED: &str = "DstBucketUnversioned";
@@ -22,7 +22,7 @@ pub mod reason {
     pub const DST_TAGGING_NOT_PERMITTED: &str = "DstPutTaggingNotPermitted";
     pub const DST_KMS_KEY_NOT_FOUND: &str = "DstKmsKeyNotFound";
     pub const DST_KMS_KEY_INVALID_STATE: &str = "DstKmsKeyInvalidState";
-    /// The destination takes no body with this kind of encryption, or none without encryption.
+    /// The destination forbids this kind of encryption, or requires encryption and the body has none.
     pub const DST_ENCRYPTION_NOT_PERMITTED: &str = "DstEncryptionNotPermitted";
     /// Retention or a legal hold protects the version at the destination.
     pub const DST_OBJECT_LOCKED: &str = "DstObjectLocked";
@@ -30,7 +30,7 @@ pub mod reason {
     pub const SRC_KMS_KEY_INVALID_STATE: &str = "SrcKmsKeyInvalidState";
     /// The source cannot read the version's bytes or its data key.
     pub const SRC_OBJECT_UNREADABLE: &str = "SrcObjectUnreadable";
-    /// The destination cannot take the version yet, for example because its time lies in the future.
+    /// The destination cannot take the version yet, for example because the version's time lies in the future.
     pub const TOO_EARLY: &str = "TooEarly";
     /// The state was read long before it arrived, or the clocks of the two sides are far apart.
     pub const TOO_OLD: &str = "TooOld";

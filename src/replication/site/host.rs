@@ -37,7 +37,8 @@ pub enum PolicyAnswer {
     Allow,
     /// A statement denies the right explicitly, or the policy cannot be read.
     Deny,
-    /// Only statements that are meant for clients deny the right, such as a `Deny` of `s3:*` outside of one network.
+    /// The right is denied, but only by statements that are meant for clients. An example is a `Deny` of `s3:*` for
+    /// requests from outside one network.
     DenyUnlessTrusted,
     /// No statement applies.
     Silent,
@@ -72,8 +73,8 @@ pub trait SiteHost: Send + Sync {
     /// Encrypts the data key of an arriving version, with the rights of the owner of `bucket`. Returns `row` with the
     /// new wrapped key. Never called for SSE-C.
     ///
-    /// Under KMS the wrapping key is `kms_key`. Without one it is the key that `row` names, or the owner's default key
-    /// if the owner cannot use the named key here.
+    /// Under KMS, the data key is encrypted with `kms_key`. If that is `None`, the KMS key from `row` is used. If the
+    /// owner cannot use the key from `row` here, the owner's default key is used.
     async fn wrap_key(
         &self,
         bucket: &LocalBucket,

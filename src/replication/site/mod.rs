@@ -5,8 +5,9 @@
 //! runs the same code as replication between regions.
 //!
 //! # Invariants
-//! A bucket is written only by sources that it admits (`admission.rs`). Calls that read show a caller only the replicas
-//! of the caller's own bucket (X3). No call causes a panic or unbounded use of memory (X2).
+//! A source can write to a bucket only if the bucket admits that source (`admission.rs`). A caller can read only the
+//! replicas that came from its own bucket (invariant X3 in docs/architecture.md). No call causes a panic or unbounded
+//! use of memory (X2).
 //!
 //! # Cancel safety
 //! Every call can be dropped and repeated.
@@ -20,10 +21,12 @@ mod announce;
 mod bucket;
 pub mod calls;
 mod counterpart;
+pub(crate) mod delivery;
 mod error;
 mod host;
 mod local;
 mod receive;
+mod service;
 mod show;
 mod slow;
 mod stored;
@@ -85,10 +88,11 @@ impl Sites {
 
     /// Returns the service that answers the calls of linked regions.
     pub fn service(&self) -> Arc<dyn LinkService> {
-        Arc::new(local::SiteService(Arc::clone(&self.local)))
+        Arc::new(service::SiteService(Arc::clone(&self.local)))
     }
 
-    /// Returns the site of this cluster, for versions that it fetches back. They arrive as own versions.
+    /// Returns the local site, set up to receive lost versions that are copied back from a destination. These are
+    /// stored as originals, not as replicas.
     pub(crate) fn restoring(&self) -> Site {
         Site { sites: self.clone(), way: Way::Local(Origin::Restore) }
     }
@@ -99,7 +103,7 @@ impl Sites {
 }
 
 impl Site {
-    /// Returns the settings of a bucket that a replication rule depends on; `None` if there is no such bucket.
+    /// Returns those settings of `bucket` that matter for replication; `None` if there is no such bucket.
     pub async fn describe(&self, bucket: &BucketAddress) -> Result<Option<BucketDescription>, SiteError> {
         match self.call(SiteCall::Describe(bucket.clone()), empty_body()).await?.0 {
             SiteAnswer::Bucket(description) => Ok(Some(description)),
@@ -148,5 +152,5 @@ impl Site {
 }
 
 fn wrong_answer() -> SiteError {
-    SiteError::protocol("the answer does not fit the call")
+    SiteError::protocol("the answer has the wrong type for the call")
 }

@@ -1,4 +1,5 @@
-//! The calls that write: batches of versions and removals, and the parts of large versions.
+//! The destination's side of the calls that write: batches of versions and removals, and the parts of large versions.
+//! The parts are collected in an *arriving upload*, which S3 clients cannot see.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ use super::{ReplicationRight, SiteError, reason};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_CHANGES_MAX, ITEM_BYTES_MAX};
 use crate::link::{LinkBody, whole_body};
 
-/// What all items of a batch have in common.
+/// The facts that are common to all items of a batch.
 struct Delivery<'a> {
     visit: &'a Visit<'a>,
     sender: ArrivalSender,
@@ -96,7 +97,8 @@ impl Visit<'_> {
         check_size(&part)?;
         let mut arrival = self.admit_upload(&name, epoch).await?;
         let staged = self.stage(&name.key, part.length, body).await?;
-        // A part creates no version, so its age does not matter, however long its transfer took.
+        // The shard refuses an arrival that was sent too long ago. A part creates no version, so the part's age does
+        // not matter. Use the present time, so that a slow transfer is accepted.
         arrival.sender.sent = self.site.context.clock.wall();
         let part = ArrivingPart { order: name.order, upload, part };
         self.site.objects.arrive_part(&self.bucket.view, &arrival, part, &staged).await?;
@@ -186,8 +188,9 @@ impl Delivery<'_> {
         let name = VersionName { key: item.key, order: item.state.order };
         let version = ArrivingVersion { state: item.state, replacements };
         let mut arrival = self.arrival(name.key.clone());
-        // `admit` skips the ACL check for a new replica whose owner is unknown here, because the ACL grants nothing
-        // then. So such an item must not be applied to one of this bucket's own versions.
+        // `admit` skips the ACL check for a new replica whose owner is unknown here, because such a replica's ACL
+        // grants nothing. On a version that was written in this bucket, the unchecked ACL would take effect. So
+        // restrict the item to replicas.
         let may_create = !matches!(item.body, ItemBody::ChangeOnly);
         if arrival.access == SenderAccess::OwnVersions && may_create && version.state.meta.acl.is_some() {
             arrival.access = SenderAccess::Replicas;
@@ -274,8 +277,7 @@ impl Delivery<'_> {
     }
 }
 
-/// Refuses a record that is larger than any record that an S3 request can produce. Otherwise it would be stored in a
-/// row.
+/// Refuses a record that is too large to come from an S3 request, so that no oversized row is stored.
 fn check_size(record: &impl Record) -> Result<(), SiteError> {
     if record.encode().len() <= ITEM_BYTES_MAX {
         return Ok(());
@@ -283,7 +285,8 @@ fn check_size(record: &impl Record) -> Result<(), SiteError> {
     Err(SiteError::refused(reason::INVALID_VERSION, "the metadata is too large"))
 }
 
-/// Refuses a storage class that no S3 request can choose. A replica keeps its original class beside the translated one.
+/// Refuses a storage class that no S3 request can choose. Checks both the original's class and the class that the rule
+/// sets, because a replica stores both.
 fn check_classes(item: &VersionItem) -> Result<(), SiteError> {
     let is_accepted = |class| StorageClass::ACCEPTED.contains(&class);
     if is_accepted(item.state.meta.class) && item.translation.class.is_none_or(is_accepted) {

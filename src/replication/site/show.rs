@@ -1,7 +1,8 @@
-//! The calls that read. They show a caller only the replicas of its own bucket.
+//! The destination's side of the calls that read. The caller is a source bucket. It sees only the replicas of its own
+//! versions.
 //!
-//! To a caller without rights, every range looks empty. Its comparison then asks about each of its versions by name,
-//! and sets the missing ones aside with the reason of their refusal.
+//! To a caller without rights, every range looks empty. The caller's comparison then asks for each version by name, and
+//! sends the missing ones. This bucket refuses them, so the caller sets them aside and records the reason.
 
 use bytes::Bytes;
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
@@ -15,9 +16,9 @@ use super::calls::{
     DigestRanges, Digests, Entries, Exports, FingerprintRange, Held, Listed, Parts, PartsFrom, Piece, SiteAnswer,
     VersionItem,
 };
+use super::delivery::{Cursors, LastChange};
 use super::error::with_causes;
 use super::{ReplicationRight, SiteError, StoredVersions};
-use crate::compare::{Cursors, LastChange};
 use crate::limits::{CALL_ENTRIES_MAX, CALL_HEAD_BYTES, PIECE_BYTES};
 use crate::link::{LinkBody, LinkError, empty_body};
 use crate::rules::{Rules, Translation};
@@ -58,7 +59,7 @@ impl Visit<'_> {
         Ok(SiteAnswer::Listed(Listed { entries: Entries(entries), next, ..Listed::default() }))
     }
 
-    /// Answers with as many of the versions as fit in one head.
+    /// Answers with as many of the versions as fit in one answer.
     pub(super) async fn export(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         let (mut entries, mut head_bytes) = (Vec::new(), 0);
         for exported in self.stored().export(names, 0).await? {
@@ -72,8 +73,8 @@ impl Visit<'_> {
         Ok(SiteAnswer::Exported(Exports { entries: Entries(entries), ..Exports::default() }))
     }
 
-    /// Says for each version whether this bucket holds it, as a replica from the caller or as an original that it
-    /// replicates to the caller. The caller keeps its removal rows for these versions.
+    /// Says for each version whether this bucket holds it, either as a replica from the caller or as an original that
+    /// is replicated to the caller. The caller keeps its removal rows for these versions.
     pub(super) async fn holds(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         // A disabled rule counts too, because it can be enabled again.
         let rules = Rules::of_documents(&self.bucket.documents).map_err(|error| SiteError::unavailable(&error))?;
@@ -87,7 +88,7 @@ impl Visit<'_> {
         Ok(SiteAnswer::Held(Held { held: Entries(held), ..Held::default() }))
     }
 
-    /// Says for which of the caller's replicas a change or a removal is on its way back to the caller.
+    /// Says, for each of the caller's replicas, whether a change or a removal is on its way back to the caller.
     pub(super) async fn returning(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         let mut held = vec![false; names.len()];
         if let Some(route) = self.bucket.route_to(&self.caller.bucket) {
@@ -136,8 +137,8 @@ impl Visit<'_> {
         Ok((SiteAnswer::Done, bytes.boxed()))
     }
 
-    /// Returns the row of a replica of the caller. Its body and its key are shown only to a caller that may still write
-    /// the replica.
+    /// Returns the row of a replica of the caller. Fails unless the caller still has the right to write the replica.
+    /// Only such a caller gets the body and the data key.
     async fn readable_replica(&self, name: &VersionName) -> Result<Option<VersionRow>, SiteError> {
         let Exported::Version(version) = self.stored().export_one(name).await? else { return Ok(None) };
         if !self.is_callers_replica(&version.row) {
@@ -148,7 +149,7 @@ impl Visit<'_> {
         Ok(Some(version.row))
     }
 
-    /// Hides a version or removal row that the caller may not see. From a replica that the caller may see, removes the
+    /// Hides a version or removal row that the caller is not allowed to see. A visible replica is returned without its
     /// wrapped data key.
     fn shown(&self, exported: Exported) -> Exported {
         let caller = Some(&self.caller.bucket);

@@ -12,8 +12,7 @@ use futures::TryStreamExt;
 
 use super::calls::{PieceDigest, Secret, VersionItem};
 use super::error::with_causes;
-use super::{LocalBucket, LocalSite, SiteError, reason};
-use crate::Replication;
+use super::{LocalBucket, LocalSite, SiteError, Sites, reason};
 use crate::limits::{DIGESTED_BODY_BYTES_MAX, PIECE_BYTES};
 
 /// The stored versions of one bucket.
@@ -89,15 +88,15 @@ pub(crate) struct OpenBody {
 /// Returns a digest of the stored bytes of a version in this cluster; `None` if there is no such version. It equals
 /// [`Counterpart::body_digest`](super::Counterpart::body_digest) for an intact replica.
 pub async fn body_digest(
-    replication: &Replication,
+    sites: &Sites,
     bucket: &LocalBucket,
     name: &VersionName,
 ) -> Result<Option<Digest128>, SiteError> {
-    let stored = StoredVersions { site: replication.sites.local(), bucket };
+    let stored = StoredVersions { site: sites.local(), bucket };
     digest_by_pieces(|range| stored.digest(name, range)).await
 }
 
-/// Combines the digests of all pieces of a body. One call for the whole body could take longer than a link waits.
+/// Combines the digests of all pieces of a body. A single call for the whole body could time out on the link.
 pub(super) async fn digest_by_pieces<F>(digest_of: impl Fn(Range<u64>) -> F) -> Result<Option<Digest128>, SiteError>
 where
     F: Future<Output = Result<Option<PieceDigest>, SiteError>>,
@@ -113,7 +112,7 @@ where
     Ok(Some(whole.finish()))
 }
 
-/// Converts a read error. Lost or damaged bytes get a different error than a cluster that cannot be asked right now.
+/// Converts a read error. Lost or damaged bytes become a refusal. A temporary failure does not.
 pub(crate) fn read_failed(error: &StreamError) -> SiteError {
     match error {
         StreamError::Metadata(source) => source.clone().into(),

@@ -1,4 +1,4 @@
-//! Tests of which sources may write to a bucket, of what a caller may see, and of calls that break the protocol.
+//! Tests which sources may write to a bucket, and what a caller may see. Also tests calls that break the protocol.
 
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;
@@ -261,7 +261,8 @@ fn a_listing_never_names_the_key_of_a_foreign_version() {
         }
         assert_eq!(listed, names);
 
-        // The answer must not show whether the range ends before or after the last row that one query reads.
+        // One query reads a limited number of rows. The first range ends before that limit, and the second after it.
+        // The answers must look alike, or they would reveal something about the foreign keys.
         for end in ["secret-1", "t"] {
             let until = VersionCursor::before(&key(end), VersionOrder::default());
             let page = counterpart.list(VersionCursor::start()..until.clone()).await.unwrap();
@@ -287,7 +288,7 @@ fn a_version_that_is_fetched_back_brings_no_blocked_acl() {
     });
 }
 
-/// Calls west's site from east with any bytes.
+/// Sends a call from east to west's site. The bytes do not have to form a valid call.
 async fn call_west(world: &World, head: Bytes, body: &'static [u8]) -> SiteAnswer {
     let (link, west) = (&world.east.replication.link, world.west.replication.cluster);
     SiteAnswer::decode(link.call(west, SERVICE, head, whole_body(Bytes::from_static(body))).await.unwrap().0).unwrap()

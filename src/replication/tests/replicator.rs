@@ -36,8 +36,8 @@ impl World {
         self.context.clock.sleep(duration).await;
     }
 
-    /// Waits until the route from `source` has this state. Returns the time until the call that found the state began:
-    /// that call may need a round trip of its own.
+    /// Waits until the route from `source` has this state. Returns the waiting time. The last status call is not
+    /// counted, because it may need a round trip of its own.
     async fn wait_for(&self, source: &Bucket, state: RouteState) -> Duration {
         let (began, mut took) = (self.context.clock.now(), Duration::ZERO);
         while status(source).await.state != state {
@@ -186,7 +186,7 @@ fn a_slow_large_version_delays_no_small_one_and_is_announced() {
         let small = east.put("small", b"body").await;
         world.sleep(SECOND).await;
         assert!(west.row(&small).await.is_some() && west.row(&large).await.is_none());
-        let heard = announced(&world.west.replication, world.east.replication.cluster).await.unwrap().unwrap();
+        let heard = announced(&world.west.replication.sites, world.east.replication.cluster).await.unwrap().unwrap();
         assert!(heard.backlog.bytes >= 20 * MIB);
         world.wait_for(&east, RouteState::InStep).await;
         assert_holds(&west, &[large]).await;
@@ -271,7 +271,7 @@ fn a_recovery_ends_the_state_in_step_before_the_comparison_begins() {
         let (client, bucket) = (world.east.replication.metadata(), east.local().await.view.id);
         let reader = async || client.readers_of(bucket, world.east.deadline()).await.unwrap().remove(0);
         assert_eq!(status(&east).await.state, RouteState::InStep);
-        // If the reader's stored mark differs from the destination's mark, the destination was recovered since.
+        // If the reader's stored mark differs from the destination's mark, the destination counts as recovered.
         let marks = RecoveryMarks { source: 0, destination: 5 };
         let (note, (shard, listed)) = (ComparisonNote::Mended(Mended { marks, ..Mended::default() }), reader().await);
         let note = NoteComparison { bucket, reader: listed.id, note, ..NoteComparison::default() };

@@ -13,8 +13,9 @@ use cairn_types::ClusterId;
 use cairn_types::planted::Bug;
 
 use super::support::{Bucket, in_two_regions, rule_to};
+use crate::destinations::{self, Source};
 use crate::regions::Region;
-use crate::rules::{self, BaseConfiguration, NewRule, Rules, Source};
+use crate::rules::{self, BaseConfiguration, NewRule, Rules};
 
 async fn readers(bucket: &Bucket) -> Vec<ReaderRow> {
     let (id, cluster) = (bucket.local().await.view.id, &bucket.cluster);
@@ -28,10 +29,10 @@ async fn rules_of(bucket: &Bucket) -> Rules {
 
 async fn resolve(bucket: &Bucket, configuration: ReplicationConfiguration) -> Result<Rules, S3ErrorCode> {
     let source = Source { address: &bucket.address, region: "test", rules: &rules_of(bucket).await };
-    rules::resolve(&bucket.cluster.replication, source, configuration).await.map_err(|error| error.code)
+    destinations::resolve(&bucket.cluster.replication, source, configuration).await.map_err(|error| error.code)
 }
 
-/// Returns the bucket that `arn:aws:s3:` with this ending means in a rule of `bucket`.
+/// Resolves the ARN `arn:aws:s3:{ending}` as the destination of a rule of `bucket`.
 async fn meaning(bucket: &Bucket, ending: &str) -> Result<BucketAddress, S3ErrorCode> {
     let document = format!(
         "<ReplicationConfiguration><Role/><Rule><Status>Enabled</Status>\

@@ -66,7 +66,7 @@ async fn put_encrypted(bucket: &Bucket, mode: EncryptionMode, body: &[u8]) -> Ve
     bucket.put_with(target, ObjectMeta { encryption: Some(row), ..bucket.meta().await }, body).await
 }
 
-/// Reads a version of `bucket` with the data key that the host of `keeper` finds in its row.
+/// Reads and decrypts a version of `bucket`. The cluster of `keeper` unwraps the version's data key.
 async fn get_encrypted(bucket: &Bucket, keeper: &Bucket, name: &VersionName) -> Vec<u8> {
     let row = bucket.row(name).await.unwrap().meta.encryption.unwrap();
     let secret = keeper.cluster.host.unwrap_key(&*keeper.local().await, &row).await.unwrap();
@@ -230,7 +230,7 @@ fn a_transfer_resumes_after_a_cut_and_delivers_the_newest_state() {
         assert!(destination.get(&name).await == body);
         let (replication, local) = (&shipper.replication, &shipper.source);
         let theirs = replication.counterpart(local, &destination.address).body_digest(&name).await.unwrap();
-        assert!(theirs.is_some() && theirs == site::body_digest(replication, local, &name).await.unwrap());
+        assert!(theirs.is_some() && theirs == site::body_digest(&replication.sites, local, &name).await.unwrap());
     });
 }
 
@@ -244,7 +244,8 @@ fn an_encrypted_body_travels_as_stored_and_only_its_key_is_wrapped_anew() {
             let names = [put_encrypted(&source, mode, &small).await, put_encrypted(&source, mode, &large).await];
             shipper.ship(&[created(&names[0])]).await.unwrap();
             shipper.ship_large(&created(&names[1])).await.unwrap();
-            // The host of the source stands in for the customer, whose wrapped key must arrive unchanged.
+            // Under SSE-C the wrapped key must arrive unchanged. Here the source plays the customer, so the source
+            // unwraps the key.
             let keeper = if mode == EncryptionMode::Customer { &source } else { &destination };
             for (name, body) in names.iter().zip([small, large]) {
                 assert_equal(&source, &destination, name).await;
@@ -349,9 +350,9 @@ fn an_announcement_is_stored_only_when_it_changes() {
         let announce = async |versions| {
             world.context.clock.sleep(Duration::from_secs(2)).await;
             east.sites.of(west.cluster).announce(RegionBacklog { versions, ..RegionBacklog::default() }).await.unwrap();
-            announced(west, east.cluster).await.unwrap().unwrap()
+            announced(&west.sites, east.cluster).await.unwrap().unwrap()
         };
-        assert_eq!(announced(west, east.cluster).await.unwrap(), None);
+        assert_eq!(announced(&west.sites, east.cluster).await.unwrap(), None);
         let first = announce(3).await;
         assert_eq!(announce(3).await, first);
         let second = announce(4).await;

@@ -80,7 +80,7 @@ impl World {
         Self { context, network, east, west }
     }
 
-    /// Creates the bucket `photos` in both regions, and lets east's replicate to west's, removals included.
+    /// Creates the bucket `photos` in both regions, with a rule from east to west. The rule also replicates removals.
     pub(crate) async fn one_way(&self) -> (Bucket, Bucket) {
         let (source, destination) = (self.east.bucket("photos").await, self.west.bucket("photos").await);
         destination.accept(&source).await;
@@ -288,7 +288,8 @@ pub(crate) async fn whole(read: &OpenVersion) -> Vec<u8> {
     read.stream(0..read.size()).try_collect::<Vec<Bytes>>().await.unwrap().concat()
 }
 
-/// Returns an account that both clusters have. It counts as carried only after [`SimpleHost::carry`].
+/// Returns an account that both clusters have. Replication treats the two as one account only after
+/// [`SimpleHost::carry`].
 pub(crate) fn shared_account() -> CanonicalId {
     account(0xcc)
 }
@@ -299,7 +300,8 @@ pub(super) async fn add_shared_account(session: &WriterSession, deadline: Instan
     session.submit(Route::ROOT, CommandBody::PutAccount(Box::new(put)), deadline).await.unwrap();
 }
 
-/// Returns bytes that depend on the seed. The period is a prime, so a misplaced piece changes the bytes.
+/// Returns bytes that depend on the seed. They repeat every 10,007 bytes. That number is a prime, so a piece at a wrong
+/// offset has different bytes.
 pub(crate) fn body(length: usize, seed: u8) -> Vec<u8> {
     let period: Vec<u8> = (0..10_007_u32).map(|place| (place.wrapping_mul(2_654_435_761) >> 13) as u8 ^ seed).collect();
     let mut bytes = period.repeat(length / period.len() + 1);

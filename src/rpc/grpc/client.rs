@@ -22,12 +22,13 @@ use crate::message::{Failure, Message, Method};
 use crate::security::{Peer, Security, refused_server};
 use crate::transport::{CallError, Transport};
 
-/// Upper limit for the bytes that the method's name, numbers and lengths add to a message.
+/// Upper limit for the overhead of a message: the method's name, and the numbers and lengths in the encoding.
 const ENVELOPE_BYTES_MAX: usize = 1_024;
 
 /// Makes calls over gRPC. Each peer has one HTTP/2 connection, which is opened on first use and reopened if it breaks.
-/// An unresponsive connection is closed quickly, because after an outage the kernel may wait two minutes before it
-/// retransmits on an old connection, while a new one works at once.
+///
+/// An unresponsive connection is closed quickly, so that calls work again soon after a network outage. A new connection
+/// works at once. On an old one, the kernel might wait two minutes before it retransmits.
 pub struct GrpcTransport {
     context: Context,
     security: Security,
@@ -36,8 +37,8 @@ pub struct GrpcTransport {
 
 #[derive(Default)]
 struct Clients {
-    /// The value of [`Security::version`] when the clients were made. When that version changes, all clients are
-    /// replaced.
+    /// The value of [`Security::version`] when the clients were made. When that value changes, all clients are
+    /// replaced, so that new TLS handshakes take place.
     security_version: u64,
     by_peer: BTreeMap<Peer, Client>,
 }
@@ -55,8 +56,8 @@ impl GrpcTransport {
     }
 
     /// Returns the certificate that `peer` showed on its latest connection. Returns `None` without TLS, or if this
-    /// transport has dropped its client for `peer`. A later call may reconnect. So the certificate is sure to belong to
-    /// the sender of the last answer only if no other call to `peer` has begun since.
+    /// transport has dropped its client for `peer`. To learn who sent an answer, use this method before another call to
+    /// `peer` begins: that call might reconnect and get a different certificate.
     pub fn certificate_of(&self, peer: &Peer) -> Option<CertificateFacts> {
         self.clients.lock().by_peer.get(peer)?.certificate.lock().clone()
     }
@@ -107,9 +108,7 @@ impl GrpcTransport {
                 detail: failure.detail,
                 text: failure.text,
             })),
-            None => {
-                Err(CallError::Lost { peer: peer.address.clone(), reason: "an answer without an outcome".to_owned() })
-            }
+            None => Err(CallError::Lost { peer: peer.address.clone(), reason: "the answer has no result".to_owned() }),
         }
     }
 }

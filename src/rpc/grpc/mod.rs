@@ -1,4 +1,5 @@
-//! The gRPC transport, which is used for control calls. The protocol is in `proto/cairn/rpc/v1/peer.proto`.
+//! The gRPC transport, which is used for calls to metadata nodes ("control calls"). The protocol is in
+//! `proto/cairn/rpc/v1/peer.proto`.
 
 mod client;
 mod server;

@@ -53,8 +53,8 @@ pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: R
     }
 }
 
-/// Allows only small messages from a caller whose certificate was refused when it connected, and still is. tonic
-/// reserves memory for the announced length before the message arrives, so such a caller could otherwise fill the
+/// Restricts a caller to small messages if its certificate was refused when it connected, and is still refused.
+/// tonic reserves memory for the announced length before the message arrives, so such a caller could otherwise fill the
 /// memory.
 #[derive(Clone)]
 struct SizeGuard(PeerServer<Service>);
@@ -127,8 +127,8 @@ fn connections(
         let security = security.clone();
         async move { security.accept(socket, from).await.map(|(stream, caller)| Ok(Accepted::new(stream, caller))) }
     });
-    // Poll more than `HANDSHAKES_MAX` handshakes at once. At that limit a new handshake ends an old one, but it can do
-    // so only after it has begun.
+    // When `HANDSHAKES_MAX` handshakes are running, each new handshake displaces an old one. For that, the new
+    // handshake must be able to start. So this buffer must hold more than `HANDSHAKES_MAX`.
     handshakes.buffer_unordered(2 * HANDSHAKES_MAX).filter_map(std::future::ready).boxed()
 }
 
@@ -146,7 +146,7 @@ async fn accept(clock: Clock, listener: Arc<dyn Listener>) -> (BoxStream, Socket
 struct Accepted {
     stream: BoxStream,
     caller: Caller,
-    /// Bytes that have arrived since the caller was last checked.
+    /// Bytes that have arrived after the last check of the caller.
     unchecked_bytes: usize,
     /// Whether the caller was trusted at the last check.
     was_trusted: bool,

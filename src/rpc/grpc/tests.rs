@@ -1,5 +1,5 @@
-//! Control calls over real TCP on this machine. They cannot be simulated, because tonic and h2 have clocks of their
-//! own.
+//! Tests of gRPC calls over real TCP on this machine. The calls cannot be simulated, because tonic and h2 have clocks
+//! of their own.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};

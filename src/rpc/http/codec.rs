@@ -1,6 +1,7 @@
 //! Encoding of a message as an HTTP/1.1 body.
 //!
-//! The body is the message's head followed by its payload. It always has a `content-length`. Headers:
+//! The body is the message's head (the encoded arguments or result) followed by its payload (bulk data, such as a
+//! fragment). It always has a `content-length`. Headers:
 //!
 //! - `x-cairn-head`: length of the head.
 //! - `x-cairn-remaining-ms`, in requests: time left until the caller's deadline.
@@ -86,8 +87,8 @@ pub(super) fn declared_bytes(headers: &HeaderMap) -> Result<u64, BodyError> {
     Ok(total)
 }
 
-/// Reads a whole body as a message. A long payload is received into aligned buffers of `pool`, which a disk writes
-/// without a copy.
+/// Reads a whole body as a message. A long payload is received into aligned buffers from `pool`, so that a disk can
+/// write it without another copy.
 pub(super) async fn receive<B>(headers: &HeaderMap, mut body: B, pool: &BufferPool) -> Result<Message, BodyError>
 where
     B: Body<Data = Bytes> + Unpin,
@@ -148,8 +149,11 @@ impl<'a> Parts<'a> {
         Ok(())
     }
 
+    /// Copies the next bytes of a long payload into buffers from the pool. A buffer moves to `self.payload` when it is
+    /// full or holds the payload's last byte.
     fn copy(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
+            // `push` has already subtracted `bytes` from `payload_missing`.
             let missing = self.payload_missing + bytes.len();
             let (mut buffer, filled) =
                 self.filling.take().unwrap_or_else(|| (self.pool.take(missing.min(RECEIVE_BUFFER_BYTES)), 0));

@@ -1,5 +1,5 @@
-//! Calls over HTTP/1.1: `POST /cairn/v1/<service>/<method>`. The body is the head of the `Message`, followed by its
-//! payload.
+//! Calls over HTTP/1.1: `POST /cairn/v1/<service>/<method>`. The body is the head of the `Message` (its encoded
+//! arguments), followed by its payload (bulk data, such as a fragment).
 
 mod client;
 mod codec;

@@ -1,9 +1,9 @@
-//! Pools of connections, one for each peer and `CallClass`. The calls for each disk form one class, and control calls
-//! form another.
+//! Pools of connections, one for each peer and `CallClass`. The calls for each disk form one class, and all other calls
+//! ("control calls") form one more.
 //!
 //! # Invariants
-//! A call waits only for connections of its own class. So a disk that hangs blocks neither the other disks of its node
-//! nor status calls to the node.
+//! A call waits only for connections of its own class. So if a disk hangs, the node's other disks can still be called,
+//! and the node still answers status calls.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,10 +51,10 @@ struct Idle {
 /// A connection for one call. It is closed when dropped without [`Pool::give_back`].
 pub(super) struct Connection {
     pub(super) sender: SendRequest<Pieces>,
-    /// Whether the connection was used for earlier calls. If so, the peer may have closed it since then.
+    /// Whether the connection was used for earlier calls. If so, the peer may have closed it in the meantime.
     pub(super) reused: bool,
-    /// The value of [`Security::version`] when the connection was opened. The connection is reused only while that
-    /// version stays the same.
+    /// The value of [`Security::version`] when the connection was opened. When that version changes, the connection is
+    /// not reused, so that a new TLS handshake takes place.
     security_version: u64,
     class_pool: Arc<ClassPool>,
     _permit: OwnedSemaphorePermit,
@@ -67,7 +67,7 @@ impl Pool {
     }
 
     /// Returns a connection to `peer` for a call of `class`: an idle one if possible, else a new one. If all
-    /// connections stay in use until the deadline, the peer counts as busy, not as dead.
+    /// connections stay in use until the deadline, the error is `Busy`, not `Unreachable`.
     ///
     /// # Cancel safety
     /// Cancel-safe, but the caller loses its position in the queue.

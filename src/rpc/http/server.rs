@@ -1,4 +1,4 @@
-//! Server side of HTTP/1.1.
+//! Answers the calls of other Cairn processes over HTTP/1.1.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -82,6 +82,7 @@ impl Server {
 
     async fn answer(&self, caller: Caller, request: Request<Incoming>) -> Response<Pieces> {
         match self.call(caller, request).await {
+            // The client ignores the error kind of a successful response.
             Ok(message) => response(StatusCode::OK, ErrorKind::Unknown, message),
             Err(failure) => {
                 let message = Message { head: failure.detail, payload: vec![Bytes::from(failure.text)] };
@@ -97,7 +98,7 @@ impl Server {
             .uri
             .path()
             .strip_prefix(PATH_PREFIX)
-            .ok_or_else(|| invalid("the path is not that of a call".to_owned()))?;
+            .ok_or_else(|| invalid("the URL path does not name an RPC method".to_owned()))?;
         caller.admit(path)?;
         let span = Span::incoming_call(path, || head.headers.get(TRACEPARENT)?.to_str().ok());
         let remaining = Duration::from_millis(number(&head.headers, REMAINING_MS).unwrap_or(0));
@@ -105,6 +106,7 @@ impl Server {
         let deadline = clock.now() + remaining.min(CALL_WAIT_MAX);
         let bytes = declared_bytes(&head.headers).map_err(|error| invalid(error.to_string()))?;
         let no_room = |_| Failure::plain(ErrorKind::Busy, "the node receives too many bytes at once; try again later");
+        // Reserve memory before the body is read. The memory stays reserved until the handler has finished.
         let room = match bytes {
             0..=SMALL_CALL_BYTES_MAX => None,
             _ => Some(clock.until(deadline, self.receiving.take(bytes)).await.map_err(no_room)?),

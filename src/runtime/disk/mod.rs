@@ -1,11 +1,11 @@
 //! The interface to a disk, with a real and a simulated implementation. A disk is a directory of files on one device.
 //!
-//! Data is durable once a later [`File::sync`] returned `Ok` (S1 in `docs/architecture.md`). [`File::write_synced`]
-//! makes only its own bytes durable. If either call fails, the caller must never acknowledge anything on this disk
-//! again (S4).
+//! A write is durable once a later [`File::sync`] has returned `Ok` (S1 in `docs/architecture.md`).
+//! [`File::write_synced`] makes only its own bytes durable. If either call fails, the caller must never again report a
+//! write to this disk as successful (S4).
 //!
-//! A crash leaves synced sectors unchanged, unless they were written again. Each unsynced sector may contain old bytes,
-//! new bytes or a mix of both. File names are durable only after [`Disk::sync_names`].
+//! After a crash, a sector with unsynced writes may contain old bytes, new bytes or a mix of both. All
+//! other sectors are unchanged. Creating, renaming or removing a file is durable only after [`Disk::sync_names`].
 //!
 //! # Cancel safety
 //! A future may be dropped at any time. The call may then take effect or not. The call owns its buffers, so they stay
@@ -66,7 +66,7 @@ pub trait Disk: Send + Sync + 'static {
 }
 
 /// An open file of a [`Disk`].
-#[allow(clippy::len_without_is_empty, reason = "a length that is asked of a device, not of a collection")]
+#[allow(clippy::len_without_is_empty, reason = "a file is not a collection, so `is_empty` is not needed")]
 #[async_trait]
 pub trait File: Send + Sync + 'static {
     /// Writes `pieces` one after the other, starting at `offset`. Offset and total length must be multiples of
@@ -78,7 +78,7 @@ pub trait File: Send + Sync + 'static {
     /// Reads exactly `len` bytes at `offset`, without alignment rules. Fails with `UnexpectedEof` if the file is too
     /// short.
     async fn read_at(&self, offset: u64, len: usize, mode: ReadMode) -> io::Result<Bytes>;
-    /// Reads from the page cache. Returns `None` instead of blocking, so this method may be called on executor threads.
+    /// Reads from the page cache. Returns `None` instead of blocking, so async code may call this directly.
     fn try_read_at(&self, offset: u64, len: usize) -> io::Result<Option<Bytes>>;
     /// Makes all written data and the length durable (`fdatasync`).
     async fn sync(&self) -> io::Result<()>;

@@ -2,9 +2,9 @@
 //! map in simulation.
 //!
 //! # Invariants
-//! Each batch of writes is atomic, and batches become visible in order. After a crash the engine contains all batches
-//! up to some point. This includes at least the batches written before the last successful [`Kv::flush`]. To keep later
-//! writes, the caller needs a log that it can replay.
+//! Each batch of writes is atomic, and batches become visible in order. A crash can lose the newest batches, but if a
+//! batch survives, so do all earlier ones. All batches that were written before the last successful [`Kv::flush`]
+//! survive. To recover the writes after that flush, the caller needs a log that it can replay.
 //!
 //! # Concurrency
 //! Each key range must have only one writer at a time. The number of readers is not limited.
@@ -45,8 +45,8 @@ pub type KvRow = (Bytes, Bytes);
 
 /// The rows of a scan, in the order of the scan.
 pub trait KvScan: Iterator<Item = io::Result<KvRow>> {
-    /// Skips the following rows whose keys begin with `prefix`. If such rows exist, the scan must be positioned at the
-    /// first of them. The cost is at most a few rows and a seek, however many rows are skipped.
+    /// Skips the following rows whose keys begin with `prefix`. No other row may lie between the scan's position and
+    /// these rows. Even a long skip costs at most a few row reads and one seek.
     fn skip_prefix(&mut self, prefix: &[u8]);
 }
 
@@ -79,9 +79,9 @@ pub trait Kv: Send + Sync + 'static {
     /// Looks up the latest value of `key` in memory. Never blocks. Two calls may see different states; use a
     /// [`Kv::snapshot`] to read rows that belong together.
     fn get_cached(&self, key: &[u8]) -> io::Result<CachedRead>;
-    /// Runs `work` on a view of the present state, on a thread that may block. Use [`read`] if `work` has a result.
+    /// Runs `work` on a view of the present state, on a thread for blocking work. Use [`read`] to get a result.
     async fn run_read(&self, work: ReadWork) -> io::Result<()>;
-    /// Applies `batch` atomically. All later reads see it. Waits while the engine delays writes.
+    /// Applies `batch` atomically. All later reads see it. Waits if the engine is too busy to take writes.
     async fn write(&self, batch: Vec<KvWrite>) -> io::Result<()>;
     /// Applies `batch` without blocking. Returns `Ok(false)` and writes nothing if the engine would have to wait.
     fn try_write(&self, batch: &[KvWrite]) -> io::Result<bool>;
@@ -118,7 +118,7 @@ pub async fn read<T: Send + 'static>(
         let _ = sender.send(work(view));
     }))
     .await?;
-    receiver.await.map_err(|_| io::Error::other("the engine dropped the work of a read"))
+    receiver.await.map_err(|_| io::Error::other("the key-value engine abandoned a read"))
 }
 
 /// Refuses rows that are out of order or outside of the replaced ranges. RocksDB takes the new rows as sorted files,
@@ -136,7 +136,7 @@ impl ReplaceOrder {
     /// Checks that `key` may come next.
     pub(crate) fn check(&mut self, key: &Bytes) -> io::Result<()> {
         if self.last.as_ref().is_some_and(|last| last >= key) {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "rows of a replacement must ascend"));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "replacement rows must be sorted by key"));
         }
         if !self.ranges.iter().any(|range| range.contains(key)) {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "a row lies outside of the replaced ranges"));

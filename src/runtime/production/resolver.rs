@@ -2,8 +2,8 @@
 //! address.
 //!
 //! # Limits
-//! The system's resolver blocks and cannot be cancelled. So each name is resolved in a thread of its own, and callers
-//! that want the same name meanwhile share the answer. A name that hangs takes one thread and delays no other name.
+//! The system's resolver blocks and cannot be cancelled. So each name is resolved in a thread of its own, and
+//! concurrent callers for the same name share the answer. A hanging lookup takes one thread and delays no other lookup.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,8 +1,8 @@
 //! Clock, randomness, tasks and network of a real process.
 //!
 //! # Invariants
-//! A panic in a task is logged and counted. If a task with [`OnExit::Abort`] ends early, the process aborts at once. A
-//! restart leads to a well-defined state, whereas continuing without an essential task does not.
+//! A panic in a task is logged and counted. If a task with [`OnExit::Abort`] ends early, the process aborts at once.
+//! Without that task, the process would behave unpredictably. A restart brings it back to a known state.
 
 use std::future::Future;
 use std::io;
@@ -115,7 +115,7 @@ impl EntropySource for SystemEntropy {
     }
 }
 
-/// Logs and counts failed tasks, and aborts the process if it cannot run without them.
+/// Logs and counts failed tasks, and aborts the process if the failed task was essential.
 struct LoggingHook;
 
 impl ExitHook for LoggingHook {

@@ -40,8 +40,8 @@ impl Random {
         self.0.fill_bytes(bytes);
     }
 
-    /// Returns a new generator for one part of the run. Drawing numbers from it does not change the numbers that other
-    /// parts get.
+    /// Returns a new generator for one component of the simulation, such as the network. Drawing numbers from it does
+    /// not change the numbers that other components get.
     pub fn fork(&mut self) -> Self {
         Self::new(self.u64())
     }

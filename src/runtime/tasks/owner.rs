@@ -1,5 +1,5 @@
-//! The owner of tasks. Production and simulation share this code. They differ only in the [`ExitHook`], which decides
-//! how the end of a task is handled.
+//! An owner is a group of tasks that are stopped together. Production and simulation share this code. They differ only
+//! in the [`ExitHook`], which decides how the end of a task is handled.
 //!
 //! # Invariants
 //! A task runs within the context of its owner. A finished task is removed from the owner's list at once. Tasks that
@@ -31,7 +31,7 @@ pub(crate) trait ExitHook: Send + Sync + 'static {
         future
     }
     fn panicked(&self, name: &'static str, on_exit: OnExit, message: &str);
-    /// Called when a task that should have run until shutdown returned earlier.
+    /// Called when a task returns although it should have run until shutdown.
     fn ended_early(&self, name: &'static str, on_exit: OnExit);
 }
 
@@ -127,7 +127,7 @@ impl Owner {
         self.running.lock().tasks.remove(&task);
     }
 
-    /// Tells the hook how a task ended, unless that was expected.
+    /// Tells the hook if a task has panicked or has ended too early.
     fn report(&self, name: &'static str, on_exit: OnExit, result: Result<(), Box<dyn std::any::Any + Send>>) {
         match result {
             Err(panic) => self.hook.panicked(name, on_exit, panic_message(panic.as_ref())),
@@ -145,8 +145,7 @@ impl Owner {
             owner.tracker.close();
             is_late |= tokio::time::timeout_at(deadline, owner.tracker.wait()).await.is_err();
         }
-        // Decide by `is_late` whether tasks must be aborted. The list of running tasks cannot tell, because it may
-        // still contain tasks that have just ended.
+        // The list of running tasks cannot replace `is_late`: that list may still contain tasks that have just ended.
         if !is_late {
             return;
         }
@@ -170,8 +169,9 @@ impl Spawner for Owner {
         let task = running.last;
         let work = async move {
             let _token = token;
-            // `Registered` locks `running` when it is dropped, so it is made only once the task runs. A runtime that
-            // has shut down drops `work` inside `spawn`, while this function still holds that lock.
+            // `Registered` locks `running` when it is dropped, so create it only once the task runs. Creating it
+            // earlier could deadlock: a runtime that has shut down drops `work` inside `spawn`, while this function
+            // still holds that lock.
             let registered = Registered { owner: me, task };
             let result = AssertUnwindSafe(future).catch_unwind().await;
             registered.owner.report(name, on_exit, result);

@@ -10,15 +10,16 @@ use crate::xml::{Document, malformed};
 /// An ACL from a document.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccessControlPolicy {
-    /// The canonical id in `<Owner>`. It must match the current owner of the bucket or object.
+    /// The canonical id (the id of an account in ACLs) in `<Owner>`. It must match the current owner of the bucket or
+    /// object.
     pub owner: String,
     /// The grants, in the order of the document.
     pub grants: Vec<RequestedGrant>,
 }
 
 impl AccessControlPolicy {
-    /// Reads the body of `PutBucketAcl` or `PutObjectAcl`. The element inside a `<Grantee>` (`ID`, `EmailAddress` or
-    /// `URI`) shows its kind, so `xsi:type` is not needed.
+    /// Reads the body of `PutBucketAcl` or `PutObjectAcl`. The attribute `xsi:type` of a `<Grantee>` is ignored,
+    /// because the child element (`ID`, `EmailAddress` or `URI`) already shows the kind of grantee.
     ///
     /// # Errors
     ///

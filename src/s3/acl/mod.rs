@@ -2,9 +2,10 @@
 //!
 //! # Invariants
 //!
-//! A request gives an ACL in only one way: as a canned name, in headers or as a document. This module parses grantees
-//! but does not check that they exist. The caller must look up their ids and e-mail addresses, and answer
-//! `InvalidArgument` or `UnresolvableGrantByEmailAddress` for unknown ones.
+//! A request gives an ACL in only one way: as the name of a predefined ("canned") ACL such as `public-read`, as grants
+//! in headers, or as a document. This module parses grantees but does not check that they exist. The caller must look
+//! up their ids and e-mail addresses, and answer `InvalidArgument` or `UnresolvableGrantByEmailAddress` for unknown
+//! ones.
 
 mod document;
 mod requested;

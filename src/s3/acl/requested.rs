@@ -1,4 +1,5 @@
-//! The ACL that a request asks for: a canned name, grants in the `x-amz-grant-*` headers, or a document.
+//! The ACL that a request asks for: the name of a predefined ("canned") ACL such as `public-read`, grants in the
+//! `x-amz-grant-*` headers, or a document.
 
 use cairn_types::s3::{CannedAcl, Group, Permission};
 
@@ -88,7 +89,7 @@ impl ReplacementAcl {
 /// The receiver of a grant, as the request names it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RequestedGrantee {
-    /// An account by its canonical id.
+    /// An account by its canonical id (the id that S3 uses for an account in ACLs).
     Canonical(String),
     /// An account by its e-mail address.
     Email(String),
@@ -108,7 +109,8 @@ impl RequestedGrantee {
     }
 }
 
-/// Reads the grantees in one header. A value in quotes may contain commas. A value without quotes ends at a comma.
+/// Reads the grantees in one header, for example `id="abc", emailAddress=bob@example.com`. A value in quotes may
+/// contain commas. A value without quotes ends at a comma.
 fn parse_grantees(name: &'static str, text: &str) -> Result<Vec<RequestedGrantee>, S3Error> {
     let bad = || S3Error::invalid_argument(name, text, "Argument format not recognized");
     let mut grantees = Vec::new();

@@ -35,8 +35,8 @@ pub enum AddressingError {
 }
 
 impl Addressing {
-    /// Checks the configuration. With the domain `s3.example.com`, the host `photos.s3.example.com` names the bucket
-    /// `photos`.
+    /// Checks and stores the domains. With the domain `s3.example.com`, the host `photos.s3.example.com` names the
+    /// bucket `photos`.
     pub fn new(domains: impl IntoIterator<Item = String>, styles: AddressStyles) -> Result<Self, AddressingError> {
         let mut checked = Vec::new();
         for domain in domains {
@@ -49,7 +49,7 @@ impl Addressing {
         if checked.is_empty() && styles == AddressStyles::VirtualHostedOnly {
             return Err(AddressingError::NoDomain);
         }
-        // Sort the longest domain first, so that it is used if several domains match a host.
+        // Put the longest domain first, so that it is used if several domains match a host.
         checked.sort_by_key(|domain| std::cmp::Reverse(domain.len()));
         Ok(Self { domains: checked, styles })
     }
@@ -66,8 +66,8 @@ impl Addressing {
         Ok(RequestAddress { namespace: None, resource })
     }
 
-    /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. SigV2 signs
-    /// this name, so authentication and routing must both get it from this function.
+    /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. A Version 2
+    /// signature covers this name, so authentication and routing must both get the name from this function.
     pub fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
         let host = without_port(super::request_host(head)?).trim_end_matches('.').to_ascii_lowercase();
         let label = self.domains.iter().find_map(|domain| {

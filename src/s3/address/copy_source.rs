@@ -10,7 +10,8 @@ use crate::error::{S3Error, S3ErrorCode};
 /// The object that a copy reads.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CopySource {
-    /// `None` for the caller's own namespace.
+    /// The namespace in which the bucket's name is looked up: `team` in `team:bucket/key`. `None` for a plain name,
+    /// which refers to the caller's namespace.
     pub namespace: Option<Namespace>,
     pub bucket: BucketName,
     pub key: ObjectKey,

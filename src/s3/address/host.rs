@@ -7,8 +7,8 @@ use http::uri::Scheme;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
-/// Returns the host as sent, including the port. HTTP/1.1 demands exactly one `Host` header. If the request target
-/// contains a host too, both must be the same.
+/// Returns the host as sent, including the port. HTTP/1.1 demands exactly one `Host` header. If the request line
+/// contains a host too, as in `GET http://host/path`, both must be the same.
 pub fn request_host<'a>(head: &RequestHead<'a>) -> Result<&'a str, S3Error> {
     match (header_host(head.headers)?, head.authority) {
         (Some(host), Some(authority)) if !host.eq_ignore_ascii_case(authority) => {

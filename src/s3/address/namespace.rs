@@ -1,9 +1,9 @@
 //! Namespaces of bucket names.
 //!
 //! By default, all accounts share one namespace, in which bucket names are unique. An account can also have its own
-//! namespace; a plain bucket name in its requests then refers to that namespace. Other accounts address such a bucket
-//! as `namespace:bucket`. The form `:bucket` always refers to the shared namespace. S3 does not allow `:` in bucket
-//! names, so these forms are unambiguous.
+//! namespace, such as `team`. In requests from that account, the name `photos` then means `team:photos`. Other accounts
+//! must write the full name `team:photos`. The form `:photos` always refers to the shared namespace. S3 does not allow
+//! `:` in bucket names, so these forms are unambiguous.
 
 use std::fmt;
 
@@ -15,11 +15,11 @@ const NAMESPACE_BYTES_MAX: usize = 63;
 pub struct Namespace(String);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("a namespace has 1 to {NAMESPACE_BYTES_MAX} of a-z, 0-9 and -, and no - at its ends")]
+#[error("a namespace must have 1 to {NAMESPACE_BYTES_MAX} characters (a-z, 0-9, -) and must not begin or end with -")]
 pub struct NamespaceError;
 
 impl Namespace {
-    /// Returns the namespace that all accounts share.
+    /// Returns the namespace that is shared by all accounts.
     pub fn shared() -> Self {
         Self::default()
     }

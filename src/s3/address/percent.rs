@@ -42,6 +42,7 @@ pub fn encode_key(text: &str) -> Cow<'_, str> {
     Cow::Owned(encoded)
 }
 
+/// Decodes each `%XX`, and replaces each `+` with the byte `plus`.
 fn decode(text: &[u8], plus: u8) -> Result<Vec<u8>, PercentError> {
     let mut decoded = Vec::with_capacity(text.len());
     let mut bytes = text.iter().copied();

@@ -1,4 +1,4 @@
-//! The service, bucket, object or version that a request addresses.
+//! The target of a request: the service, a bucket, an object or a version.
 
 use cairn_types::{BucketName, NameError, ObjectKey, RegionNumber, VersionId, VersionOrder};
 
@@ -11,7 +11,8 @@ const RESERVED_PREFIXES: [&str; 2] = ["cairn--", ".cairn"];
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RequestAddress {
-    /// The namespace of the bucket's name; `None` for the caller's own.
+    /// The namespace in which the bucket's name is looked up: `team` in `/team:bucket`. `None` for a plain name, which
+    /// refers to the caller's namespace.
     pub namespace: Option<Namespace>,
     pub resource: Resource,
 }
@@ -55,7 +56,7 @@ impl Resource {
     }
 }
 
-/// Checks the decoded name of a bucket, with or without a namespace before it.
+/// Parses `bucket` or `namespace:bucket`. The name must already be percent-decoded.
 pub(crate) fn parse_qualified(name: &[u8]) -> Result<(Option<Namespace>, BucketName), S3Error> {
     let Some(colon) = name.iter().position(|byte| *byte == b':') else {
         return Ok((None, parse_bucket(name)?));
@@ -96,8 +97,8 @@ pub(crate) fn key_too_long(bytes: usize) -> S3Error {
 }
 
 /// Returns whether the key, read as a file path, would escape its bucket, as `a/../../b` does. S3 refuses such keys.
-/// Every segment other than `..` counts as one level down, even `.` or an empty one. In any other key, `..` has no
-/// special meaning.
+/// Every segment other than `..` counts as one level down, even `.` or an empty one. A key that stays inside, such as
+/// `a/../b`, is stored as it is.
 fn leaves_bucket(key: &str) -> bool {
     let mut depth = 0usize;
     for segment in key.split('/') {

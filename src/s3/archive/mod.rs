@@ -17,7 +17,7 @@ use crate::operation::PutObject;
 
 const EXTRACT: &str = "snowball-auto-extract";
 
-/// Returns whether a name of user metadata (without `x-amz-meta-`) controls the unpacking.
+/// Returns whether the user metadata with this name is an option for unpacking. `name` excludes `x-amz-meta-`.
 ///
 /// Such metadata must never be stored or copied. Otherwise an attacker could store an archive with this metadata. A
 /// tool that copies the object would send the metadata again, and the archive would be unpacked with the rights of that
@@ -46,7 +46,7 @@ pub struct UnpackedObject {
 }
 
 impl UnpackedObject {
-    /// Returns the memory that the key, the headers and the metadata take.
+    /// Returns the memory that is used by the key, the headers and the metadata.
     pub fn text_bytes(&self) -> usize {
         let StandardHeaders {
             content_type,

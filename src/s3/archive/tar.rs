@@ -1,7 +1,8 @@
 //! The headers of a tar archive, in the formats ustar, pax (both POSIX.1-2001) and GNU.
 //!
 //! An archive is a sequence of blocks. Each entry has one header block, then its data, padded to whole blocks. An
-//! *extension* is an entry whose data describes the next entry, for example with a long path.
+//! *extension* is an entry whose data describes the next entry. For example, it can give a path that is too long for a
+//! header block. An extension in the pax format holds *pax records*: pairs of name and value.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
@@ -38,7 +39,7 @@ pub(super) enum EntryKind {
     Special,
 }
 
-/// The extensions that were read since the last entry.
+/// The extensions that were read so far for the next entry.
 #[derive(Default, Debug)]
 pub struct Extensions {
     path: Option<Vec<u8>>,
@@ -80,6 +81,7 @@ impl TarHeader {
 }
 
 impl Extensions {
+    /// Reads the data of one extension: a long path in GNU's format (type `L`), or pax records (type `x`).
     pub fn add(&mut self, header: &TarHeader, mut data: &[u8]) -> Result<(), S3Error> {
         match header.type_flag {
             b'L' => self.path = Some(until_zero(data).to_vec()),
@@ -98,6 +100,8 @@ impl Extensions {
     /// Builds an entry from these extensions and the header that follows them. A path or size from an extension
     /// replaces the one in the header.
     pub fn into_entry(self, header: TarHeader) -> Result<TarEntry, S3Error> {
+        // Type flags: a zero byte, `0` and `7` are files; `2` is a symbolic link, `3` and `4` are devices, and `6` is
+        // a pipe.
         let (kind, size) = match header.type_flag {
             0 | b'0' | b'7' => (EntryKind::File, self.size.unwrap_or(header.size)),
             b'5' => (EntryKind::Directory, 0),

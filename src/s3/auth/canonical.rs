@@ -1,4 +1,7 @@
-//! Builds the canonical request and the "string to sign" for Signature Version 4, from the headers that are signed.
+//! Builds the text that a Signature Version 4 signature covers.
+//!
+//! Client and server both write the request in the same normalised form, the *canonical request*. Its hash is part of
+//! the *string to sign*, from which the signature is computed.
 
 use http::{HeaderMap, Method};
 use sha2::{Digest, Sha256};
@@ -66,8 +69,8 @@ fn push_folded(out: &mut Vec<u8>, value: &[u8]) {
     }
 }
 
-/// The list of signed headers in a request's credentials. Invariant: each name appears once and is a valid header name
-/// in lower case.
+/// The names of the headers that a request's signature covers. Each name appears once, and is a valid header name in
+/// lower case.
 pub(super) struct SignedHeaders<'a> {
     text: &'a str,
     sorted: Vec<&'a str>,
@@ -83,7 +86,7 @@ impl<'a> SignedHeaders<'a> {
         (well_formed && !repeated).then_some(Self { text, sorted })
     }
 
-    /// Returns the list as the client wrote it, because its order is signed too.
+    /// Returns the list as the client wrote it, because the order of the names is signed too.
     pub(super) fn as_str(&self) -> &'a str {
         self.text
     }
@@ -97,7 +100,7 @@ impl<'a> SignedHeaders<'a> {
         self.sorted.binary_search(&name).is_ok()
     }
 
-    /// Returns whether the list names a header that the request does not have. Honest clients never sign such a list.
+    /// Returns whether any header in the list is missing from the request. Honest clients never sign such a list.
     pub(super) fn names_absent_header(&self, headers: &HeaderMap) -> bool {
         self.names().any(|name| !headers.contains_key(name))
     }

@@ -1,4 +1,4 @@
-//! Builds the "string to sign" for Signature Version 2.
+//! Builds the "string to sign" for Signature Version 2 (SigV2): the text from which the signature is computed.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::query_parameters::QueryParameters;
 use crate::head::RequestHead;
 use crate::operation::control_path;
 
-/// Query parameters that SigV2 signatures cover.
+/// Query parameters that are covered by a SigV2 signature.
 const SIGNED: [&str; 40] = [
     "accelerate",
     "acl",
@@ -53,8 +53,8 @@ const SIGNED: [&str; 40] = [
     "website",
 ];
 
-/// Query parameters that version 2 leaves unsigned. Adding one is harmless: it only narrows a listing, selects a page
-/// of it, or belongs to the signature.
+/// Query parameters that SigV2 leaves unsigned, and that we still accept. Anybody who has the URL can add one, but that
+/// is harmless: each is either an option of a listing or part of the credentials.
 const UNSIGNED: [&str; 18] = [
     "continuation-token",
     "delimiter",
@@ -93,8 +93,8 @@ impl StringToSign<'_> {
     /// Returns the strings that the client may have signed. If the path is just a bucket name, there are two: botocore
     /// signs `/bucket/`, while other clients sign `/bucket`.
     ///
-    /// The result is empty if the query holds an unsigned parameter that is not known to be harmless. Somebody who was
-    /// given the URL may have added the parameter, and it could turn the request into another operation.
+    /// Returns no strings if the request must be refused, for example because it has an unknown query parameter. SigV2
+    /// does not sign such a parameter, so anybody who has the URL could add one to select another operation.
     pub(super) fn alternatives(&self) -> Vec<Vec<u8>> {
         let in_path = self.head.path.strip_prefix('/').filter(|_| self.bucket.is_none());
         let is_bucket = in_path.is_some_and(|rest| !rest.is_empty() && !rest.contains('/'));
@@ -124,6 +124,7 @@ impl StringToSign<'_> {
         lines.next().is_none().then(|| own.or_else(|| self.in_query(name)).unwrap_or_default())
     }
 
+    /// Returns the value of a header that a presigned URL carries as a query parameter.
     fn in_query(&self, name: &str) -> Option<Vec<u8>> {
         let value = self.presigned.then(|| self.query.exactly_once(name)).flatten()?;
         Some(decode_component(value).trim_ascii().to_vec())
@@ -149,11 +150,12 @@ impl StringToSign<'_> {
         }
     }
 
+    /// Appends the bucket, the path and the signed query parameters. Returns `None` if the request must be refused.
     fn push_resource(&self, out: &mut Vec<u8>, slash: &str) -> Option<()> {
         if let Some(bucket) = self.bucket {
-            // Refuse control API paths when the host names a bucket. The string to sign would be `/bucket/v20180820/…`,
-            // the same as for an object with that key. A signature for the object would then also be valid for the
-            // control API.
+            // Paths that begin with `/v20180820/` belong to S3 Control, a separate management API of AWS. Refuse them
+            // when the host names a bucket. The string to sign would contain `/bucket/v20180820/…`, the same as for an
+            // object with that key. A signature for the object would then also be valid for the management API.
             if control_path(self.head.path).is_some() {
                 return None;
             }
@@ -183,8 +185,9 @@ impl StringToSign<'_> {
         Some(())
     }
 
-    /// Returns `Some` if the parameter may be left out of the signed resource: either it is in `UNSIGNED`, or it
-    /// replaces a header in a presigned URL and is signed with the headers.
+    /// Checks a parameter that is not listed in `SIGNED`, and returns `Some` if it is allowed. Two kinds are allowed:
+    /// the parameters in `UNSIGNED`, and headers that a presigned URL carries in its query. The second kind is signed
+    /// together with the real headers.
     fn check_unsigned(&self, name: &str) -> Option<()> {
         let as_header = is_amz(name) || matches!(name, "content-md5" | "content-type");
         (UNSIGNED.contains(&name) || self.presigned && as_header).then_some(())
@@ -192,8 +195,8 @@ impl StringToSign<'_> {
 }
 
 /// Returns whether a decoded value contains text that looks like another signed parameter. SigV2 signs values after
-/// decoding. So an attacker could change `a&versionId=1` to `a%26versionId%3D1`: the signature would stay valid, but
-/// the request would no longer name a version.
+/// decoding. So an attacker could change `uploadId=a&versionId=1` to `uploadId=a%26versionId%3D1`. The signature would
+/// stay valid, but the request would no longer name a version.
 fn hides_parameter(value: &[u8]) -> bool {
     let pieces = value.split(|byte| *byte == b'&').skip(1);
     let mut names = pieces.filter_map(|piece| piece.split(|byte| *byte == b'=').next());

@@ -3,8 +3,8 @@
 use super::SigningKey;
 use super::scope::Scope;
 
-/// SHA-256 of the empty string. The string to sign has a field for the hash of per-chunk headers, but S3 chunks never
-/// have such headers.
+/// SHA-256 of the empty string. A chunk's signature covers the hash of the chunk's own headers, and in S3 a chunk never
+/// has any.
 const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 /// Signs the chunks of one body. Each signature covers the previous one, and the first covers the signature of the
@@ -32,7 +32,7 @@ impl ChunkChain {
         self.advance("AWS4-HMAC-SHA256-PAYLOAD", &[EMPTY_SHA256, &data])
     }
 
-    /// Signs the trailers, given the hash of their canonical lines.
+    /// Signs the trailers (headers that follow the last chunk), given the hash of their `name:value` lines.
     pub fn sign_trailer(&mut self, lines_sha256: &[u8; 32]) -> &str {
         let lines = hex::encode(lines_sha256);
         self.advance("AWS4-HMAC-SHA256-TRAILER", &[&lines])

@@ -1,4 +1,4 @@
-//! The credentials of a request, before and after they are checked against the secret.
+//! The credentials of a request: a `Claim` before the signature is checked with the secret key, `Verified` afterwards.
 
 use cairn_types::UnixMillis;
 use http::HeaderMap;
@@ -46,7 +46,7 @@ impl Claim {
     ///
     /// `InvalidArgument` for two authentication mechanisms at once, a repeated or unknown `Authorization` header, or an
     /// unknown `x-amz-content-sha256` value. `AuthorizationHeaderMalformed` or `AuthorizationQueryParametersError` if
-    /// the credentials are malformed or name the wrong region, service or day. `AccessDenied` for a missing date,
+    /// the credentials are malformed, or are for the wrong region, service or day. `AccessDenied` for a missing date,
     /// unsigned headers, or a URL that has expired or is not yet valid. `RequestTimeTooSkewed` if the client's clock is
     /// too far off. `InvalidRequest` if SigV2 is used where it is disabled, or if `x-amz-content-sha256` is missing.
     pub fn parse(head: &RequestHead<'_>, settings: &AuthSettings, context: &ClaimContext<'_>) -> Result<Self, S3Error> {
@@ -83,7 +83,7 @@ impl Claim {
 }
 
 impl AnonymousClaim {
-    /// Accepts a request without credentials. Its chunks cannot be signed, because there is no key to check them with.
+    /// Accepts a request without credentials. Refuses a body in signed chunks: there is no key to check them with.
     fn parse(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<Self, S3Error> {
         // A session token without a signature means that the client intended to sign the request. Do not treat it as
         // anonymous.
@@ -95,6 +95,7 @@ impl AnonymousClaim {
         Ok(Self { body })
     }
 
+    /// Returns how the request's body must be checked.
     pub fn into_body(self) -> BodyProof {
         self.body
     }
@@ -129,7 +130,7 @@ impl SignedClaim {
             }
             Proof::V2(proof) => {
                 proof.verify(secret)?;
-                // Parsing has already refused signed chunks, which version 2 does not have.
+                // `without_key` fails only for signed chunks, which `v2.rs` has already refused.
                 BodyProof::without_key(self.facts.payload).ok_or_else(|| S3Error::new(S3ErrorCode::InvalidRequest))?
             }
         };
@@ -155,8 +156,7 @@ pub enum AuthScheme {
 }
 
 impl AuthScheme {
-    /// Returns whether the signature can be handed to somebody else, as a URL or as a form. Such a request may contain
-    /// nothing beyond what was signed.
+    /// Returns whether the signature can be handed to somebody else, as a URL or as a form.
     pub fn is_presigned(self) -> bool {
         match self {
             Self::QueryV4 | Self::QueryV2 | Self::PostV4 | Self::PostV2 => true,
@@ -176,8 +176,8 @@ pub struct SignatureFacts {
 }
 
 impl SignatureFacts {
-    /// Returns the milliseconds since a presigned URL or a form was signed. `None` for a signature in a header. For
-    /// SigV2 URLs and forms the age is always 0, as on AWS.
+    /// Returns the age of the signature of a presigned URL or a form, in milliseconds. `None` for a signature in a
+    /// header. For SigV2 URLs and forms the age is always 0, as on AWS.
     pub fn presigned_age_ms(&self, now: UnixMillis) -> Option<u64> {
         let age = self.signed_at.map_or(0, |signed_at| now.0.saturating_sub(signed_at.0));
         self.scheme.is_presigned().then_some(age)
@@ -204,6 +204,7 @@ impl Verified {
         self.facts.scheme
     }
 
+    /// Returns how the request's body must be checked. `SignedClaim::verify` has not read the body.
     pub fn into_body(self) -> BodyProof {
         self.body
     }

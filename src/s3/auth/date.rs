@@ -68,6 +68,8 @@ fn unix_days(year: u64, month: u64, day: u64) -> Option<u64> {
     if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
         return None;
     }
+    // This is Howard Hinnant's algorithm `days_from_civil`. Its years begin in March, so that a leap day comes last. An
+    // era has 400 years, or 146,097 days. There are 719,468 days from 0000-03-01 to 1970-01-01.
     let shifted_year = if month <= 2 { year - 1 } else { year };
     let shifted_month = (month + 9) % 12;
     let (era, year_of_era) = (shifted_year / 400, shifted_year % 400);

@@ -25,8 +25,8 @@ pub fn uri_encode_path(text: &[u8]) -> String {
     out
 }
 
-/// Returns the canonical form of a received path: exactly the bytes that need escaping are percent-encoded, regardless
-/// of which ones the client escaped. An encoded slash stays encoded.
+/// Converts a received path to the encoding for signatures. For example, both `/a$b` and `/%61%24b` become `/a%24b`.
+/// Only for a slash does it matter whether the client escaped it: `%2F` stays `%2F`.
 pub(super) fn canonical_path(raw: &str) -> Result<Cow<'_, str>, S3Error> {
     encoded_once(raw, EncodedSlash::Kept)
 }
@@ -37,7 +37,7 @@ pub(super) fn canonical_path_of_slashes(raw: &str) -> Result<Cow<'_, str>, S3Err
     encoded_once(raw, EncodedSlash::Decoded)
 }
 
-/// What to do with an encoded slash.
+/// The ways to handle an encoded slash.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum EncodedSlash {
     Kept,
@@ -85,6 +85,7 @@ pub(super) fn decode_component(canonical: &str) -> Vec<u8> {
     bytes.collect()
 }
 
+/// One byte of a URL, and how it was written: as itself or as `%XX`.
 enum Unit {
     Plain(u8),
     Escaped(u8),

@@ -1,4 +1,4 @@
-//! `Authorization: AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`.
+//! Parses the SigV4 header `Authorization: AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`.
 
 use std::borrow::Cow;
 

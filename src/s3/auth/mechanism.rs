@@ -7,8 +7,8 @@ use super::{canonical, header_v4, query_v4, refusal, v2};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
-/// Where a request carries its credentials. All code that reads credentials starts with this type. Otherwise two
-/// functions could disagree about the same request: one would see a signature, the other an anonymous request.
+/// Where a request carries its credentials. All code calls `Mechanism::of` before it reads credentials. Otherwise
+/// two functions could disagree about the same request: one would see a signature, the other an anonymous request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Mechanism<'a> {
     /// The request has no credentials.

@@ -1,4 +1,5 @@
-//! The signature of a form upload, which covers only the form's policy.
+//! The signature of an upload from an HTML form. The signature covers only the field `policy`. That field is a document
+//! with conditions for the other fields.
 
 use cairn_types::UnixMillis;
 

@@ -1,4 +1,4 @@
-//! The parameters of a query, in canonical form.
+//! The parameters of a query in the canonical form that signatures use: sorted, and percent-encoded in one fixed way.
 
 use std::borrow::Cow;
 
@@ -41,7 +41,7 @@ impl<'a> QueryParameters<'a> {
         self.0.iter().any(|parameter| parameter.name == name)
     }
 
-    /// Returns the value of a parameter that appears exactly once.
+    /// Returns the value of a parameter, or `None` unless the parameter appears exactly once.
     pub(super) fn exactly_once(&self, name: &str) -> Option<&str> {
         let mut found = self.0.iter().filter(|parameter| parameter.name == name);
         let value = found.next()?.value.as_deref()?;
@@ -67,7 +67,7 @@ impl<'a> QueryParameters<'a> {
         text.map(Some).ok_or_else(|| refusal::query_parameters(format!("{name} must be specified once")))
     }
 
-    /// Returns the payload mode from `x-amz-content-sha256` in the query or the headers, or `None` if it is absent.
+    /// Reads `x-amz-content-sha256`, which says how the body is signed. Looks in the query first, then in the headers.
     ///
     /// # Errors
     ///

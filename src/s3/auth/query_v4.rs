@@ -1,4 +1,4 @@
-//! SigV4 presigned URLs.
+//! Presigned URLs, which carry a Signature Version 4 (SigV4) in their query.
 
 use cairn_types::UnixMillis;
 use http::HeaderMap;
@@ -108,7 +108,7 @@ fn check_lifetime(time: RequestTime, expires: u64, now: UnixMillis) -> Result<()
 }
 
 /// Returns how the body is verified, and the text that stands for the body in the canonical request. A presigned URL
-/// leaves its body unsigned, unless the query or a signed header names the body's hash.
+/// leaves its body unsigned, unless the body's hash is in the query or in a signed header.
 fn payload(
     headers: &HeaderMap,
     query: &QueryParameters<'_>,

@@ -1,4 +1,4 @@
-//! The credential scope: day, region, service.
+//! The credential scope of a SigV4 signature: the day, the region and the service for which it was made.
 
 /// A string of the form `YYYYMMDD/region/service/aws4_request`.
 #[derive(Clone, PartialEq, Eq, Debug)]

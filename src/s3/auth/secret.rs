@@ -29,7 +29,7 @@ impl SecretKey {
         Self { text: Zeroizing::new(text), fingerprint }
     }
 
-    /// Returns the secret itself, for SigV2 signatures and for showing it once to its owner.
+    /// Returns the secret itself, for computing signatures and for showing it once to its owner.
     pub fn expose(&self) -> &str {
         &self.text
     }
@@ -78,8 +78,8 @@ fn mac(key: &[u8]) -> Hmac<Sha256> {
     Hmac::new_from_slice(key).expect("HMAC takes keys of any length")
 }
 
-/// Caches signing keys by access key, day, region and service: deriving a key costs as much as verifying several
-/// requests.
+/// Caches signing keys, because deriving one costs as much as verifying several requests. There is one signing key for
+/// each combination of access key and scope (day, region and service).
 ///
 /// # Invariants
 ///

@@ -4,12 +4,12 @@ use cairn_types::UnixMillis;
 
 use crate::address::Addressing;
 
-/// Where SigV2 signatures are accepted.
+/// Where signatures of the old Signature Version 2 (SigV2) are accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum SigV2 {
     Refused,
-    /// In presigned URLs and form uploads, but not in the `Authorization` header. This is the default because boto3
-    /// still presigns with SigV2 by default for non-AWS endpoints.
+    /// In presigned URLs and form uploads, but not in the `Authorization` header. This is the default, because boto3
+    /// still presigns URLs with SigV2 for servers other than AWS, unless it is configured otherwise.
     #[default]
     PresignedOnly,
     /// In presigned URLs, in form uploads and in the `Authorization` header.
@@ -30,11 +30,11 @@ impl AuthSettings {
     }
 }
 
-/// Facts from outside the request head that are needed to check a request's credentials in `Claim::parse`.
+/// The facts that `Claim::parse` needs in addition to the request head.
 #[derive(Clone, Copy, Debug)]
 pub struct ClaimContext<'a> {
     pub service: Service,
-    /// The listener's addressing rules. They are needed because SigV2 signs the bucket name taken from the host.
+    /// The rules for finding a bucket's name in the host, as in `bucket.s3.example.org`. SigV2 signs that name.
     pub addressing: &'a Addressing,
     pub now: UnixMillis,
 }
@@ -45,16 +45,16 @@ pub enum Service {
     /// S3: the request head says how the body is signed.
     S3,
     /// A service that uses the AWS Query protocol (`sts`, `iam`) and shares the S3 port. Its clients sign the body's
-    /// hash but do not send it, so the (small) body must be read and hashed before the credentials are parsed.
+    /// hash but do not send the hash. So the (small) body must be read and hashed before the credentials are parsed.
     Query {
-        /// Service names that a credential scope may contain; error messages show the first.
+        /// A request must be signed for one of these service names. Error messages show the first.
         names: &'static [&'static str],
         body_sha256: [u8; 32],
     },
 }
 
 impl Service {
-    /// Returns whether a credential scope may name this service.
+    /// Returns whether a request that was signed for the service `name` is meant for this service.
     pub(super) fn accepts(&self, name: &str) -> bool {
         match self {
             Self::S3 => name == "s3",

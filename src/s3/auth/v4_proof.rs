@@ -23,7 +23,7 @@ pub(super) struct V4Proof {
     pub(super) strings_to_sign: Vec<String>,
 }
 
-/// The inputs for a `V4Proof` besides the request head: the credentials, the canonical query and the payload hash.
+/// The inputs for a `V4Proof` besides the request head. `query` is already sorted and encoded as signatures require.
 pub(super) struct V4Parts<'a> {
     pub(super) scope: Scope,
     pub(super) date: String,
@@ -42,9 +42,9 @@ impl V4Proof {
     /// `AccessDenied` for unsigned headers, `InvalidURI` for a malformed percent escape.
     pub(super) fn new(head: &RequestHead<'_>, parts: V4Parts<'_>) -> Result<Self, S3Error> {
         parts.signed.check_coverage(head.headers)?;
-        // If a header listed in `SignedHeaders` is missing, it was removed after signing. The canonical request cannot
-        // distinguish a missing header from an empty one, so the signature could still match. Leave the list of
-        // candidates empty to make verification fail.
+        // If a header listed in `SignedHeaders` is missing, it was removed after signing. In the signed text, a missing
+        // header looks like an empty one, so the signature could still match. To prevent that, leave `strings_to_sign`
+        // empty, which makes `verify` fail.
         let paths = match parts.signed.names_absent_header(head.headers) {
             true => Vec::new(),
             false => paths(head.path)?,
@@ -77,7 +77,7 @@ impl V4Proof {
     }
 }
 
-/// Returns the forms in which clients may sign a path; nearly always only one.
+/// Returns the spellings of a path that a client may have signed. There is nearly always only one.
 fn paths(raw: &str) -> Result<Vec<Cow<'_, str>>, S3Error> {
     let mut paths = vec![canonical_path(raw)?];
     for other in [canonical_path_of_slashes(raw)?, Cow::Borrowed(raw)] {
@@ -88,7 +88,7 @@ fn paths(raw: &str) -> Result<Vec<Cow<'_, str>>, S3Error> {
     Ok(paths)
 }
 
-/// Reads a credential and checks its region and service.
+/// Reads `access-key/YYYYMMDD/region/service/aws4_request`, and checks the region and the service.
 pub(super) fn parse_credential(
     text: &str,
     place: Place,
@@ -110,7 +110,8 @@ pub(super) fn parse_credential(
     Ok(credential)
 }
 
-/// Checks that the credential's scope names the day on which the request was made. `date` is the request's timestamp.
+/// Checks that the day in the credential's scope is the day on which the request was made. `date` is the request's
+/// timestamp.
 pub(super) fn check_scope_day(scope: &Scope, date: &str, place: Place) -> Result<(), S3Error> {
     let day = date.get(..8).unwrap_or_default();
     if scope.date() == day {

@@ -1,4 +1,7 @@
 //! Reads the algorithm and the type of checksum that a request chooses.
+//!
+//! The type matters for multipart uploads. A *full-object* checksum covers the object's bytes. A *composite* checksum
+//! is computed from the checksums of the parts.
 
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 use http::HeaderMap;
@@ -20,7 +23,7 @@ pub(crate) fn parse_checksum_type(text: &str) -> Result<ChecksumType, S3Error> {
     ChecksumType::from_name(text).ok_or_else(|| invalid("Value for x-amz-checksum-type header is invalid."))
 }
 
-/// The checksum that a multipart upload announces for its object.
+/// The algorithm and type of checksum that a client chooses when it creates a multipart upload.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct UploadChecksum {
     algorithm: ChecksumAlgorithm,
@@ -72,7 +75,8 @@ impl UploadChecksum {
         self.kind
     }
 
-    /// Checks that a part has the checksum that the upload announced.
+    /// Checks that a part's checksum uses the algorithm that the upload announced. `sent` is `None` if the part came
+    /// without a checksum.
     ///
     /// # Errors
     ///

@@ -9,9 +9,10 @@ use md5::Digest;
 
 use crate::error::{S3Error, S3ErrorCode};
 
-/// Computes an MD5 incrementally. `PayloadDecoder` does not compute the MD5 of a body. The code that stores the body
-/// does so, with the crate `cairn-md5`, which can hash several bodies in parallel. Parallel hashing matters because
-/// MD5, at about 0.8 GB/s, costs more than all the rest of a write.
+/// Computes an MD5 incrementally.
+///
+/// MD5 is slow: at about 0.8 GB/s, it costs more than all the rest of a write. So the code that stores bodies also uses
+/// the crate `cairn-md5`, which can hash several bodies in parallel.
 #[derive(Default)]
 pub struct Md5(md5::Md5);
 
@@ -62,8 +63,8 @@ pub fn multipart_etag(parts: impl IntoIterator<Item = Md5Digest>) -> String {
     format!("{}-{count}", joined.finish().to_hex())
 }
 
-/// The MD5 that the client expects its body to have. The body's MD5 is computed for the ETag anyway and compared with
-/// this one, so no byte is hashed twice.
+/// The MD5 that the client expects its body to have. Checking it needs no extra hashing, because the body's MD5 is
+/// computed for the ETag anyway.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ContentMd5(Md5Digest);
 

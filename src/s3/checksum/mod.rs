@@ -2,10 +2,12 @@
 //!
 //! # Invariants
 //!
-//! A request whose only checksum has an unknown algorithm is refused, because its body would go unchecked (invariant X1
-//! in `docs/architecture.md`). A full-object checksum that is combined from parts equals the checksum of the
-//! concatenated parts (D6). A composite checksum is the hash of the parts' checksums. A hasher computes one algorithm
-//! and reads each byte once. For two algorithms, use two hashers.
+//! A request is refused if its only checksum has an unknown algorithm. Otherwise its body would not be checked
+//! (invariant X1 in `docs/architecture.md`).
+//!
+//! A multipart object has one of two types of checksum. A *composite* checksum is the hash of the parts' checksums. A
+//! *full-object* checksum is the checksum of the object's bytes (invariant D6). Cairn does not read the bytes again to
+//! compute it, but combines the checksums and lengths of the parts. That works only for CRCs.
 //!
 //! # Limits
 //!

@@ -17,7 +17,7 @@ pub struct PartChecksum {
     pub len: u64,
 }
 
-/// The checksum of an object as S3 shows it: `base64`, or `base64-N` if it is computed from the checksums of N parts.
+/// The checksum of an object. S3 shows it in base64, and appends `-N` to a composite checksum of N parts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ObjectChecksum {
     /// Computed over the object's bytes.
@@ -31,7 +31,7 @@ pub enum ObjectChecksum {
     },
 }
 
-/// The checksum that a client expects for a whole object, as CompleteMultipartUpload carries it.
+/// The checksum that a client expects for a whole object. The client sends it with CompleteMultipartUpload.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ExpectedChecksum {
     pub value: ChecksumValue,
@@ -40,8 +40,8 @@ pub struct ExpectedChecksum {
 }
 
 impl ObjectChecksum {
-    /// Computes the object's checksum from its parts in order. `None` if a part uses a different algorithm from the
-    /// upload.
+    /// Computes the object's checksum from its parts in order. Returns `None` if a part's algorithm differs from the
+    /// upload's.
     pub fn from_parts(upload: UploadChecksum, parts: impl IntoIterator<Item = PartChecksum>) -> Option<Self> {
         match upload.kind() {
             ChecksumType::FullObject => combine(upload.algorithm(), parts).map(Self::FullObject),
@@ -102,6 +102,8 @@ impl fmt::Display for ObjectChecksum {
     }
 }
 
+/// Computes the CRC of the whole object from the CRCs and lengths of its parts. Returns `None` if the algorithm is not
+/// a CRC, or if a part uses another algorithm.
 fn combine(algorithm: ChecksumAlgorithm, parts: impl IntoIterator<Item = PartChecksum>) -> Option<ChecksumValue> {
     let crc = match algorithm {
         ChecksumAlgorithm::Crc32 => crc_fast::CrcAlgorithm::Crc32IsoHdlc,

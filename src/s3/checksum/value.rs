@@ -59,7 +59,7 @@ impl ChecksumValue {
         self.bytes.get(..self.algorithm.value_bytes()).unwrap_or_default()
     }
 
-    /// Returns the value as headers and XML show it.
+    /// Returns the value in the form that is used in headers and XML.
     pub fn to_base64(&self) -> String {
         STANDARD.encode(self.as_bytes())
     }
@@ -79,7 +79,7 @@ impl ChecksumValue {
             .element("CalculatedDigest", self.to_base64()))
     }
 
-    /// Returns the value of a CRC of any width as a number.
+    /// Returns a CRC (32 or 64 bits) as a number.
     pub(super) fn as_number(&self) -> u64 {
         self.as_bytes().iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
     }

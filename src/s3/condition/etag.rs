@@ -63,6 +63,6 @@ mod tests {
     fn long_lists_are_refused() {
         let refused = ETagMatch::parse("If-Match", &"a,".repeat(4_000)).expect_err("long");
         assert_eq!(refused.code, S3ErrorCode::InvalidArgument);
-        assert!(ETagMatch::parse("If-Match", &",a".repeat(4_000)).is_err(), "an empty entry hides no others");
+        assert!(ETagMatch::parse("If-Match", &",a".repeat(4_000)).is_err(), "entries after an empty one still count");
     }
 }

@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! Conditions of reads are evaluated here. Conditions of writes are only *parsed* here: they are evaluated when the
-//! write is committed, so that exactly one of several concurrent conditional creates succeeds (invariant C4 in
-//! `docs/architecture.md`).
+//! write is committed. So exactly one client succeeds if several clients create the same key with `If-None-Match: *`
+//! (invariant C4 in `docs/architecture.md`).
 
 mod delete;
 mod etag;

@@ -171,7 +171,7 @@ mod tests {
             (vec![(us, BEFORE)], Err(UnmetCondition::Failed("If-Unmodified-Since"))),
             (vec![(us, MODIFIED)], Ok(())),
             (vec![(us, AFTER)], Ok(())),
-            // If the tag matches, the date is ignored.
+            // A condition on the ETag overrides the one on the date.
             (vec![(m, "\"e\""), (us, BEFORE)], Ok(())),
             (vec![(m, "\"x\""), (us, AFTER)], Err(UnmetCondition::Failed("If-Match"))),
             (vec![(nm, "\"e\""), (ms, BEFORE)], Err(UnmetCondition::NotModified("If-None-Match"))),

@@ -6,8 +6,8 @@ use cairn_types::s3::{ETag, Precondition};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, parse_date};
 
-/// Reads the condition. Conditions that S3 does not support on writes, such as `If-Modified-Since`, are refused
-/// with `NotImplemented` rather than ignored.
+/// Reads the condition of a write. S3 does not support `If-Modified-Since` and `If-Unmodified-Since` on writes. They
+/// are refused with `NotImplemented` rather than ignored.
 pub(crate) fn read_precondition(headers: &RequestHeaders<'_>) -> Result<Precondition, S3Error> {
     for name in ["if-modified-since", "if-unmodified-since"] {
         if headers.has(name) {
@@ -30,7 +30,8 @@ fn read_etag_precondition(headers: &RequestHeaders<'_>) -> Result<Precondition, 
     }
 }
 
-/// Reads the one tag of a header. Converts it to lower case, because the catalog compares it with a stored ETag.
+/// Reads a single ETag. Converts it to lower case, because the shard compares it with stored ETags, which are lower
+/// case.
 fn parse_etag(header: &'static str, text: &str) -> Result<ETag, S3Error> {
     let mut etag =
         ETag::parse(text).ok_or_else(|| S3Error::invalid_argument(header, text, "The entity tag is empty"))?;
@@ -47,7 +48,7 @@ pub fn precondition_failed(precondition: &Precondition) -> S3Error {
     S3Error::new(S3ErrorCode::PreconditionFailed).element("Condition", condition)
 }
 
-/// Conditions that the destination key must meet.
+/// Conditions that the destination key of a rename must meet.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct RenamePreconditions {
     /// `If-Match` or `If-None-Match`.

@@ -1,11 +1,11 @@
-//! The `?ownershipControls` document of a bucket, and the header that sets the same rule.
+//! The `?ownershipControls` document of a bucket, and the header `x-amz-object-ownership`, which sets the same value.
 
 use cairn_types::s3::ObjectOwnership;
 
 use crate::error::S3Error;
 use crate::xml::{Document, XmlWriter, malformed};
 
-/// Decides who owns objects that other accounts write.
+/// Decides who owns an object that was written by an account other than the bucket's owner.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OwnershipControls {
     pub object_ownership: ObjectOwnership,

@@ -5,7 +5,7 @@ use cairn_types::s3::PublicAccessBlock;
 use crate::error::S3Error;
 use crate::xml::{Document, XmlWriter, malformed};
 
-/// Reads the document. A switch that it leaves out is off.
+/// Reads the document. A missing setting counts as `false`.
 ///
 /// # Errors
 ///

@@ -9,7 +9,7 @@ use crate::xml::{Document, XmlWriter, malformed};
 pub enum VersioningStatus {
     /// Every write creates a version.
     Enabled,
-    /// Writes replace the null version. Older versions stay.
+    /// Every write replaces the version with the id `null`. Other versions stay.
     Suspended,
 }
 
@@ -59,6 +59,8 @@ impl VersioningExclusions {
     }
 }
 
+/// Returns whether `key` begins with `pattern`, in which `*` stands for any text. For example, `jobs/a/tmp/x` begins
+/// with `jobs/*/tmp`.
 fn begins_with(key: &str, pattern: &str) -> bool {
     let mut pieces = pattern.split('*');
     let Some(rest) = pieces.next().and_then(|first| key.strip_prefix(first)) else { return false };
@@ -89,7 +91,7 @@ impl VersioningConfiguration {
     /// # Errors
     ///
     /// `IllegalVersioningConfigurationException` without a status, or with invalid exclusions; `NotImplemented` for MFA
-    /// delete, because the cluster does not support MFA devices; `MalformedXML`; `MissingRequestBodyError`.
+    /// delete (deletes that need multi-factor authentication); `MalformedXML`; `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "VersioningConfiguration")?;
         let (mut status, mut mfa_delete, mut folders) = (None, None, None);

@@ -112,7 +112,7 @@ fn parse_method(text: &str) -> Result<CorsMethod, S3Error> {
         .ok_or_else(|| refused(format!("Found unsupported HTTP method in CORS config. Unsupported method is {text}")))
 }
 
-/// Reads an `ExposeHeader`. Its text becomes part of a header in every response, so it must be a valid header name.
+/// Reads an `ExposeHeader`. It must be a valid header name, because its text is copied into a response header.
 fn parse_exposed(text: &str) -> Result<String, S3Error> {
     // Surrounding white space may just be XML indentation, so trim it. Refuse line breaks inside the text: they could
     // inject headers into our responses.

@@ -2,8 +2,9 @@
 //!
 //! # Invariants
 //!
-//! The first rule that matches is used. The response allows `*` only if the matching pattern is `*` itself. Otherwise
-//! it names the origin, and `Vary` stops caches from reusing the response for other origins.
+//! The first rule that matches is used. `Access-Control-Allow-Origin` is `*` only if the matching origin pattern is
+//! exactly `*`. Otherwise the header names the request's origin. The `Vary` header stops caches from reusing the
+//! response for other origins.
 //!
 //! # Limits
 //!

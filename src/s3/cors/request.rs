@@ -1,5 +1,8 @@
-//! The two requests of a browser, and the response headers that allow them. With a preflight request, the browser asks
-//! for permission. Then it sends the cross-origin request itself.
+//! CORS requests, and the response headers that allow them.
+//!
+//! Suppose that a web page uses a bucket. The site that the page comes from is called the page's *origin*. For some
+//! requests, the browser first asks for permission with a *preflight* request. Then it sends the real request, called
+//! the *cross-origin request*.
 
 use http::header::{ACCESS_CONTROL_REQUEST_METHOD, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use http::{Method, StatusCode, header};
@@ -10,7 +13,7 @@ use crate::header::RequestHeaders;
 use crate::limits::CORS_ASKED_HEADERS_MAX;
 use crate::response::{IntoResponse, Response};
 
-/// `OPTIONS`: asks whether a page of this origin may send a request with this method and these headers.
+/// An `OPTIONS` request. It asks whether a page from `origin` may send a request with `method` and `headers`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Preflight {
     /// `Origin`.
@@ -65,7 +68,7 @@ fn bad(message: String) -> S3Error {
     S3Error::with_message(S3ErrorCode::BadRequest, message)
 }
 
-/// The facts about a cross-origin request that decide which rule applies.
+/// The origin and the method of a cross-origin request. They decide which rule applies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CrossOriginRequest<'a> {
     /// `Origin`.
@@ -108,7 +111,7 @@ impl CorsHeaders {
             }
         };
         put(header::ACCESS_CONTROL_ALLOW_ORIGIN, self.origin.as_deref().unwrap_or("*"));
-        // Browsers refuse credentials if the response allows `*` instead of a named origin.
+        // Allow credentials (such as cookies) only for a named origin. Browsers refuse them together with `*`.
         if self.origin.is_some() {
             put(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, "true");
         }
@@ -126,7 +129,8 @@ impl CorsHeaders {
         out.insert(header::VARY, VARY);
     }
 
-    /// Adds only `Vary`, for a request that no rule matches: caches must not reuse its response for another origin.
+    /// Adds only `Vary`. Used if no rule matches the request, so that caches do not reuse the response for another
+    /// origin.
     pub(super) fn write_vary(out: &mut HeaderMap) {
         out.insert(header::VARY, VARY);
     }

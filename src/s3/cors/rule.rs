@@ -1,4 +1,6 @@
-//! The CORS rules of a bucket, and their patterns. A pattern has at most one `*`, which stands for any text.
+//! The CORS rules of a bucket. They say which other web sites (*origins*) may use the bucket from a browser. A
+//! *preflight* is the request with which a browser asks for that permission. A rule uses patterns to match origins and
+//! headers. A pattern has at most one `*`, which stands for any text.
 
 use http::HeaderMap;
 
@@ -20,8 +22,11 @@ pub struct CorsRule {
     pub(super) id: Option<String>,
     pub(super) origins: Vec<Pattern>,
     pub(super) methods: Vec<CorsMethod>,
+    /// The request headers that a web page may send.
     pub(super) headers: Vec<Pattern>,
+    /// The response headers that a web page may read.
     pub(super) exposed: Vec<String>,
+    /// How long a browser may cache the answer to a preflight request.
     pub(super) max_age_seconds: Option<u32>,
 }
 
@@ -59,7 +64,7 @@ impl CorsConfiguration {
     pub fn preflight(&self, asked: &Preflight) -> Result<CorsHeaders, S3Error> {
         let answer = self.rules.iter().find_map(|rule| rule.answer(&asked.origin, asked.method, &asked.headers));
         answer.ok_or_else(|| {
-            // The wording is that of AWS, which clients may show or compare.
+            // This is AWS's exact message, including the typo, because clients might compare it.
             let message = "CORSResponse: This CORS request is not allowed. This is usually because the evalution of \
                            Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are \
                            not whitelisted by the resource's CORS spec.";
@@ -68,7 +73,8 @@ impl CorsConfiguration {
     }
 
     /// Adds the CORS headers to the response of a cross-origin request, even if the response is an error. If no rule
-    /// matches, adds only `Vary`, for caches. The browser then hides the response from the page.
+    /// matches, the browser will hide the response from the page. Only `Vary` is added then, so that caches do not
+    /// reuse the response for another origin.
     pub fn write_headers(&self, asked: &CrossOriginRequest<'_>, out: &mut HeaderMap) {
         let method = CorsMethod::from_name(asked.method);
         let rules = method.into_iter().flat_map(|method| self.rules.iter().map(move |rule| (rule, method)));
@@ -80,6 +86,7 @@ impl CorsConfiguration {
 }
 
 impl CorsRule {
+    /// Returns the response headers if this rule allows the origin, the method and all request headers in `asked`.
     fn answer(&self, origin: &str, method: CorsMethod, asked: &[String]) -> Option<CorsHeaders> {
         let pattern = self.origins.iter().find(|pattern| pattern.fits(origin))?;
         let allows = |name: &String| self.headers.iter().any(|pattern| pattern.fits_header(name));

@@ -18,7 +18,7 @@ pub enum DefaultEncryption {
     },
 }
 
-/// `<BlockedEncryptionTypes>`: encryption that requests may not ask for.
+/// `<BlockedEncryptionTypes>`: encryption that the bucket refuses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BlockedEncryption {
     /// `NONE`: everything is allowed.
@@ -31,8 +31,8 @@ pub enum BlockedEncryption {
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct BucketEncryption {
     pub default: Option<DefaultEncryption>,
-    /// Whether objects are encrypted under a per-bucket key (an S3 Bucket Key), so that the key service is not asked
-    /// for each object.
+    /// Whether objects are encrypted under a per-bucket key (an S3 Bucket Key), so that the KMS need not be asked for
+    /// each object.
     pub bucket_key: Option<bool>,
     pub blocked: Option<BlockedEncryption>,
 }
@@ -42,8 +42,8 @@ impl BucketEncryption {
     ///
     /// # Errors
     ///
-    /// `MalformedXML` for invalid XML or an unknown algorithm; `InvalidArgument` for a key id with `AES256`;
-    /// `MissingRequestBodyError`.
+    /// `MalformedXML` for invalid XML or an unknown algorithm; `InvalidArgument` if a key id is given together with
+    /// `AES256`; `MissingRequestBodyError`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "ServerSideEncryptionConfiguration")?;
         let mut rule = None;

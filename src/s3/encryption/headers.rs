@@ -33,8 +33,8 @@ impl KmsLayers {
     }
 }
 
-/// The encryption context for the key service: a JSON object with string values. It is authenticated together with the
-/// data, and not interpreted here.
+/// The encryption context that a client may send with a KMS key: a JSON object with string values. This module checks
+/// only its form.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct KeyContext(String);
 
@@ -62,6 +62,7 @@ impl KeyContext {
 
 #[derive(Clone, PartialEq, Debug)]
 pub enum EncryptionMethod {
+    /// With a key that the cluster manages (SSE-S3).
     Managed,
     /// With a key from the key management service (KMS).
     Kms {
@@ -72,12 +73,12 @@ pub enum EncryptionMethod {
     },
     /// With a key that the customer sends.
     Customer(CustomerKey),
-    /// The headers are invalid. This error is returned only after the access check, so that a caller who may not write
-    /// gets `AccessDenied` first.
+    /// The headers are invalid. This error is returned only after the access check, so that a caller without the right
+    /// to write gets `AccessDenied` instead.
     Unusable(S3Error),
 }
 
-/// Key id and context for the key service; at least one of them is present.
+/// Key id and encryption context for the KMS; at least one of them is present.
 type KmsSettings = (Option<String>, Option<KeyContext>);
 
 /// The encryption that the headers of a request ask for.
@@ -175,8 +176,8 @@ fn needs_kms(text: &str) -> S3Error {
     S3Error::invalid_argument(ALGORITHM, text, message)
 }
 
-/// How an object is encrypted, as the responses to `PUT`, `GET` and `HEAD` show it. Unencrypted objects have no such
-/// headers.
+/// The response headers of `PUT`, `GET` and `HEAD` that say how an object is encrypted. Unencrypted objects have no
+/// such headers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ShownEncryption {
     /// With a key that the cluster manages.

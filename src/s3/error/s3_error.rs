@@ -10,8 +10,7 @@ use crate::xml::XmlWriter;
 
 /// The content of `<Error>`, and additional headers of the response.
 ///
-/// Rare details are boxed to keep the value small, because nearly every function of this crate returns it in a
-/// `Result`.
+/// Rare details are boxed to keep the value small, because nearly every function of this crate can return an `S3Error`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct S3Error {
     /// Decides the HTTP status.
@@ -68,7 +67,7 @@ impl S3Error {
             .header(ALLOW, HeaderValue::from_static(allow))
     }
 
-    /// Sets the path of the request for the element `Resource`, unless it is already set.
+    /// Sets the element `Resource` to the request's path, unless the element is already set.
     #[must_use]
     pub fn resource(mut self, path: impl Into<String>) -> Self {
         self.details_mut().resource.get_or_insert_with(|| path.into());

@@ -1,4 +1,7 @@
-//! Decodes the body of a form as it arrives.
+//! Decodes the body of an HTML form (`multipart/form-data`) as it arrives.
+//!
+//! The body consists of *parts*: one for each field, and one for the file. A part has headers and a value. Parts are
+//! separated by a line that holds `--` and the *boundary*, a text that the client chose.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -7,8 +10,8 @@ use super::{FormBoundary, FormFields};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::FORM_FIELDS_BYTES_MAX;
 
-/// The first boundary may come without a line break before it. The decoder adds one, so that the first boundary is
-/// found like all others.
+/// The decoder expects a line break before each boundary, but a body can begin directly with a boundary. So the decoder
+/// puts this line break before the body.
 const ADDED_LINE_BREAK: &[u8] = b"\r\n";
 
 /// Decodes a form into its fields and then the bytes of its file. Ignores everything after the file, as S3 does.
@@ -19,6 +22,7 @@ const ADDED_LINE_BREAK: &[u8] = b"\r\n";
 /// complete.
 pub struct FormDecoder {
     state: State,
+    /// The bytes that end a part: a line break, `--` and the boundary.
     delimiter: String,
     fields: FormFields,
     /// Number of file bytes so far.
@@ -31,7 +35,7 @@ enum State {
     Fields {
         /// Bytes that are not yet parsed.
         pending: BytesMut,
-        /// Offset in `pending` where the search for the end of the current piece continues.
+        /// How far `pending` has already been searched for the end of `piece`.
         searched: usize,
         /// The piece of the form that `pending` begins with, such as the headers of a part or the value of a field.
         piece: Piece,
@@ -45,6 +49,7 @@ enum State {
 }
 
 enum Piece {
+    /// Text before the first boundary. It is ignored.
     Preamble,
     /// The rest of the line after a boundary.
     BoundaryEnd,
@@ -62,8 +67,9 @@ impl FormDecoder {
         Self { state, delimiter, fields, file_bytes: 0, failed: None }
     }
 
-    /// Takes the next bytes of the body and appends the bytes of the file to `out`. File bytes are copied only if they
-    /// arrive in the same `input` as the fields, so at most about `FORM_FIELDS_BYTES_MAX` bytes are copied.
+    /// Takes the next bytes of the body and appends the bytes of the file to `out`. The file's bytes are passed on
+    /// without copying. The exception is the `input` that contains the end of the fields: up to about
+    /// `FORM_FIELDS_BYTES_MAX` bytes of it are copied.
     ///
     /// # Errors
     ///

@@ -1,15 +1,15 @@
 //! Uploads by HTML forms, which browsers send as `POST /bucket` with `multipart/form-data`.
 //!
 //! [`FormDecoder`] decodes the body as it arrives. It collects the fields, which are small and come first, and passes
-//! the bytes of the file through. [`PostedObject`] is the object that the fields describe. [`PostPolicy`] is the set of
-//! conditions under which the form was signed.
+//! the bytes of the file through. [`PostedObject`] is the object that the fields describe. [`PostPolicy`] holds the
+//! conditions that the form's signer has set for the upload.
 //!
 //! # Invariants
 //!
-//! The result is the same however the body is split into buffers. Memory is bounded by the limit for fields and the
-//! length of a boundary (invariant X2 in `docs/architecture.md`). The bytes of the file are not copied, except those
-//! that arrive in the same buffer as the fields. A repeated field is refused, because two readers of the form could
-//! pick different values.
+//! The result does not depend on how the body is split into buffers. Memory is bounded, because the fields and the
+//! form's boundary have size limits (invariant X2 in `docs/architecture.md`). The bytes of the file are not copied,
+//! except those that arrive in the same buffer as the fields. A repeated field is refused, because otherwise the policy
+//! check and the upload could use different values.
 //!
 //! # Limits
 //!

@@ -1,4 +1,6 @@
-//! The framing of the parts of a form: the boundary between them, the headers of a part, and the end of the file.
+//! The body of an HTML form consists of parts: one for each field, and one for the file. The parts are separated by a
+//! *boundary*: a text that the client chose. This module reads the boundary and the headers of a part, and finds the
+//! file's end.
 
 use bytes::Bytes;
 
@@ -31,7 +33,7 @@ impl FormBoundary {
         good.ok_or_else(|| S3ErrorCode::MalformedPOSTRequest.into())
     }
 
-    /// Returns the bytes that end a part: a line break and the boundary.
+    /// Returns the bytes that end a part: a line break, `--` and the boundary.
     pub(super) fn delimiter(&self) -> String {
         format!("\r\n--{}", self.0)
     }
@@ -108,9 +110,9 @@ pub(super) fn malformed() -> S3Error {
 /// is found even if it is split across several inputs.
 ///
 /// If an input ends with a prefix of the delimiter, these bytes are held back until the next input shows whether they
-/// belong to the file. The scanner stores only the number of held-back bytes, because they are equal to the first bytes
-/// of the delimiter. After a partial match, the search needs no backtracking: the delimiter's only carriage return is
-/// its first byte, so another delimiter cannot start inside the bytes that matched.
+/// belong to the file. The held-back bytes equal the first bytes of the delimiter, so the scanner only counts them.
+/// After a partial match, the search needs no backtracking: the delimiter's only carriage return is its first byte, so
+/// another delimiter cannot start inside the bytes that matched.
 pub(super) struct FileScanner {
     delimiter: Bytes,
     /// Number of bytes that match the beginning of the delimiter and are held back.
@@ -123,8 +125,8 @@ impl FileScanner {
         Self { delimiter: Bytes::from(delimiter), held: 0 }
     }
 
-    /// Appends the file's bytes in `input` to `out`, in at most two pieces. Returns the bytes after the delimiter once
-    /// it is found.
+    /// Takes the file's bytes from `input` and appends them to `out`, in at most two pieces. If the delimiter is found,
+    /// returns the bytes after it.
     pub(super) fn push(&mut self, input: Bytes, out: &mut Vec<Bytes>) -> Option<Bytes> {
         // Number of held-back bytes that came from earlier calls rather than from `input`.
         let mut earlier = self.held;
@@ -141,6 +143,7 @@ impl FileScanner {
             at += same;
             let is_found = self.held == self.delimiter.len();
             if is_found || at == input.len() {
+                // The last `self.held - earlier` bytes before `at` match the delimiter. Leave them out of the file.
                 let file = input.slice(..at - (self.held - earlier));
                 if !file.is_empty() {
                     out.push(file);

@@ -1,4 +1,5 @@
-//! The policy of a form: the conditions under which its signer allows the upload.
+//! The policy of an upload from an HTML form. The owner of an access key signs the policy and puts it in the form. The
+//! upload is then allowed only if the form's fields meet the policy's conditions.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -105,6 +106,8 @@ impl PostPolicy {
         Err(S3Error::new(code).element("ProposedSize", length.to_string()).element(element, limit.to_string()))
     }
 
+    /// Adds one condition. It is an object such as `{"acl": "private"}`, or a list such as
+    /// `["starts-with", "$key", "photos/"]` or `["content-length-range", 1, 1024]`.
     fn add(&mut self, condition: &Value) -> Result<(), S3Error> {
         match condition {
             Value::Object(pairs) if !pairs.is_empty() => {
@@ -177,7 +180,10 @@ fn is_exempt(name: &str) -> bool {
 }
 
 fn invalid_condition() -> S3Error {
-    invalid("Invalid Policy: Invalid Simple-Condition: a condition is an object of texts or a list of three.")
+    invalid(
+        "Invalid Policy: Invalid Simple-Condition: a condition must be a JSON object with string values, or a list of \
+         three items.",
+    )
 }
 
 fn invalid(message: &'static str) -> S3Error {

@@ -21,7 +21,7 @@ pub struct PostedObject {
     pub expected_bucket_owner: Option<AccountId>,
     /// Whether the sender agrees to pay for the request.
     pub is_requester_paying: bool,
-    /// The form fields converted to headers. `put` was parsed from these headers.
+    /// The fields of the form, converted to headers. `put` was parsed from these headers.
     pub headers: HeaderMap,
 }
 

@@ -12,7 +12,7 @@ use crate::xml::XmlWriter;
 /// The response that a form asks for with `success_action_redirect` or `success_action_status`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SuccessAction {
-    /// 303 to this URL. Bucket, key and ETag are added as parameters.
+    /// A redirect (303) to this URL. Bucket, key and ETag are added as parameters.
     Redirect(String),
     /// 200 without a body.
     Ok,

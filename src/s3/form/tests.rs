@@ -1,4 +1,4 @@
-//! Tests of valid and invalid forms, fed to the decoder all at once or in pieces.
+//! Tests of uploads from HTML forms. Valid and invalid bodies are fed to the decoder all at once or in pieces.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -74,6 +74,7 @@ fn boundaries_are_read_from_the_type() {
 fn fields_after_the_file_are_ignored() {
     let mut body = format!("{}{}", field("KEY", "a/${filename}"), field("x-amz-meta-a", " two\r\nlines ")).into_bytes();
     body.extend(file(b"content"));
+    // Turn the closing boundary `--B7--` into the plain boundary `--B7`, and add a second `key` field after it.
     body.truncate(body.len() - 4);
     body.extend(b"\r\n");
     body.extend(field("key", "other").as_bytes().get(4..).expect("longer"));
@@ -369,6 +370,7 @@ fn one_setting_under_two_names_is_refused() {
     assert_eq!(spaced.headers.get("x-amz-acl").map(|value| value.as_bytes()), Some(&b"public-read"[..]));
 }
 
+/// Returns the status, the `Location` header and the body of the response to a successful upload with these fields.
 fn answer(pairs: &[(&str, &str)]) -> (u16, Option<String>, String) {
     let action = SuccessAction::of_fields(&fields(pairs));
     let etag = ETag::new("e");

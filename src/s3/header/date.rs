@@ -28,7 +28,7 @@ pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     Some(UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)))
 }
 
-/// Parses a date from a conditional delete, copy or rename. SDKs send HTTP's formats or ISO 8601.
+/// Parses the date in a condition of a delete, copy or rename request. SDKs use HTTP's formats or ISO 8601.
 pub(crate) fn parse_date(text: &str) -> Option<UnixMillis> {
     parse_http_date(text).or_else(|| parse_iso_date(text))
 }

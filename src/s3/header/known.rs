@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //!
-//! An unknown `x-amz-*` header is ignored, as AWS does, because SDKs add headers with every release. Unknown headers
+//! Like AWS, Cairn ignores an unknown `x-amz-*` header, because SDKs add headers with every release. Unknown headers
 //! for conditions, object lock, encryption and copy sources get `501 NotImplemented` instead: ignoring them could lead
 //! to data loss (invariant X1 in `docs/architecture.md`).
 
@@ -12,12 +12,12 @@ use super::RequestHeaders;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::names::{HEADER_FAMILIES_NOT_BUILT, HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, has};
 
-/// Prefixes of headers that the nodes of a storage system send to each other. A request with one of these headers is
-/// denied, because the client may be pretending to be a node.
+/// Prefixes of headers that are reserved for the servers of a storage system (Cairn, MinIO and others). A request with
+/// one of these headers is denied, because the client may be pretending to be such a server.
 const INTERNAL_PREFIXES: [&str; 6] =
     ["x-cairn-", "x-minio-internal-", "x-minio-source-", "x-minio-replication-", "x-rustfs-", "x-amz-replication-"];
 
-/// Prefixes of other vendors' extensions.
+/// Prefixes of other vendors' extensions. Such headers get `NotImplemented`.
 const FOREIGN_PREFIXES: [&str; 4] = ["x-oss-", "x-minio-", "x-rgw-", "x-obs-"];
 
 /// Prefixes of headers that are unsafe to ignore. Unknown headers with these prefixes are refused.
@@ -26,20 +26,20 @@ const PROTECTING_PREFIXES: [&str; 3] = ["x-amz-object-lock-", "x-amz-server-side
 /// The substring that identifies a conditional header, as in `x-amz-copy-source-if-match`.
 const CONDITION: &str = "-if-";
 
-/// Refuses headers that ask for something that is not implemented. Returns the names of the headers that are ignored.
+/// Refuses headers for unsupported features. Returns the names of the headers that are ignored.
 ///
 /// # Errors
 ///
 /// - `AccessDenied` for headers that only nodes of a storage system send to each other.
 /// - `NotImplemented` for headers that request an unsupported feature.
-/// - `InvalidRequest` if all checksums have unknown algorithms, because then the body would not be checked.
+/// - `InvalidRequest` if the request has checksums, but none with a known algorithm. The body would stay unchecked.
 pub(crate) fn check_header_names(headers: &RequestHeaders<'_>) -> Result<Vec<String>, S3Error> {
     let mut ignored = Vec::new();
     for (name, value) in headers.all() {
         let name = name.as_str();
         if is_read(name) {
-            // `x-amz-bucket-namespace` must be `global`. A request cannot choose the account's own namespace: an
-            // administrator assigns that when creating the account.
+            // `x-amz-bucket-namespace` must be `global`. A request cannot ask for a per-account namespace of bucket
+            // names. An administrator makes that choice when creating the account.
             if name == "x-amz-bucket-namespace" && value.as_bytes().trim_ascii() != b"global" {
                 return Err(S3Error::not_implemented_header(name));
             }
@@ -64,7 +64,7 @@ fn is_read(name: &str) -> bool {
     name.starts_with("x-amz-meta-") || has(HEADERS_READ, name)
 }
 
-/// Returns whether a header that no operation reads must be refused rather than ignored.
+/// Returns whether to refuse a header rather than ignore it. Call this only for headers that no operation reads.
 fn is_refused(name: &str) -> bool {
     let begins = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
     has(HEADERS_NOT_BUILT, name)
@@ -75,8 +75,8 @@ fn is_refused(name: &str) -> bool {
 }
 
 fn has_known_checksum(headers: &RequestHeaders<'_>) -> bool {
-    // Any announced trailer counts as known here. `BodyChecksum::from_headers` later refuses a trailer with an unknown
-    // algorithm.
+    // `x-amz-trailer` announces a checksum that follows the body. Its algorithm is not checked here:
+    // `BodyChecksum::from_headers` later refuses an unknown one.
     headers.has("x-amz-trailer")
         || headers.all().keys().any(|name| ChecksumAlgorithm::from_header_name(name.as_str()).is_some())
 }

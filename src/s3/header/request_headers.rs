@@ -12,8 +12,8 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::HEADER_SECTION_BYTES_MAX;
 use crate::query::Query;
 
-/// Characters that HTTP allows around the value of a header. Only these are trimmed, so that all code that reads a
-/// header sees the same value.
+/// Characters that HTTP allows around the value of a header. Only these are trimmed, so that a header has the same
+/// value wherever it is read.
 pub(crate) const OPTIONAL_SPACE: [char; 2] = [' ', '\t'];
 
 /// The headers of a request. They are borrowed, and are copied only if headers from the query must be added to them.
@@ -21,9 +21,10 @@ pub(crate) const OPTIONAL_SPACE: [char; 2] = [' ', '\t'];
 pub(crate) struct RequestHeaders<'a>(Cow<'a, HeaderMap>);
 
 impl<'a> RequestHeaders<'a> {
-    /// Joins the headers with those hoisted into the query. A header that comes in both places must have the same value
-    /// in both. Values that a real header could not carry, such as line breaks, are refused.
+    /// Merges the real headers and the headers from the query. If a header is in both, the two values must be equal. A
+    /// value in the query is refused if a real header could not carry it, for example because it has a line break.
     pub(crate) fn new(sent: &'a HeaderMap, query: &Query) -> Result<Self, S3Error> {
+        // The 4 extra bytes of each header are `: ` and the line end.
         let size: usize = sent.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
         if size > HEADER_SECTION_BYTES_MAX {
             return Err(S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge)
@@ -73,8 +74,8 @@ impl<'a> RequestHeaders<'a> {
     }
 }
 
-/// Returns whether a query parameter is a hoisted header: `x-amz-*`, and in presigned URLs of signature version 2 also
-/// `content-md5` and `content-type`.
+/// Returns whether a query parameter is a hoisted header: `x-amz-*`, `content-md5` or `content-type`. Clients hoist the
+/// last two only into SigV2 presigned URLs.
 pub(crate) fn is_hoisted(name: &str) -> bool {
     let is_amz = name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-amz-"));
     is_amz || matches!(name, "content-md5" | "content-type")

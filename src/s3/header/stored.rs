@@ -15,8 +15,9 @@ use crate::limits::WEBSITE_REDIRECT_BYTES_MAX;
 /// `Content-Type` of an object whose writer sent none.
 const DEFAULT_CONTENT_TYPE: HeaderValue = HeaderValue::from_static("binary/octet-stream");
 
-/// Reads the headers exactly as sent. Only `aws-chunked` is removed from `Content-Encoding`, because it describes how
-/// the request was sent. [`WebsiteRedirect`] reads the redirect.
+/// Reads the standard headers, such as `Content-Type`, exactly as sent. There is one exception: `aws-chunked` is
+/// removed from `Content-Encoding`, because it describes the request and not the object. The website redirect is read
+/// separately, by [`WebsiteRedirect`].
 pub(crate) fn read_standard_headers(headers: &HeaderMap) -> StandardHeaders {
     StandardHeaders {
         content_type: joined(headers, &CONTENT_TYPE),
@@ -29,8 +30,8 @@ pub(crate) fn read_standard_headers(headers: &HeaderMap) -> StandardHeaders {
     }
 }
 
-/// Writes the headers into a response. Skips an invalid value, although values that came from request headers are
-/// always valid.
+/// Writes the headers into a response. A value that is invalid in HTTP is skipped. This should never happen, because
+/// the values came from request headers.
 pub(crate) fn write_standard_headers(standard: &StandardHeaders, headers: &mut HeaderMap) {
     headers.insert(CONTENT_TYPE, DEFAULT_CONTENT_TYPE);
     for (name, value) in [
@@ -48,7 +49,8 @@ pub(crate) fn write_standard_headers(standard: &StandardHeaders, headers: &mut H
     }
 }
 
-/// Joins the values of a repeated header with commas. HTTP defines the two forms as equivalent (RFC 9110 §5.3).
+/// Joins the values of a repeated header with commas. In HTTP, such a list means the same as the repeated header (RFC
+/// 9110 §5.3).
 fn joined(headers: &HeaderMap, name: &HeaderName) -> Option<Bytes> {
     let mut values = headers.get_all(name).iter().map(HeaderValue::as_bytes).filter(|value| !value.is_empty());
     let first = values.next()?;
@@ -110,8 +112,8 @@ pub(crate) fn read_storage_class(headers: &RequestHeaders<'_>) -> Result<Option<
     headers.text("x-amz-storage-class")?.map(parse_storage_class).transpose()
 }
 
-/// Parses the name of a class. An unknown name gets `InvalidStorageClass`. As in AWS, the classes of other bucket
-/// types, such as `EXPRESS_ONEZONE`, get the same error.
+/// Parses the name of a class. An unknown name gets `InvalidStorageClass`. As in AWS, the same error is returned for
+/// classes such as `EXPRESS_ONEZONE`, which exist only for special types of bucket.
 fn parse_storage_class(text: &str) -> Result<StorageClass, S3Error> {
     StorageClass::from_name(text)
         .ok_or_else(|| S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text))

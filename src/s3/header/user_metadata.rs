@@ -89,6 +89,7 @@ fn header_value(value: &Bytes) -> Option<HeaderValue> {
 /// Encodes text as RFC 2047 specifies. An "encoded word" may have at most 75 characters, so a long text becomes several
 /// words.
 fn encoded_words(text: &str) -> String {
+    // 45 bytes are 60 characters in base64. With `=?UTF-8?B?` and `?=`, a word has 72.
     const TEXT_BYTES_MAX: usize = 45;
     let mut words = String::new();
     let mut rest = text;

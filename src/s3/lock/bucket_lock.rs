@@ -1,4 +1,4 @@
-//! The `?object-lock` document of a bucket.
+//! A bucket's object lock settings and their XML document (`?object-lock`). A lock protects a version from deletion.
 
 use cairn_types::UnixMillis;
 use cairn_types::s3::{Retention, RetentionMode};
@@ -19,7 +19,7 @@ pub enum RetentionPeriod {
     Years(u32),
 }
 
-/// The retention of new objects if the request names none.
+/// The retention (a lock with an end date) that a new object gets if its request specifies none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DefaultRetention {
     pub mode: RetentionMode,
@@ -29,7 +29,7 @@ pub struct DefaultRetention {
 impl DefaultRetention {
     /// Returns the retention of an object that is created now. A period in years ends on the same calendar day, except
     /// that 29 February becomes 1 March if the final year is not a leap year.
-    pub fn from(self, now: UnixMillis) -> Retention {
+    pub fn starting_at(self, now: UnixMillis) -> Retention {
         let until = match self.period {
             RetentionPeriod::Days(days) => now.0.saturating_add(u64::from(days) * DAY_MS),
             RetentionPeriod::Years(years) => years_later(now.0, years).unwrap_or(u64::MAX),
@@ -41,6 +41,7 @@ impl DefaultRetention {
 fn years_later(now: u64, years: u32) -> Option<u64> {
     let date = OffsetDateTime::from_unix_timestamp((now / 1_000).try_into().ok()?).ok()?;
     let year = date.year().checked_add(years.try_into().ok()?)?;
+    // `replace_year` fails for 29 February if `year` is not a leap year. Use 1 March then.
     let later = date.replace_year(year).or_else(|_| (date + Duration::DAY).replace_year(year)).ok()?;
     Some(u64::try_from(later.unix_timestamp()).ok()? * 1_000 + now % 1_000)
 }
@@ -58,7 +59,7 @@ impl ObjectLockConfiguration {
     ///
     /// `MalformedXML` for invalid XML, or if a rule does not have exactly one of `Days` and `Years`;
     /// `InvalidRetentionPeriod` for a period that is not positive; `InvalidArgument` for a period that is too long;
-    /// `MissingRequestBodyError`.
+    /// `MissingRequestBodyError` for an empty body.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "ObjectLockConfiguration")?;
         let (mut enabled, mut rule) = (None, None);

@@ -147,7 +147,7 @@ fn default_retention_ends_days_or_calendar_years_later() {
     let until = |period, now: &str| {
         let default = DefaultRetention { mode: RetentionMode::Governance, period };
         let now = crate::header::parse_iso_date(now).expect("a date");
-        default.from(now).until.to_string()
+        default.starting_at(now).until.to_string()
     };
     for (period, now, end) in [
         (RetentionPeriod::Days(1), "2026-12-31T10:00:00.123Z", "2027-01-01T10:00:00.123Z"),

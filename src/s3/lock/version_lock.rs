@@ -1,4 +1,7 @@
 //! The lock of one version: the headers that set it, and the `?retention` and `?legal-hold` documents.
+//!
+//! A *retention* protects a version from deletion until a date. In governance mode a caller with a special permission
+//! may override it; in compliance mode nobody may. A *legal hold* protects a version until the hold is turned off.
 
 use cairn_types::UnixMillis;
 use cairn_types::s3::{Retention, RetentionMode};
@@ -56,8 +59,8 @@ impl RequestedLock {
         *self == Self::default()
     }
 
-    /// Returns the error for uploading a locked object without a checksum. The caller must detect this case, because
-    /// the lock may come from the bucket's default retention rather than from the request.
+    /// Returns the error for uploading a locked object without a checksum. If the request asks for the lock, the parser
+    /// returns this error. If the lock comes from the bucket's default retention, the gateway returns it.
     pub fn unproved_body() -> S3Error {
         S3Error::with_message(
             S3ErrorCode::InvalidRequest,
@@ -136,7 +139,7 @@ pub fn retention_xml(retention: Retention) -> String {
     xml.finish()
 }
 
-/// Returns the error for an object that lacks the requested retention or legal hold, in a bucket with object lock.
+/// Returns the error for reading a retention or legal hold that is not set, although the bucket has object lock.
 pub fn no_lock_configuration() -> S3Error {
     S3ErrorCode::NoSuchObjectLockConfiguration.into()
 }

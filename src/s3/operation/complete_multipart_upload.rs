@@ -24,9 +24,10 @@ pub struct CompleteMultipartUpload {
     pub upload_id: UploadId,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
     pub precondition: Precondition,
-    /// Expected checksum of the object. A composite checksum may come with the number of its parts.
+    /// Expected checksum of the object. If it is computed from the parts' checksums, the client may append the number
+    /// of parts, as in `AAAAAQ==-3`.
     pub checksum: Option<ExpectedChecksum>,
-    /// Expected type of the object's checksum.
+    /// Expected type of the object's checksum: computed from all its bytes, or from the checksums of its parts.
     pub checksum_type: Option<ChecksumType>,
     /// Expected size of the object in bytes.
     pub object_size: Option<u64>,
@@ -168,9 +169,9 @@ pub struct CompleteMultipartUploadOutput {
 }
 
 impl IntoResponse for CompleteMultipartUploadOutput {
-    /// Builds the response. Completing an upload can take a long time, so the gateway may already have sent the head,
-    /// the XML declaration ([`crate::xml::DECLARATION`]) and spaces that keep the connection alive. In that case the
-    /// gateway sends only the rest of this document.
+    /// Builds the response. Completing an upload can take a long time, so the gateway might have started to answer
+    /// already: it sends the headers, the XML declaration ([`crate::xml::DECLARATION`]) and then spaces that keep the
+    /// connection alive. In that case the gateway sends only the rest of this document.
     fn into_response(self) -> Response {
         let request = &self.request;
         let mut xml = XmlWriter::new("CompleteMultipartUploadResult");

@@ -36,7 +36,7 @@ pub struct CopyObject {
     pub source_customer_key: Option<CustomerKey>,
     /// Checksum algorithm for the copy. `None`: use the source's algorithm.
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
-    /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
+    /// Conditions on the current version of the destination key (`If-Match`, `If-None-Match`).
     pub precondition: Precondition,
 }
 
@@ -95,9 +95,9 @@ impl S3Operation for CopyObject {
 }
 
 impl CopyObject {
-    /// Returns whether the request copies an object onto itself without any change, assuming that source and
-    /// destination are in the same bucket. The caller must check that assumption, because equal bucket names may belong
-    /// to different namespaces.
+    /// Returns whether the request copies an object onto itself without any change. The caller must also check that
+    /// source and destination are in the same bucket. Equal bucket names do not prove that: an account can
+    /// have its own namespace of bucket names, so two buckets can have the same name.
     pub fn changes_nothing_in_same_bucket(&self) -> bool {
         // Naming a storage class counts as a change even if the object already has that class. Clients send such a copy
         // to renew `Last-Modified`.
@@ -110,7 +110,7 @@ impl CopyObject {
     }
 }
 
-/// `x-amz-metadata-directive`.
+/// Where the copy's headers and user metadata come from (`x-amz-metadata-directive`).
 // There is only one of these per request, so boxing the large variant would add an allocation for no benefit.
 #[allow(clippy::large_enum_variant)]
 #[derive(Clone, PartialEq, Debug)]
@@ -136,7 +136,7 @@ impl CopyMetadata {
     }
 }
 
-/// `x-amz-tagging-directive`.
+/// Where the copy's tags come from (`x-amz-tagging-directive`).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CopyTags {
     /// Takes the tags of the source. A request that also sends tags is refused.
@@ -156,7 +156,7 @@ impl CopyTags {
     }
 }
 
-/// Refuses a copy that takes the tags of its source but also sends tags, because the sent tags would be lost.
+/// Refuses a request that sends tags although it copies the source's tags. The sent tags would be lost.
 fn refuse_unread_tags(tags: &CopyTags, request: RequestParameters<'_>) -> Result<(), S3Error> {
     let name = "x-amz-tagging";
     if *tags == CopyTags::Copy && request.headers.nonempty(name)?.is_some() {

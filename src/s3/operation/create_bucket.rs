@@ -85,7 +85,7 @@ impl CreateBucketConfiguration {
     ///
     /// # Errors
     ///
-    /// `MalformedXML`; `NotImplemented` for directory buckets; the errors of [`TagSet::new`].
+    /// `MalformedXML`; `NotImplemented` for a directory bucket (a special type at AWS); the errors of [`TagSet::new`].
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         if body.is_empty() {
             return Ok(Self::default());

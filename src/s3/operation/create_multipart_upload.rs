@@ -40,8 +40,8 @@ impl S3Operation for CreateMultipartUpload {
     type Output = CreateMultipartUploadOutput;
 
     fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
-        // Only `CompleteMultipartUpload` checks conditions. A condition sent with this request would never be checked,
-        // so it is refused.
+        // Conditions such as `If-Match` must be sent with `CompleteMultipartUpload`. Here they would never be checked,
+        // so they are refused.
         match read_precondition(request.headers)? {
             Precondition::Unconditional => {}
             Precondition::Absent | Precondition::Differs(_) => {

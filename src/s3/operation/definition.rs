@@ -14,9 +14,11 @@ pub trait S3Operation: Sized {
     const NAME: OperationName<Self>;
     /// Selects this operation among those with the same [`Self::Resource`].
     const ROUTE: S3Route;
+    /// Some headers, such as those for encryption, are unsafe to ignore. This constant lists the ones that the
+    /// operation reads. A request with any of the others is refused.
     const HEADERS: GuardedHeaders;
-    /// Whether the operation changes stored state. If so, a request is refused when it has a condition, such as
-    /// `If-Match`, that the operation does not evaluate.
+    /// Whether the operation changes stored state. Such an operation refuses conditions that it does not evaluate, for
+    /// example `If-Match` in `UploadPart`.
     const IS_WRITE: bool;
 
     /// The thing that the path must name, such as a bucket or an object.
@@ -27,17 +29,17 @@ pub trait S3Operation: Sized {
     /// Reads the arguments from the query and the headers.
     fn parse(request: RequestParameters<'_>, resource: Self::Resource) -> Result<Self, S3Error>;
 
-    /// Returns the bucket that the request names.
+    /// Returns the bucket that is named in the request.
     fn bucket(&self) -> Option<&BucketName>;
 
-    /// Returns the object key that the request's path names.
+    /// Returns the object key from the request's path.
     fn key(&self) -> Option<&ObjectKey>;
 
     /// Returns how the request's body must be read.
     fn body(&self) -> BodyKind;
 
     /// Returns whether the request carries a customer's encryption key (SSE-C), for writing or for reading. The gateway
-    /// accepts such a request only on a private connection.
+    /// accepts such a request only over TLS, unless the gateway is configured to allow plain HTTP.
     fn has_customer_key(&self) -> bool;
 }
 
@@ -45,9 +47,10 @@ pub trait S3Operation: Sized {
 pub enum OperationName<O> {
     /// A name from S3's API. SDKs may send it in the query parameter `x-id`.
     Api(&'static str),
-    /// Our own name for a request that S3's SDKs never send, such as a browser's preflight.
+    /// Our own name for a request that S3's SDKs never send, such as a browser's CORS preflight (`OPTIONS`).
     Own(&'static str),
-    /// S3's API has one name for each kind of bucket configuration: `GetBucketCors`, `GetBucketPolicy` and so on.
+    /// A function that chooses the name. S3's API has one name for each kind of bucket configuration: `GetBucketCors`,
+    /// `GetBucketPolicy` and so on.
     ByKind(fn(&O) -> &'static str),
 }
 
@@ -69,8 +72,8 @@ impl<O> OperationName<O> {
 pub enum BodyKind {
     /// The body is not read.
     None,
-    /// A document, read into memory. A body longer than `bytes_max` gets `MaxMessageLengthExceeded`. The document's
-    /// parser decides whether an empty body is allowed.
+    /// A document (usually XML), read into memory. A body longer than `bytes_max` gets `MaxMessageLengthExceeded`. The
+    /// document's parser decides whether an empty body is allowed.
     Document { bytes_max: usize },
     /// The bytes of an object or a part, streamed.
     Payload,

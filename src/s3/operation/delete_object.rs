@@ -19,7 +19,8 @@ pub struct DeleteObject {
     pub version_id: Option<VersionId>,
     /// Conditions on the version to delete.
     pub conditions: DeletePreconditions,
-    /// Whether the caller asks to override a retention in governance mode.
+    /// Whether the caller asks to override a retention (a lock that protects a version until a date). Only a retention
+    /// in governance mode, the weaker of the two modes, can be overridden.
     pub bypass: GovernanceBypass,
 }
 
@@ -55,7 +56,7 @@ impl S3Operation for DeleteObject {
     }
 }
 
-/// The result of a delete. The default value is the result in a bucket without versioning, whether or not the object
+/// The result of a delete. In a bucket without versioning it always equals `Self::default()`, whether or not the object
 /// existed.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct DeleteObjectOutput {

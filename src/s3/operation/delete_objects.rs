@@ -22,7 +22,8 @@ pub struct DeleteObjects {
     pub content_md5: Option<ContentMd5>,
     /// Expected checksum of the body. The client must send this or `Content-MD5`.
     pub checksum: Option<BodyChecksum>,
-    /// Whether the caller asks to override a retention in governance mode.
+    /// Whether the caller asks to override a retention (a lock that protects a version until a date). Only a retention
+    /// in governance mode, the weaker of the two modes, can be overridden.
     pub bypass: GovernanceBypass,
 }
 
@@ -136,7 +137,7 @@ impl DeleteEntry {
     }
 }
 
-/// The conditions of an entry, as the texts of their elements.
+/// The conditions of a `DeleteEntry` before parsing: the texts of their XML elements.
 struct SentConditions {
     etag: Option<String>,
     time: Option<String>,

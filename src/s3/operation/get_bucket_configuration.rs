@@ -1,7 +1,7 @@
 //! `GetBucketConfiguration`: `GET /b?versioning`, `GET /b?policy` and so on
 //!
-//! Terraform and SDKs read all configurations after creating a bucket. They fail if the response for an unset
-//! configuration differs from AWS's. AWS returns an error for some configurations and an empty document for others.
+//! Terraform and SDKs read all configurations after creating a bucket. If a configuration is not set, they expect
+//! exactly AWS's response. That is an error for some configurations, and an empty document for others.
 
 use cairn_types::s3::ObjectOwnership;
 use cairn_types::{BucketName, ObjectKey};
@@ -13,7 +13,8 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::response::{IntoResponse, Response};
 use crate::xml::XmlWriter;
 
-/// Reads one configuration of a bucket. Each kind has its own document, so the gateway builds the response.
+/// Reads one configuration of a bucket. The XML or JSON differs for each kind, so `Output` is a finished `Response`,
+/// which the gateway builds.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GetBucketConfiguration {
     pub bucket: BucketName,

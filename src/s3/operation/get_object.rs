@@ -95,7 +95,8 @@ impl ObjectRead {
 pub enum RequestedBytes {
     Whole,
     Range(RequestRange),
-    /// One part of a multipart object. Any other object has just part 1, which is the whole object.
+    /// One part of an object from a multipart upload. An object that was uploaded in one piece has only part 1, which
+    /// is the whole object.
     Part(PartNumber),
 }
 
@@ -159,7 +160,7 @@ impl IfRange {
     }
 }
 
-/// Response headers that the request overrides with query parameters such as `response-content-type`.
+/// Response headers whose values come from query parameters, such as `response-content-type`.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ResponseOverrides(Vec<(HeaderName, HeaderValue)>);
 
@@ -194,15 +195,15 @@ impl ResponseOverrides {
         &self.0
     }
 
-    /// Returns the error for an anonymous request with overrides. If such requests were allowed, anyone could make a
-    /// bucket serve a text file as a web page.
+    /// Returns the error for an anonymous request with overrides. If such requests were allowed, anyone could add
+    /// `response-content-type=text/html` to make a bucket serve a text file as a web page.
     pub fn anonymous_refusal() -> S3Error {
         let message = "Request specific response headers cannot be used for anonymous GET requests.";
         S3Error::with_message(S3ErrorCode::InvalidRequest, message)
     }
 }
 
-/// The response to a read. `HeadObject` sends only its head.
+/// The response to a read. `HeadObject` sends only `head`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct GetObjectOutput {
     /// The status and headers, including `Content-Length`.
@@ -308,6 +309,8 @@ impl ObjectRead {
     }
 }
 
+/// Returns the headers `ETag` and `Last-Modified`. HTTP calls them validators, because caches use them to check whether
+/// a cached response is still valid.
 fn validators(object: &ObjectFacts) -> Vec<(http::HeaderName, HeaderValue)> {
     let date = format_http_date(object.last_modified);
     [(ETAG, object.etag.quoted()), (LAST_MODIFIED, date)]

@@ -127,7 +127,7 @@ fn parse_attributes(request: RequestParameters<'_>) -> Result<BTreeSet<ObjectAtt
 pub struct GetObjectAttributesOutput {
     pub request: GetObjectAttributes,
     pub object: ObjectFacts,
-    /// The parts of this page, ordered by number. Unlike S3, we also list parts without checksums.
+    /// The parts of this page, ordered by number. Unlike AWS, Cairn also lists parts that have no checksum.
     pub parts: Vec<AttributesPart>,
     pub is_truncated: bool,
 }

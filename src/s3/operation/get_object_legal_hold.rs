@@ -10,7 +10,7 @@ use crate::error::S3Error;
 use crate::lock::LegalHold;
 use crate::response::{IntoResponse, Response};
 
-/// Asks whether a version is under a legal hold.
+/// Asks whether a version is under a legal hold, which protects it from deletion until the hold is turned off.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GetObjectLegalHold {
     pub object: ObjectTarget,

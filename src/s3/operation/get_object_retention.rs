@@ -11,7 +11,7 @@ use crate::error::S3Error;
 use crate::lock::retention_xml;
 use crate::response::{IntoResponse, Response};
 
-/// Reads the retention of a version.
+/// Reads the retention of a version: its object lock mode, and the date until which it is protected from deletion.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GetObjectRetention {
     pub object: ObjectTarget,

@@ -15,7 +15,7 @@ use crate::range::{ByteRange, PartNumber, RequestRange};
 use crate::response::checksum_fields::part_checksum_header;
 use crate::response::{IntoResponse, Response, ResponseBody, ResponseHead, ShownSettings};
 
-/// Reads one part of an open or completed multipart upload.
+/// Reads one part of a multipart upload, before or after the upload is completed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct GetPart {
     pub bucket: BucketName,
@@ -23,7 +23,7 @@ pub struct GetPart {
     pub upload_id: UploadId,
     /// The number under which the part was uploaded.
     pub part_number: PartNumber,
-    /// Offsets count from the start of the part.
+    /// The offsets are relative to the start of the part.
     pub range: Option<RequestRange>,
     pub checksum_mode: ChecksumMode,
 }
@@ -31,7 +31,7 @@ pub struct GetPart {
 impl S3Operation for GetPart {
     const NAME: OperationName<Self> = OperationName::Api("GetPart");
     const ROUTE: S3Route = S3Route::GET.sub_resource("uploadId").if_parameter("part");
-    // AWS takes no customer's key (SSE-C) for this operation.
+    // As in AWS, this operation does not accept an encryption key from the client (SSE-C).
     const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
     const IS_WRITE: bool = false;
 

@@ -33,7 +33,7 @@ impl S3Operation for ListBuckets {
     type Output = ListBucketsOutput;
 
     fn parse(request: RequestParameters<'_>, _: ServiceRoot) -> Result<Self, S3Error> {
-        // Clients of STS and IAM may send their action in the query.
+        // `GET /?Action=…` is a call to another AWS service (STS or IAM). Do not answer it with a list of buckets.
         if request.query.has("Action") {
             return Err(S3Error::not_implemented_operation());
         }
@@ -66,7 +66,7 @@ impl S3Operation for ListBuckets {
 }
 
 impl ListBuckets {
-    /// Returns the token for the page after this bucket.
+    /// Returns the token for the page that begins after the bucket `name`.
     pub fn token_after(name: &str) -> String {
         PageStart::AfterKey(name.to_owned()).to_token("")
     }

@@ -13,7 +13,7 @@ use crate::response::list_entries::{ENTRY_BYTES, write_common_prefix, write_scop
 use crate::response::{IntoResponse, Owner, Response};
 use crate::xml::XmlWriter;
 
-/// Lists open uploads, ordered by key, then by start time.
+/// Lists the multipart uploads that are still in progress, ordered by key, then by start time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListMultipartUploads {
     pub bucket: BucketName,
@@ -69,9 +69,9 @@ impl ListMultipartUploads {
         PageStart::from_marker(&self.key_marker, &self.scope)
     }
 
-    /// Returns the last upload of `key_marker` that the client has seen. `None` means that the page begins after all
-    /// uploads of that key. The result is also `None` if `upload_id_marker` is malformed or, as in S3, if there is no
-    /// key marker.
+    /// Returns the last upload that the client has seen for the key `key_marker`. `None` means that the page begins
+    /// after all uploads of that key. `upload_id_marker` is ignored if it is malformed. As in S3, it is also ignored if
+    /// `key_marker` is empty.
     pub fn upload_marker(&self) -> Option<UploadId> {
         if self.key_marker.is_empty() { None } else { UploadId::parse(&self.upload_id_marker) }
     }

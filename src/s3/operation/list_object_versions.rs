@@ -19,7 +19,8 @@ pub struct ListObjectVersions {
     /// Last key or common prefix that the client has seen. It can be any string and is echoed in the response, even if
     /// empty.
     pub key_marker: String,
-    /// Last version of `key_marker` that the client has seen. `None`: the page begins after all versions of that key.
+    /// Last version that the client has seen for the key `key_marker`. `None`: the page begins after all versions of
+    /// that key.
     pub version_id_marker: Option<VersionId>,
     /// Maximum number of entries per page, counting versions, delete markers and common prefixes.
     pub max_keys: u32,
@@ -41,8 +42,8 @@ impl S3Operation for ListObjectVersions {
             let message = "A version-id marker cannot be specified without a key marker.";
             return Err(S3Error::invalid_argument("version-id-marker", version, message));
         }
-        // The `versionId` parameter tolerates ids from other object stores. A marker is parsed strictly, because it
-        // must come from one of our own listings.
+        // The `versionId` parameter tolerates ids from other object stores. But `version-id-marker` is parsed strictly,
+        // because it must come from one of our own listings.
         let parse = |text| VersionId::parse(text).map_err(|_| invalid_version_id("version-id-marker", text));
         Ok(Self {
             bucket,

@@ -11,7 +11,8 @@ use crate::response::list_entries::{write_entries, write_scope};
 use crate::response::{IntoResponse, ListEntry, Response};
 use crate::xml::XmlWriter;
 
-/// Lists keys in order. This is the older form of S3's listing, which pages by key.
+/// Lists keys in order. In this older form of S3's listing, the client gets the next page by sending the last key that
+/// it has received.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListObjects {
     pub bucket: BucketName,
@@ -141,7 +142,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever characters the keys contain, the page is well-formed XML. With `encoding-type=url`, the keys can
+        /// The page is well-formed XML for keys with any characters. With `encoding-type=url`, the keys can
         /// also be recovered exactly.
         #[test]
         fn pages_read_back_whatever_the_keys(

@@ -11,7 +11,7 @@ use crate::response::list_entries::{write_entries, write_scope};
 use crate::response::{IntoResponse, ListEntry, Response};
 use crate::xml::XmlWriter;
 
-/// Lists keys in order. This is the newer form of S3's listing, which pages by token.
+/// Lists keys in order. In this newer form of S3's listing, each response has a token that selects the next page.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListObjectsV2 {
     pub bucket: BucketName,

@@ -15,7 +15,7 @@ use crate::response::checksum_fields::part_checksum_element;
 use crate::response::{IntoResponse, Owner, Response};
 use crate::xml::XmlWriter;
 
-/// Lists the parts of an open upload, ordered by number.
+/// Lists the parts of a multipart upload that is still in progress, ordered by number.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListParts {
     pub bucket: BucketName,
@@ -25,7 +25,8 @@ pub struct ListParts {
     pub part_number_marker: u32,
     pub max_parts: u32,
     pub encoding: KeyEncoding,
-    /// The customer's key (SSE-C) of the upload. It decrypts the checksums of the parts.
+    /// The customer's key (SSE-C) of the upload. A listing needs it because the checksums of the parts are stored
+    /// encrypted.
     pub customer_key: Option<CustomerKey>,
 }
 

@@ -3,14 +3,15 @@
 //! [`S3Request::parse`] takes the head of a request: method, path, query and headers. `routing` finds the operation,
 //! and [`S3Operation::parse`] reads the rest. For example, `DELETE /b/k?versionId=null` becomes a [`DeleteObject`].
 //!
-//! To add an operation, write a file that implements [`S3Operation`] and add a line to the table below.
+//! To add an operation, follow the steps under "S3 operations" in `docs/architecture.md`.
 //!
 //! # Invariants
 //!
-//! A request with an unknown sub-resource is never served as another operation (invariant X1 in
-//! `docs/architecture.md`). A write is refused if its query has a parameter that the operation does not read. Unknown
-//! headers are ignored, except those that are unsafe to ignore, such as conditions (`crate::header`). Callers can trust
-//! the parsed names, numbers and ids without checking them again.
+//! A sub-resource is a query parameter that selects an operation, such as `?acl`. A request with an unknown
+//! sub-resource is never mistaken for another operation (invariant X1 in `docs/architecture.md`). A write is refused if
+//! its query has a parameter that the operation does not read. Unknown headers are ignored, except those that are
+//! unsafe to ignore, such as conditions (`crate::header`). Callers can trust the parsed names, numbers and ids without
+//! checking them again.
 //!
 //! # Not here
 //!
@@ -80,11 +81,11 @@ pub(crate) use routing::control_path;
 
 /// The table of operations. Passes all lines to the macro `$generate`.
 ///
-/// A line names a file, the operation in that file, and the other items that the file exports. [`Operation`], the
+/// Each line lists a file, the operation in that file, and the file's other exported items. [`Operation`], the
 /// router and the gateway's dispatch are generated from the table.
 ///
-/// The router takes the first line whose route matches. So `CopyObject`, a PUT with a certain header, stands before
-/// `PutObject`. A test fails if an earlier line matches the requests that are meant for a later line.
+/// The router takes the first line whose route matches. So `CopyObject`, a PUT with the header `x-amz-copy-source`,
+/// must come before `PutObject`. A test fails if an earlier line matches the requests that are meant for a later line.
 #[macro_export]
 macro_rules! with_operations {
     ($generate:ident) => {

@@ -32,7 +32,8 @@ impl S3Operation for PostObject {
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let content_type = request.headers.text(CONTENT_TYPE.as_str())?.unwrap_or_default();
         let boundary = FormBoundary::of_content_type(content_type)?.ok_or_else(S3Error::not_implemented_operation)?;
-        // A checksum header would cover the whole form, not only its file. We do not verify such a checksum.
+        // A checksum header would cover the whole form, not only its file. We do not compute that checksum, so refuse
+        // the request rather than leave it unchecked.
         if DocumentChecksums::parse(request)? != DocumentChecksums::default() {
             return Err(S3Error::not_implemented_header("Content-MD5"));
         }
@@ -66,7 +67,7 @@ pub struct PostObjectOutput {
     pub bucket_url: String,
     pub bucket: BucketName,
     pub key: ObjectKey,
-    /// The response also has the headers of a `PutObject` with this result.
+    /// The result of storing the object. Its headers are added to the response, as for `PutObject`.
     pub stored: PutObjectOutput,
 }
 

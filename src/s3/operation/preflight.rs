@@ -1,6 +1,7 @@
 //! `PreflightRequest`: `OPTIONS /b`, `OPTIONS /b/k`
 //!
-//! A browser asks which requests a page of another origin may send. Browsers do not sign these preflight requests.
+//! Before a web page from another site may send a request, the browser asks for permission with a *preflight* request
+//! (CORS). Browsers do not sign preflight requests.
 
 use cairn_types::{BucketName, ObjectKey};
 

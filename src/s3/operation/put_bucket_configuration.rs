@@ -17,7 +17,8 @@ pub struct PutBucketConfiguration {
     /// Selects one configuration if a bucket can have several of this kind, as with inventories.
     pub id: Option<String>,
     pub checksums: DocumentChecksums,
-    /// `x-amz-confirm-remove-self-bucket-access`: the caller accepts that the new policy may lock them out.
+    /// `x-amz-confirm-remove-self-bucket-access`: the caller wants the new policy, even if that policy denies the
+    /// caller any further change of the policy.
     pub may_lock_out_self: bool,
 }
 

@@ -28,7 +28,8 @@ pub struct PutObject {
     pub tags: TagSet,
     /// ACL, storage class, redirect, encryption and lock.
     pub settings: ObjectSettings,
-    /// `x-amz-write-offset-bytes`: append the body to the existing object, whose size in bytes must be this number.
+    /// `x-amz-write-offset-bytes`: append the body to the existing object. The number must equal that object's size in
+    /// bytes.
     pub write_offset: Option<u64>,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
     pub precondition: Precondition,
@@ -75,8 +76,8 @@ impl S3Operation for PutObject {
 }
 
 impl PutObject {
-    /// Returns whether the client sent a checksum of the body. A request without a checksum must not create an object
-    /// with a retention or a legal hold.
+    /// Returns whether the client sent a checksum of the body. A checksum is required for an object that is locked
+    /// against deletion (by a retention or a legal hold).
     pub fn has_body_checksum(&self) -> bool {
         self.content_md5.is_some() || self.checksum.is_some()
     }

@@ -11,7 +11,7 @@ use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::response::{IntoResponse, Response};
 
-/// Replaces the ACL. The new ACL is in the body or in the headers ([`crate::acl::ReplacementAcl`]).
+/// Replaces the ACL of a version. The new ACL is in the body or in the headers ([`crate::acl::ReplacementAcl`]).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PutObjectAcl {
     pub object: ObjectTarget,

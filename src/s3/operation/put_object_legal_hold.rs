@@ -9,7 +9,8 @@ use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::response::EmptyOk;
 
-/// Turns the legal hold of a version on or off. The body holds the new value.
+/// Turns the legal hold of a version on or off. While the hold is on, the version cannot be deleted. The new value is
+/// in the body.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PutObjectLegalHold {
     pub object: ObjectTarget,

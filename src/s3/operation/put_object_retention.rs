@@ -10,12 +10,14 @@ use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::lock::GovernanceBypass;
 use crate::response::EmptyOk;
 
-/// Replaces the retention. The body holds the new value ([`crate::lock::parse_retention`]).
+/// Replaces the retention of a version: its object lock mode, and the date until which it is protected from deletion.
+/// The body holds the new value ([`crate::lock::parse_retention`]).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PutObjectRetention {
     pub object: ObjectTarget,
     pub checksums: DocumentChecksums,
-    /// Whether the caller asks to override a retention in governance mode.
+    /// Whether the caller asks to override a retention (a lock that protects a version until a date). Only a retention
+    /// in governance mode, the weaker of the two modes, can be overridden.
     pub bypass: GovernanceBypass,
 }
 

@@ -15,9 +15,10 @@ use crate::response::{IntoResponse, Response};
 const SOURCE: &str = "x-amz-rename-source";
 const TOKEN: &str = "x-amz-client-token";
 
-/// Prefixes of the headers that a rename refuses. A renamed object keeps its ACL, tags, storage class and redirect, so
-/// these headers would have no effect. If they were ignored, a client could send one only to satisfy a policy's
-/// condition on `s3:PutObject`.
+/// A rename refuses headers with these prefixes. A renamed object keeps its ACL, tags, storage class and redirect, so
+/// these headers would have no effect. Ignoring them would let a client get around a policy. For example, a policy may
+/// demand `x-amz-acl: private` for writes. If the header were ignored, a client could send it to satisfy the policy,
+/// and move a public object to the protected key.
 const KEPT_SETTINGS: &[&str] =
     &["x-amz-acl", "x-amz-grant-", "x-amz-tagging", "x-amz-storage-class", "x-amz-website-redirect-location"];
 
@@ -81,7 +82,7 @@ impl S3Operation for RenameObject {
 }
 
 /// Parses the key of the source. The text is URL-encoded. With a leading slash, it is a bucket and a key (`/bkt/a/b`).
-/// Otherwise it is only a key (`a/b`). The bucket must be the one that the request names.
+/// Otherwise it is only a key (`a/b`). The bucket must be the same as the request's bucket.
 fn parse_source(bucket: &BucketName, text: &str) -> Result<ObjectKey, S3Error> {
     let bad = |what: &str| S3Error::invalid_argument(SOURCE, text, format!("The {SOURCE} header {what}"));
     if text.is_empty() {

@@ -62,7 +62,7 @@ impl StsAction {
     ///
     /// `NotImplemented` for other actions, `InvalidRequest` for a form without exactly one action.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
-        let bad = || S3Error::with_message(S3ErrorCode::InvalidRequest, "The form has no Action");
+        let bad = || S3Error::with_message(S3ErrorCode::InvalidRequest, "The form must have exactly one valid Action");
         let text = std::str::from_utf8(body).map_err(|_| bad())?;
         let mut actions = text.split('&').filter_map(|pair| pair.strip_prefix("Action="));
         let (Some(action), None) = (actions.next(), actions.next()) else { return Err(bad()) };

@@ -1,4 +1,6 @@
-//! `TagResource`: `POST /v20180820/tags/{arn}` in S3's control API
+//! `TagResource`: `POST /v20180820/tags/{arn}`
+//!
+//! This operation belongs to S3 Control, a separate API of AWS. An ARN names a resource, as in `arn:aws:s3:::photos`.
 
 use cairn_types::{BucketName, ObjectKey};
 

@@ -9,7 +9,7 @@ use crate::head::RequestHead;
 use crate::response::ListEntry;
 use crate::response::list_entries::example;
 
-/// The XML of [`example`] after its key.
+/// The XML of the listing entry [`example`], without its first element, `<Key>`.
 pub(super) const ENTRY: &str = "<LastModified>1970-01-01T00:00:00.000Z</LastModified><ETag>&quot;e&quot;</ETag>\
                                 <Size>7</Size><StorageClass>STANDARD</StorageClass>";
 /// The XML of `Owner::example`.
@@ -27,7 +27,7 @@ pub(super) fn request(method: &Method, target: &str, headers: &[(&'static str, &
     S3Request::parse(&head, &Addressing::default()).expect(target).operation
 }
 
-/// Returns a page with one common prefix and one object. Both names contain characters that URL encoding escapes.
+/// Returns a page with one common prefix and one object. Both names contain characters that must be escaped in a URL.
 pub(super) fn entries() -> Vec<ListEntry> {
     vec![ListEntry::CommonPrefix("a b/".into()), ListEntry::Object(example("b+c"))]
 }

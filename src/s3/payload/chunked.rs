@@ -1,5 +1,6 @@
 //! Decodes the framing of `aws-chunked` bodies and checks the signature of each chunk. A chunk begins with the line
-//! `size in hex;chunk-signature=…`.
+//! `size in hex;chunk-signature=…`. The last chunk has size 0. It can be followed by trailers: header lines that are
+//! sent after the data, such as a checksum.
 
 use bytes::{Buf, Bytes};
 use sha2::{Digest, Sha256};
@@ -18,6 +19,7 @@ use crate::limits::{CHUNK_BYTES_MIN, CHUNK_HEADER_BYTES_MAX, PUT_BYTES_MAX};
 ///    └────size = 0──▶ End ──CRLF──▶ done        (without trailers)
 /// ```
 pub(super) struct ChunkedDecoder {
+    /// Computes the expected signature of each chunk from the previous signature. `None` for unsigned chunks.
     chain: Option<ChunkChain>,
     has_trailer: bool,
     /// The declared length of the payload, which is the sum of all chunks.
@@ -52,7 +54,7 @@ enum CrLf {
     Whole,
 }
 
-/// The trailers and the signature chain, which the caller must still check after the last chunk.
+/// The state after the last chunk. The caller must still check the trailers, with `chain` if they are signed.
 pub(super) struct ChunkedEnd {
     pub(super) chain: Option<ChunkChain>,
     /// `None` for a body without trailers.
@@ -71,7 +73,8 @@ impl ChunkedDecoder {
         }
     }
 
-    /// Decodes all of `input`, and appends the payload in it to `out` without copying the bytes.
+    /// Decodes all of `input`, and appends its payload (the data of the chunks) to `out` without copying the bytes.
+    /// `tally` counts and hashes the payload.
     pub(super) fn push(&mut self, mut input: Bytes, tally: &mut Tally, out: &mut Vec<Bytes>) -> Result<(), S3Error> {
         while !input.is_empty() {
             self.step(&mut input, tally, out)?;
@@ -127,14 +130,16 @@ impl ChunkedDecoder {
 
     /// Starts a new chunk once its header has been parsed.
     fn begin(&mut self, header: ChunkHeader, tally: &Tally) -> Result<(), S3Error> {
+        // Only the last chunk with data may be smaller than `CHUNK_BYTES_MIN`. If this new chunk has data, the previous
+        // chunk was not the last, so check the previous size now.
         if let Some(small) = self.previous_size.filter(|size| header.size > 0 && *size < CHUNK_BYTES_MIN) {
             return Err(S3Error::new(S3ErrorCode::InvalidChunkSizeError)
                 .element("Chunk", self.begun.to_string())
                 .element("BadChunkSize", small.to_string()));
         }
         self.begun += 1;
-        // Check the length here only for unsigned chunks. For a signed chunk, `end_chunk` checks the length after the
-        // signature. So a replayed chunk is reported as a wrong signature, not as a wrong length.
+        // Check the length here only for unsigned chunks. For a signed chunk, `end_chunk` first checks the signature
+        // and then the length. So a chunk that is sent twice is reported as a wrong signature, not as a wrong length.
         if self.chain.is_none() && header.size > self.len.saturating_sub(tally.len) {
             return Err(incomplete());
         }

@@ -1,4 +1,5 @@
-//! Decodes the body of a request, and counts and hashes its payload.
+//! Decodes the body of a request, and counts and hashes its payload. The payload is the data itself, without the
+//! framing (chunk headers and trailers) of an `aws-chunked` body.
 
 use bytes::Bytes;
 use cairn_types::s3::ChecksumAlgorithm;
@@ -17,7 +18,7 @@ use crate::limits::PUT_BYTES_MAX;
 /// # Invariants
 ///
 /// The payload can be trusted only after [`PayloadDecoder::finish`] succeeds. After an error every further call returns
-/// the same error. Never outputs more payload than the declared length.
+/// the same error. The decoder never outputs more payload than the declared length.
 pub struct PayloadDecoder {
     framing: Framing,
     tally: Tally,
@@ -56,7 +57,7 @@ impl PayloadDecoder {
         Self { framing, tally: Tally::new(whole_sha256, plan.checksum), checksum: plan.checksum, failed: None }
     }
 
-    /// Takes the next bytes of the body and appends the payload in them to `out`, without copying it.
+    /// Decodes the next bytes of the body. Appends their payload to `out` without copying it.
     ///
     /// # Errors
     ///
@@ -146,8 +147,8 @@ fn finish_chunked(tally: Tally, plan: ChecksumPlan, mut end: ChunkedEnd) -> Resu
             Some(trailers.finish(algorithm, end.chain.as_mut())?)
         }
         (ChecksumPlan::Nothing | ChecksumPlan::Compute(_), None) => None,
-        // This should be unreachable: `PayloadPlan::new` checks that a trailer is announced exactly when the mode has
-        // trailers. Fail rather than accept an unverified body.
+        // This should be unreachable: `PayloadPlan::new` has checked that `x-amz-trailer` and the kind of body
+        // (`BodyProof`) agree on whether there is a trailer. Fail rather than accept an unverified body.
         (_, _) => return Err(S3Error::new(S3ErrorCode::MalformedTrailerError)),
     };
     if let (Some(sent), Some(computed)) = (sent, &computed) {
@@ -160,8 +161,10 @@ fn finish_chunked(tally: Tally, plan: ChecksumPlan, mut end: ChunkedEnd) -> Resu
 /// is computed only once.
 pub(super) struct Tally {
     pub(super) len: u64,
+    /// Computes the SHA-256 of the whole body, if the request's signature covers that hash.
     proof: Option<Sha256>,
     checksum: Option<ChecksumHasher>,
+    /// Whether the result of `proof` also serves as the checksum. `checksum` is then `None`.
     proof_is_checksum: bool,
 }
 

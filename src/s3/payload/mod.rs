@@ -3,11 +3,12 @@
 //! # Invariants
 //!
 //! Each kind of invalid body gets its specific error code (invariant X1 in `docs/architecture.md`). No input makes the
-//! decoder panic or buffer more than one chunk header or one set of trailers (X2). The result is the same however the
-//! body is split across `push` calls. Payload is passed on without copying, and each algorithm reads each byte once.
+//! decoder panic or buffer more than one chunk header or one set of trailers (X2). The result does not depend on how
+//! the body is split across `push` calls. Payload is passed on without copying, and each hash algorithm reads each byte
+//! only once.
 //!
 //! **The signature of a chunk can be checked only after its last byte, and the hash of a body only at its end. Bytes
-//! that were already passed on may therefore turn out wrong. Nothing made from them may become visible before
+//! that were already passed on may therefore turn out wrong. The caller must not make them visible before
 //! [`PayloadDecoder::finish`] has succeeded.**
 //!
 //! # Limits

@@ -1,4 +1,5 @@
-//! The header `x-amz-content-sha256`, which says how a body is verified and framed.
+//! The header `x-amz-content-sha256`, which says how a body is verified and framed. A body is either plain, or cut into
+//! chunks (`aws-chunked`). Chunks can be followed by trailers: header lines after the data, such as a checksum.
 
 use http::HeaderMap;
 
@@ -6,7 +7,7 @@ use crate::error::S3Error;
 
 const HEADER: &str = "x-amz-content-sha256";
 
-/// How a body is verified and framed, as the request says.
+/// How a body is verified and framed, according to the request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PayloadMode {
     /// A plain body with this SHA-256.

@@ -1,4 +1,4 @@
-//! The facts that `PayloadDecoder` needs before the first byte of a body arrives: how to decode and how to verify it.
+//! Tells `PayloadDecoder` how to decode and verify a body. The plan is made before the body's first byte arrives.
 
 use cairn_types::s3::ChecksumAlgorithm;
 use http::HeaderMap;
@@ -22,6 +22,7 @@ pub(super) enum ChecksumPlan {
     Nothing,
     /// The client sends no checksum. The server computes one with this algorithm, to store with the data.
     Compute(ChecksumAlgorithm),
+    /// The client sends a checksum, in a header or in a trailer after the body. The server verifies it.
     Sent(BodyChecksum),
 }
 
@@ -56,7 +57,7 @@ impl PayloadPlan {
         Ok(Self { proof, len, checksum })
     }
 
-    /// Returns the length of the payload without framing, if it is known beforehand.
+    /// Returns the length of the payload (the body without chunk headers and trailers), if the request declares it.
     pub fn len(&self) -> Option<u64> {
         self.len
     }
@@ -115,8 +116,8 @@ pub enum BodyProof {
 }
 
 impl BodyProof {
-    /// Builds the `BodyProof` for a request without a SigV4 signing key. Returns `None` if `mode` has signed chunks,
-    /// because they cannot be verified without that key.
+    /// Builds the `BodyProof` for a request that is not signed with SigV4 (Signature Version 4), and so has no signing
+    /// key. Returns `None` if `mode` has signed chunks, because they cannot be verified without that key.
     pub(crate) fn without_key(mode: PayloadMode) -> Option<Self> {
         match mode {
             PayloadMode::Unsigned => Some(Self::None),
@@ -126,7 +127,8 @@ impl BodyProof {
         }
     }
 
-    /// Builds the proof for a request that was signed with version 4.
+    /// Builds the `BodyProof` for a request that was signed with SigV4. `chain` computes the expected signature of each
+    /// chunk, and is used only if the chunks are signed.
     pub(crate) fn with_chain(mode: PayloadMode, chain: ChunkChain) -> Self {
         match mode {
             PayloadMode::Unsigned => Self::None,

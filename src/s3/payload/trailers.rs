@@ -1,4 +1,5 @@
-//! Reads the trailers after the last chunk of a body.
+//! Reads the trailers after the last chunk of a body. Trailers are header lines that follow the data, such as
+//! `x-amz-checksum-crc32:AAAAAA==`. The request announces them in its header `x-amz-trailer`.
 
 use cairn_types::s3::ChecksumAlgorithm;
 use sha2::{Digest, Sha256};
@@ -36,6 +37,7 @@ impl TrailerText {
         announced: ChecksumAlgorithm,
         chain: Option<&mut ChunkChain>,
     ) -> Result<ChecksumValue, S3Error> {
+        // Complete trailers end with a blank line.
         let whole = self.0 == b"\r\n" || self.0.ends_with(b"\n\r\n");
         if !whole {
             return Err(S3Error::new(S3ErrorCode::IncompleteBody));

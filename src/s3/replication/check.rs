@@ -1,4 +1,5 @@
-//! Checks that the elements of a replication configuration fit together.
+//! Checks that the elements of a replication configuration fit together. S3 has two schemas for its rules: a rule of
+//! the first, older schema has a `Prefix`, and a rule of the second has a `Filter`.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -12,12 +13,13 @@ use crate::tagging::{TagHolder, TagSet};
 use crate::xml::malformed;
 
 impl ReplicationConfiguration {
-    /// Checks the requirements that the types cannot enforce, for example that each rule has a different id.
+    /// Checks the requirements that Rust's types cannot enforce, for example that each rule has a different id.
     ///
     /// # Errors
     ///
     /// `MalformedXML` if there is no rule. `InvalidArgument` for an id that is repeated, and for a text that is too
-    /// long. `InvalidTag` for a tag that no object can have. `InvalidRequest` for elements that contradict each other.
+    /// long. `InvalidTag` for a tag that is not valid on an object. `InvalidRequest` for elements that contradict each
+    /// other.
     pub fn check(&self) -> Result<(), S3Error> {
         let first = self.rules.first().ok_or_else(malformed)?;
         let (mut ids, mut priorities, mut destinations) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
@@ -41,10 +43,11 @@ impl ReplicationConfiguration {
         if first.scope.is_first_schema() { self.check_prefixes_apart() } else { Ok(()) }
     }
 
-    /// Checks that at most one rule applies to each key. The first schema (rules with `Prefix` instead of `Filter`)
-    /// needs this check, because it has no priorities to choose between two rules.
+    /// Checks that at most one rule applies to each key. The first schema needs this check, because it has no
+    /// priorities to choose between two rules.
     fn check_prefixes_apart(&self) -> Result<(), S3Error> {
         let mut prefixes: Vec<&str> = self.rules.iter().map(|rule| rule.scope.conditions().prefix).collect();
+        // After sorting, it is enough to compare neighbours: in `a`, `ab`, `ac`, the first pair shows an overlap.
         prefixes.sort_unstable();
         match prefixes.iter().zip(prefixes.iter().skip(1)).find(|(short, long)| long.starts_with(**short)) {
             Some((short, long)) => refuse(format!("Found overlapping prefixes '{short}' and '{long}'.")),
@@ -69,6 +72,8 @@ fn check_rule(rule: &ReplicationRule) -> Result<(), S3Error> {
     check_destination(rule)
 }
 
+/// Checks the elements that depend on the schema. A rule with a `Filter` must have `Priority` and
+/// `DeleteMarkerReplication`. A rule without a `Filter` must have none of the newer elements.
 fn check_schema(rule: &ReplicationRule) -> Result<(), S3Error> {
     let needed = [("Priority", rule.priority.is_some()), ("DeleteMarkerReplication", rule.delete_markers.is_some())];
     if !rule.scope.is_first_schema() {

@@ -1,4 +1,4 @@
-//! The part of a rule that says which objects the rule applies to.
+//! The part of a replication rule that says which objects the rule applies to.
 
 use crate::error::S3Error;
 use crate::limits::{OBJECT_TAGS_MAX, REPLICATION_EXCLUSIONS_MAX};

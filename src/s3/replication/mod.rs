@@ -6,7 +6,7 @@
 //! # Invariants
 //!
 //! A client gets back exactly the XML elements that it sent, because Terraform compares the returned configuration with
-//! its own. There is one exception: a rule without an id gets an id, as on AWS.
+//! its own. There is one exception: a rule that is sent without an id gets a generated one, as on AWS.
 //!
 //! # Not here
 //!

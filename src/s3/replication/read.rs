@@ -129,7 +129,8 @@ fn read_destination(document: &mut Document<'_>) -> Result<Destination, S3Error>
     Ok(Destination { bucket, account, class, translates_owner, kms_key, replication_time, metrics })
 }
 
-/// Reads an element with a `Status` and, in the optional child `time_element`, a number of minutes.
+/// Reads `ReplicationTime` or `Metrics`. Such an element has a `Status`, and an optional child that holds a number of
+/// minutes. `time_element` is the name of that child.
 fn read_timed_switch(document: &mut Document<'_>, time_element: &str) -> Result<TimedSwitch, S3Error> {
     let (mut status, mut has_minutes) = (None, false);
     while let Some(name) = document.next_child()? {

@@ -1,4 +1,4 @@
-//! The values of a replication configuration. `None` always means that the element is absent.
+//! The values of a replication configuration. `None` always means that the XML element is absent.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::error::S3Error;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicationConfiguration {
-    /// The role that AWS would assume to replicate. Cairn stores it and does not use it.
+    /// The IAM role under which AWS would run the replication. Cairn stores it and does not use it.
     pub role: String,
     pub rules: Vec<ReplicationRule>,
 }
@@ -18,7 +18,7 @@ pub struct ReplicationConfiguration {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicationRule {
     pub id: String,
-    /// If several rules with one destination apply to an object, the rule with the highest number decides.
+    /// If several rules with the same destination apply to an object, the rule with the highest number decides.
     pub priority: Option<u32>,
     pub status: Switch,
     pub scope: RuleScope,
@@ -29,7 +29,7 @@ pub struct ReplicationRule {
     pub destination: Destination,
 }
 
-/// The value of an element `Status`.
+/// The value of a `<Status>` element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Switch {
     Enabled,
@@ -50,7 +50,7 @@ pub struct Destination {
     pub bucket: BucketArn,
     /// The account that owns the destination bucket.
     pub account: Option<String>,
-    /// The class of the replicas. By default a replica has the class of its original.
+    /// The storage class of the replicas. By default a replica has the class of its original.
     pub class: Option<StorageClass>,
     /// `AccessControlTranslation`: whether replicas belong to the owner of the destination bucket.
     pub translates_owner: bool,

@@ -20,13 +20,13 @@ fn parse(rules: &str) -> Result<ReplicationConfiguration, S3ErrorCode> {
     ReplicationConfiguration::parse(document(rules).as_bytes()).map_err(|error| error.code)
 }
 
-/// Returns a rule of the second schema.
+/// Returns a rule of S3's second, newer schema, which has a `Filter`.
 fn filtered(filter: &str) -> String {
     let destination = format!("<Destination>{BUCKET}</Destination>");
     format!("<Rule><ID>one</ID><Priority>1</Priority><Filter>{filter}</Filter>{ON}{destination}{NO_MARKERS}</Rule>")
 }
 
-/// Returns a rule of the first schema.
+/// Returns a rule of S3's first, older schema, which has a `Prefix` instead of a `Filter`.
 fn prefixed(prefix: &str) -> String {
     format!("<Rule><ID>of {prefix}</ID><Prefix>{prefix}</Prefix>{ON}<Destination>{BUCKET}</Destination></Rule>")
 }

@@ -17,8 +17,8 @@ pub struct ShownGrant {
     pub permission: Permission,
 }
 
-/// The account or group that gets a permission. There is no variant for an e-mail address, because an address is
-/// replaced by its account when an ACL is set.
+/// The account or group that gets a permission. There is no variant for an e-mail address, because setting an ACL
+/// converts each address to an account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ShownGrantee {
     Account(Owner),

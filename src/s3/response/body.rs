@@ -42,7 +42,7 @@ impl ResponseHead {
         Self { status, headers: HeaderMap::new() }
     }
 
-    /// Adds the request's ids. The body of an error repeats them.
+    /// Adds the two headers that identify the request. An error document contains the same ids.
     pub fn identify(&mut self, ids: RequestIds<'_>) {
         self.text("x-amz-request-id", ids.request_id);
         self.text("x-amz-id-2", ids.host_id);

@@ -9,7 +9,7 @@ use crate::error::{RequestIds, S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
 impl S3Error {
-    /// Adds the elements that tell the client which bucket, key, version or upload the error is about, as AWS does.
+    /// Adds XML elements for the affected bucket, key, version or upload, as AWS does.
     /// Elements that the error already has are kept: for example, a failed copy may already name its source key.
     #[must_use]
     pub fn about(self, head: &RequestHead<'_>, addressing: &Addressing) -> Self {
@@ -75,7 +75,7 @@ fn kind_of(resource: &Resource) -> &'static str {
     }
 }
 
-/// Returns the version id that the request names, as sent: in its query or in `x-amz-copy-source`.
+/// Returns the unparsed version id from the query or from `x-amz-copy-source`.
 fn version_of(head: &RequestHead<'_>) -> Option<String> {
     let of_source = || Some(head.header("x-amz-copy-source")?.split_once("?versionId=")?.1.to_owned());
     head.parameter("versionId").or_else(of_source)

@@ -1,4 +1,4 @@
-//! Entries that the listings of keys have in common, and their XML.
+//! The entries of a listing (objects and common prefixes) and their XML. Several listing operations share this code.
 
 use cairn_types::UnixMillis;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, StorageClass};

@@ -1,7 +1,7 @@
 //! HTTP responses, and the parts of them that several operations share.
 //!
-//! The output type of each operation is in that operation's file, under [`crate::operation`]. The gateway fills it with
-//! its own data, and [`IntoResponse`] writes status, headers and XML.
+//! The output type of each operation is in that operation's file, under [`crate::operation`]. The gateway fills in the
+//! output, and [`IntoResponse`] writes status, headers and XML.
 //!
 //! # Invariants
 //!

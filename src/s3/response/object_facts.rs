@@ -1,4 +1,4 @@
-//! The metadata and the settings of an object, as responses show them.
+//! The metadata and the settings of an object, in the form that is used in responses.
 
 use cairn_types::s3::{ETag, Retention, StandardHeaders, StorageClass};
 use cairn_types::{UnixMillis, VersionId};
@@ -43,9 +43,11 @@ pub struct ShownSettings {
     /// Redirect target for website requests to this object.
     pub website_redirect: Option<WebsiteRedirect>,
     pub encryption: Option<ShownEncryption>,
-    /// `None` if there is no retention, or if the caller lacks permission to read it.
+    /// The lock that protects the version from deletion until a date. `None` if there is none, or if the caller lacks
+    /// permission to read it.
     pub retention: Option<Retention>,
-    /// `None` if no legal hold was set, or if the caller lacks permission to read it.
+    /// A lock without an end date. `None` if it was never set, or if the caller lacks
+    /// permission to read it.
     pub legal_hold: Option<LegalHold>,
     /// Number of tags, or 0 if the caller lacks permission to read them. The header is omitted for 0.
     pub tag_count: usize,
@@ -86,12 +88,12 @@ impl ResponseHead {
         self.text("x-amz-object-size", &bytes.to_string());
     }
 
-    /// Adds the header that confirms that the sender pays for the request.
+    /// Adds `x-amz-request-charged`. It confirms that the requester pays, not the bucket's owner.
     pub fn show_request_charged(&mut self) {
         self.text("x-amz-request-charged", "requester");
     }
 
-    /// Adds the id of the version that the response is about. `None` in a bucket without versioning.
+    /// Adds the id of the version that the response is about. Pass `None` for a bucket without versioning.
     pub fn show_version(&mut self, version_id: Option<VersionId>) {
         self.optional("x-amz-version-id", version_id.map(|id| id.to_string()));
     }

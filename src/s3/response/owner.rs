@@ -6,7 +6,7 @@ use cairn_types::CanonicalId;
 
 use crate::xml::XmlWriter;
 
-/// An account, as listings and ACLs show it.
+/// An account, in the form that is used in listings and ACLs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Owner {
     pub id: CanonicalId,

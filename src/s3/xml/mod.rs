@@ -2,9 +2,9 @@
 //!
 //! # Limits
 //!
-//! Documents with a DTD are refused. `crate::limits` sets limits for the nesting depth, the numbers of attributes and
-//! elements, and the length of text. A document is read in one pass that stops at the first fault, so a hostile
-//! document costs no more time than a valid one of its length.
+//! Documents with a DTD (`<!DOCTYPE …>`) are refused. `crate::limits` sets limits for the nesting depth, the numbers of
+//! attributes and elements, and the length of text. A document is read in one pass that stops at the first fault, so a
+//! hostile document costs no more time than a valid one of its length.
 
 mod reader;
 mod writer;

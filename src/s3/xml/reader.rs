@@ -30,6 +30,7 @@ impl<'a> Document<'a> {
             return Err(S3ErrorCode::MissingRequestBodyError.into());
         }
         let text = std::str::from_utf8(body).map_err(|_| malformed())?;
+        // Skip a byte order mark.
         let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
         reader.config_mut().expand_empty_elements = true;
         let mut document = Self { reader, depth: 0, elements: 0 };

@@ -12,9 +12,9 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 /// Writes elements in the order of the calls, and escapes their text.
 ///
-/// XML 1.0 has no way to write some control characters. U+FFFD is written instead. A client whose object keys contain
-/// control characters must ask for `encoding-type=url`. Names of elements are not escaped, because they are constants
-/// in our code.
+/// XML 1.0 has no way to write some control characters. The replacement character U+FFFD is written instead. To get
+/// object keys with such characters, a client must ask for `encoding-type=url`. Names of elements are not escaped,
+/// because they are constants in our code.
 #[derive(Debug)]
 pub struct XmlWriter {
     text: String,

@@ -131,8 +131,8 @@ fn a_scrub_round_resumes_after_a_restart() {
     });
 }
 
-/// Scrubs a failing device for a quarter of an hour. Returns the blobs reported as lost, and for each stored fragment
-/// whether the disk still has it.
+/// Scrubs a failing device for a quarter of an hour. Returns two lists: the blobs that were reported as lost, and one
+/// flag for each stored fragment. The flag says whether the disk still has the fragment.
 async fn scrub_with_fault(fault: impl FnOnce(&SimDisk)) -> (Vec<BlobId>, Vec<bool>) {
     let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
     let store = open(&disk, &kv).await;
@@ -155,8 +155,8 @@ async fn scrub_with_fault(fault: impl FnOnce(&SimDisk)) -> (Vec<BlobId>, Vec<boo
 #[test]
 fn a_fragment_that_cannot_be_read_is_lost_only_if_the_error_lasts() {
     SimWorld::run(3, |_| async {
-        // A transient fault fails five reads: the reads of the whole segment, and then the separate read of the first
-        // fragment.
+        // A short fault makes five reads fail: first the reads of the whole segment, then a read of only its first
+        // fragment. That fragment is read again after a pause. This time the read works, so nothing is lost.
         assert_eq!(scrub_with_fault(|disk| disk.fail_reads(5)).await, (vec![], vec![true; 3]));
         let broken =
             scrub_with_fault(|disk| disk.break_sector("segments/0000000000000001.journal", 500_000).unwrap()).await;
@@ -191,6 +191,7 @@ fn the_saved_position_stays_before_everything_that_must_be_read_again() {
         assert!(scrub.recheck_all_suspects().await.is_ok());
         scrub.save(progress).await;
         assert_eq!(scrub.store.scrub_progress().next, Some(starts[1]));
+        // Pretend that the round began two intervals ago (in milliseconds), so that it is overdue.
         progress.began = UnixMillis(progress.began.0.abs_diff(2_000 * SCRUB_INTERVAL.as_secs()));
         scrub.save(progress).await;
         assert_eq!(scrub.store.scrub_progress().next, progress.next, "an overdue round does not go back");
@@ -235,6 +236,7 @@ fn a_round_that_skipped_a_segment_is_incomplete_after_a_restart_too() {
         let mut scrub = scrub_of(&SimDisk::new("disk", 7), &SimKv::new()).await;
         let (context, store) = (Context::current(), Arc::clone(&scrub.store));
         let starts: Vec<_> = store.scrub_segments().iter().map(|&file| Position { file, offset: 0 }).collect();
+        // Pretend that the round began two intervals ago (in milliseconds), so that it is overdue.
         let long_ago = UnixMillis(context.clock.wall().0.abs_diff(2_000 * SCRUB_INTERVAL.as_secs()));
         scrub.failed.insert(starts[0]);
         scrub.save(ScrubProgress { began: long_ago, next: Some(starts[1]), ..ScrubProgress::default() }).await;

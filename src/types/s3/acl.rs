@@ -55,7 +55,7 @@ record_enum! {
     pub enum Group {
         /// Everybody, with or without an account.
         1 => AllUsers,
-        /// Every caller with an account, whichever account that is.
+        /// Every caller that has any account.
         2 => AuthenticatedUsers,
         /// The service that delivers access logs.
         3 => LogDelivery,
@@ -116,7 +116,8 @@ impl Grant {
     }
 }
 
-/// The value of the header `x-amz-acl`. The owner always has full control; the variants add rights for others.
+/// A predefined ("canned") ACL, as named in the header `x-amz-acl`. The owner always has full control; the variants add
+/// rights for others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum CannedAcl {
     Private,

@@ -48,6 +48,6 @@ pub struct PublicAccessBlock {
     pub ignore_public_acls: bool,
     /// Refuse requests that set a public policy.
     pub block_public_policy: bool,
-    /// If the bucket's policy is public, ignore everything that it allows to callers outside the bucket's account.
+    /// If the bucket's policy is public, the policy gives no access to callers outside the bucket's account.
     pub restrict_public_buckets: bool,
 }

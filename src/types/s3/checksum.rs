@@ -103,7 +103,7 @@ impl ChecksumAlgorithm {
         }
     }
 
-    /// Returns whether this is a CRC. Only CRCs of parts can be combined into the checksum of the object's bytes.
+    /// Returns whether this is a CRC. Only a CRC of a whole body can be computed from the checksums of its parts.
     pub fn is_crc(self) -> bool {
         match self {
             Self::Crc32 | Self::Crc32c | Self::Crc64Nvme => true,
@@ -178,7 +178,7 @@ impl ChecksumType {
     /// Returns whether a multipart object may have this type with `algorithm`.
     pub fn allows(self, algorithm: ChecksumAlgorithm) -> bool {
         match self {
-            // Only CRCs of parts can be combined into the CRC of the whole.
+            // Only a CRC of a whole body can be computed from the checksums of its parts.
             Self::FullObject => algorithm.is_crc(),
             Self::Composite => algorithm != ChecksumAlgorithm::Crc64Nvme,
         }

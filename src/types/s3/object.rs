@@ -15,14 +15,14 @@ record_enum! {
         1 => Md5,
         /// MD5 of the parts' MD5s, and the number of parts.
         2 => Composite,
-        /// Any other text, as for encrypted bodies. Also the kind of an ETag that a client sent.
+        /// Any other text, such as the ETag of an encrypted body. An ETag that a client sent also has this kind.
         3 => Opaque,
     }
 }
 
 record! {
-    /// The entity tag of a body. A client does not know its kind, so conditions compare only the text
-    /// ([`ETag::matches`]).
+    /// The entity tag of a body. A client sends only the text, not the `kind`. So conditions such as `If-Match` compare
+    /// only the text ([`ETag::matches`]).
     #[derive(Eq)]
     pub struct ETag without unknown {
         1 => pub kind: ETagKind,
@@ -37,7 +37,8 @@ impl ETag {
         Self { kind: ETagKind::Opaque, text: unquoted.into() }
     }
 
-    /// Reads a tag as clients write it: with or without quotes, with or without `W/`. `None` for an empty tag.
+    /// Reads a tag as clients write it: with or without quotes, with or without the prefix `W/` (weak tag). Returns
+    /// `None` for an empty tag.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let text = text.strip_prefix("W/").unwrap_or(text);
@@ -78,7 +79,7 @@ record! {
     pub struct StandardHeaders {
         /// If absent, the object is served as `binary/octet-stream`.
         1 => pub content_type: Option<Bytes>,
-        /// `Content-Encoding` without `aws-chunked`.
+        /// `Content-Encoding` without the value `aws-chunked`, which describes only how the upload was sent.
         2 => pub content_encoding: Option<Bytes>,
         3 => pub content_disposition: Option<Bytes>,
         4 => pub content_language: Option<Bytes>,
@@ -127,10 +128,11 @@ record! {
 }
 
 record_choice! {
-    /// Selects the version of a key that a request means.
+    /// Says which version of a key a request refers to.
     pub enum VersionSelector {
         /// The request names no version. In a bucket with versioning, a delete then writes a delete marker.
         1 => Latest,
+        /// The null version: the one written while versioning was off or suspended.
         2 => Null,
         /// The version with this id. This variant never matches the null version.
         3 => Ordered(VersionOrder),
@@ -160,7 +162,7 @@ record_choice! {
         3 => Exists,
         /// The version must have this ETag (`If-Match`). Only the text is compared.
         4 => Matches(ETag),
-        /// There must be no version with this ETag (`If-None-Match`). Only the text is compared.
+        /// The latest version, if any, must have another ETag (`If-None-Match`). Only the text is compared.
         5 => Differs(ETag),
     }
 }

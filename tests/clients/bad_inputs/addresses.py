@@ -1,4 +1,8 @@
-"""Bad keys, bucket names, copy sources and version ids (rows 43 to 49, 64, 65, 67; table.py explains rows)."""
+"""Bad keys, bucket names, copy sources and version ids.
+
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
+"""
 
 from .table import case
 
@@ -45,6 +49,7 @@ def put_of_a_key_with_nul(arena, key):
     return arena.signed_put(key)
 
 
+# Keys that would lead out of the bucket if they were file paths.
 CLIMBING = ["..", "../x", "a/../../b", "a/b/../../../c", "%2e%2e/x", "a/%2E%2E/..%2fb"]
 
 
@@ -84,7 +89,7 @@ def put_into_a_bucket_of_a_bad_name(arena):
     return arena.signed_put(path="/under_score/key")
 
 
-RESERVED = "cairn--internal"
+RESERVED = "cairn--internal"  # clients may not use bucket names that begin with `cairn--`
 
 
 @case(49, 403, "AccessDenied")

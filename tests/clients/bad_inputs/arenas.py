@@ -90,8 +90,9 @@ def policy_of(arena):
 
 
 def fill_replicated(s3, arena):
-    """Makes a bucket with a replication rule, and a second one without versioning. The rule's destination belongs to
-    another account. The objects are older than the rule, so their replication status never changes."""
+    """Makes a bucket with a replication rule, and a second one without versioning. The rule's destination is a third
+    bucket, which belongs to another account. The objects are older than the rule, so their replication status never
+    changes."""
     for bucket in (arena.bucket, arena.other):
         s3.create_bucket(Bucket=bucket)
         s3.put_object(Bucket=bucket, Key="object", Body=b"o" * 100)

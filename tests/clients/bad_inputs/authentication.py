@@ -1,6 +1,7 @@
-"""Bad signatures in the Authorization header (rows 1 to 18, 20), and missing keys and buckets (row 0).
+"""Bad signatures in the Authorization header, and missing keys and buckets.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from datetime import timedelta

@@ -1,6 +1,7 @@
-"""Tags of buckets (row 74).
+"""Tags of buckets.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from .table import case

@@ -1,6 +1,7 @@
-"""XML documents (rows 80 to 84).
+"""Malformed and hostile XML documents.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from harness.checksums import md5_base64
@@ -62,6 +63,7 @@ def bucket_in_another_region(arena, region):
     return create_bucket(arena, document("create", f"<LocationConstraint>{region}</LocationConstraint>"))
 
 
+# Nested entities that would expand to a billion words (the "billion laughs" attack).
 BOMB = "".join(f'<!ENTITY l{n} "{f"&l{n - 1};" * 10 if n else "lol"}">' for n in range(10))
 DOCTYPES = {
     "plain": "<!DOCTYPE Delete>",

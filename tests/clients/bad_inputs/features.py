@@ -1,8 +1,9 @@
-"""Unsupported features, and invalid options of supported features (rows 69, 70, 72 to 75, 95, 101, 102, 105).
+"""Unsupported features, and invalid options of supported features.
 
 A write with an unknown sub-resource or an unsupported header gets 501 and stores nothing.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from harness.checksums import md5_base64

@@ -1,6 +1,7 @@
-"""Malformed HTTP: Host, lengths, oversized headers, line breaks in values (rows 50 to 53, 59, 60, 101).
+"""Malformed HTTP: Host, lengths, oversized headers, line breaks in values.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from .table import Raw, case
@@ -74,6 +75,7 @@ def one_header_over_8_kib(arena):
     return arena.signed_put(headers=[("x-filler", "f" * 9000)])
 
 
+# Query parameters that override a header of the response.
 OVERRIDES = ["response-content-type", "response-content-disposition", "response-expires", "response-cache-control"]
 
 

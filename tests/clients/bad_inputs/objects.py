@@ -1,6 +1,7 @@
-"""Reads and writes of objects: ranges, parts, metadata, conditions (rows 58, 62, 63, 76, 93, 94).
+"""Reads and writes of objects: ranges, parts, metadata, conditions.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from harness.checksums import md5_hex

@@ -1,6 +1,10 @@
-"""Bodies: aws-chunked frames, trailers, checksums, MD5 (rows 23 to 35, 54 to 57, 103).
+"""Bad bodies: wrong chunks, trailers, checksums and MD5 values.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+In the `aws-chunked` encoding, a body is sent as a series of chunks. A frame is one chunk with its size and signature.
+A trailer is a header that follows the last chunk.
+
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from harness.checksums import ALGORITHMS, checksum, header, md5_base64
@@ -99,6 +103,7 @@ def small_chunk_in_the_middle(arena):
     return arena.stream([b"x" * CHUNK, b"y" * 1000, b"z" * CHUNK])
 
 
+# The seed signature is the signature of the request itself. The chain of chunk signatures starts from it.
 @case(31, 403, "SignatureDoesNotMatch", each=TRAILER_MODES)
 def forged_seed_signature(arena, mode):
     return arena.stream(CHUNKS, mode, CRC32_TRAILER, forge_seed=True)

@@ -1,6 +1,7 @@
-"""Malformed policies, and requests that policies forbid (rows 66, 75, 84, 86, 96, 97, 104).
+"""Malformed policies, and requests that policies forbid.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 import json
@@ -10,7 +11,7 @@ from harness.signing import Signer
 
 from .table import case
 
-ADDRESS = "203.0.113.9"  # The policy allows this address. The requests only claim to come from it.
+ADDRESS = "203.0.113.9"  # The policy in arenas.py allows this address. Requests pretend to come from it.
 
 
 def as_foreigner(arena, request):
@@ -105,7 +106,7 @@ def put_policy(arena, text, bucket=None):
 
 
 def policy(arena, **changes):
-    """Returns a policy with one statement: a valid statement with `changes` applied. None removes an element."""
+    """Returns a policy with one statement, valid by default. `changes` sets its elements; None removes one."""
     statement = {
         "Effect": "Allow",
         "Principal": {"AWS": arena.foreigner.arn},

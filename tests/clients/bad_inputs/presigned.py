@@ -1,6 +1,7 @@
-"""Signatures in the query (rows 4, 6, 12, 36 to 42).
+"""Bad presigned URLs.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from dataclasses import replace

@@ -1,6 +1,7 @@
-"""Replication configurations (row 85).
+"""Replication configurations.
 
-A row is a numbered entry in the list of bad inputs, and the first argument of `case`. See table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from .table import case
@@ -37,7 +38,7 @@ def put(arena, rules, source=None, destination=None):
 
 
 def says(words):
-    """Returns a check of the error's message. Many faults have the same code, so the code alone proves little."""
+    """Returns a check that the error message contains `words`. Many different mistakes get the same error code."""
 
     def check(response, _arena):
         assert words in response.xml().findtext("Message"), response

@@ -1,7 +1,8 @@
 """The table of bad requests, and helpers that build them.
 
-A case is a function that takes an `Arena` and returns the request to send. Each case belongs to a row: a numbered entry
-in the project's list of bad inputs. Row 0 holds the common errors that every S3 client encounters.
+A case is a function that takes an `Arena` and returns the request to send. Each case belongs to a row. A row is one
+kind of bad input, and has a number. For example, row 18 is a body with a wrong hash, and `pytest -k row18` runs its
+cases. Row 0 holds the common errors that every S3 client encounters.
 """
 
 from dataclasses import dataclass, field, replace
@@ -37,7 +38,7 @@ IN_OTHER_FILES = {
     104: ("test_policy.py", "test_a_public_access_block_refuses_or_restricts_public_policies"),
 }
 
-# Rows without a test here, each with the reason.
+# Rows without a test in tests/clients, each with the reason. STS is the Security Token Service of AWS.
 NO_CLIENT_TEST = {
     19: "temporary credentials come with STS",
     21: "temporary credentials come with STS",
@@ -55,7 +56,7 @@ class Arena:
     other: str
     ids: dict = field(default_factory=dict)
     read_method: str = "GET"
-    foreigner: object = None
+    foreigner: object = None  # an account that owns neither bucket; only the arena "policy" has one
 
     @property
     def signer(self):
@@ -91,7 +92,7 @@ class Arena:
         return self.sign(self.put(key, **options))
 
     def stream(self, chunks, *arguments, **wrong):
-        """Returns a signed PUT with an aws-chunked body."""
+        """Returns a signed PUT with an aws-chunked body. `wrong` holds options of `streaming_put` that add faults."""
         request = Request("PUT", self.path(), [], [("Host", self.store.host)])
         return streaming_put(self.signer, request, chunks, *arguments, **wrong)
 
@@ -109,7 +110,7 @@ class Raw:
 class Case:
     """A bad request and the expected answer.
 
-    `code` is a tuple of codes if the body breaks two rules at once. `arena` is the kind of arena, see arenas.py.
+    `code` is a tuple of codes if the request breaks two rules at once. `arena` is the kind of arena, see arenas.py.
     """
 
     row: int

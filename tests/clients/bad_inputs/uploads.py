@@ -1,6 +1,7 @@
 """Bad requests for multipart uploads.
 
-The first argument of `case` is the number of an entry in the list of bad inputs: see table.py.
+Each function with `@case(row, status, code)` builds a bad request, which must get that HTTP status and S3 error code.
+`row` only groups related cases. `arena` holds prepared buckets, and builds requests for them. See table.py.
 """
 
 from harness.raw_http import send

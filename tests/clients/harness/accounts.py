@@ -1,4 +1,4 @@
-"""Creates accounts, users and access keys in a store under test, with the commands of `cairn admin`."""
+"""Runs `cairn admin` to create accounts, users and access keys in the tested store."""
 
 import json
 import random

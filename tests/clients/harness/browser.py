@@ -73,8 +73,8 @@ def handler_of(browser):
     """Returns the request handler of the web server that serves PAGE."""
 
     class Handler(BaseHTTPRequestHandler):
-        """Serves the page. `/job` waits for the next script, `/result` takes its result, and forms redirect to
-        `/done`."""
+        """Serves the page. `/job` waits for the next script, and `/result` takes its result. After a form upload,
+        the store redirects the browser to `/done`."""
 
         def do_GET(self):
             target = urlsplit(self.path)

@@ -8,7 +8,7 @@ import xxhash
 from awscrt import checksums as crt
 
 ALGORITHMS = ("CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256")
-# S3 has had these algorithms since 2026. The SDKs of these tests do not support them yet.
+# S3 added these algorithms in 2026. The SDKs in our tests do not support them yet.
 NEWER_ALGORITHMS = ("SHA512", "MD5", "XXHASH64", "XXHASH3", "XXHASH128")
 XXHASHES = {"XXHASH64": xxhash.xxh64, "XXHASH3": xxhash.xxh3_64, "XXHASH128": xxhash.xxh3_128}
 

@@ -1,5 +1,5 @@
-"""Starts stores for the tests: one process of `cairn server`, or a cluster of eleven processes. Tests use both through
-the same methods."""
+"""Starts stores for the tests: one process of `cairn server`, or a cluster of twelve processes. Both kinds offer the
+same methods."""
 
 import json
 import os
@@ -12,6 +12,7 @@ from botocore.config import Config
 
 from .certificates import Authority
 from .processes import (
+    PORTS,
     ROOT_ACCESS_KEY,
     ROOT_SECRET_KEY,
     Daemon,
@@ -68,7 +69,7 @@ class Deployment:
         return parts.hostname, parts.port
 
     def signer(self, **changes):
-        """Returns a signer for the root key pair, with some fields changed."""
+        """Returns a signer for the root key pair. `changes` overrides fields of the `Signer`, such as `region`."""
         return Signer(self.access_key, self.secret_key, self.region).but(**changes)
 
     def s3(self, gateway=0, retries=0, **options):
@@ -133,8 +134,8 @@ class External(Deployment):
 
 
 class Admin:
-    """Runs `cairn admin` commands against one admin address, with an operator's certificate if one is given, and
-    otherwise with the root key pair."""
+    """Runs `cairn admin` commands against one admin address. Authenticates with the operator's certificate in the
+    folder `certificates`, or with the root key pair if no folder is given."""
 
     def __init__(self, url, certificates=None):
         self.url = url
@@ -238,8 +239,8 @@ class Server(Deployment):
         return self
 
     def start_or_recover(self, seconds=90):
-        """Starts the process. If a majority of the metadata copies is lost, recovers the metadata and starts the
-        process again. Returns whether a recovery was needed."""
+        """Starts the process. If a majority of the metadata copies is lost, runs `cairn admin metadata recover` and
+        starts the process again. Returns whether a recovery was needed."""
         self.launch()
         begin = self.daemon.log_path.stat().st_size
 
@@ -298,7 +299,7 @@ class Cluster(Deployment):
     storage_count = 6
     gateway_count = 2
     replicator_count = 1
-    expects_missing_rights = False
+    expects_missing_rights = False  # set by tests that cause refused calls on purpose; see `forbid_missing_rights`
 
     def __init__(self, directory):
         self.directory = Path(directory)
@@ -307,9 +308,12 @@ class Cluster(Deployment):
         self.authority = Authority(self.state / "certificates")
         self.daemon = None
         self.description = {}
+        self.first_port = None
 
     def launch(self):
         """Starts `cairn cluster up`, the supervisor of all other processes. Does not wait for the cluster."""
+        if self.first_port is None:
+            self.first_port = PORTS.take(2 * (3 + self.storage_count + self.gateway_count) + self.replicator_count)
         self.daemon = Daemon(
             [
                 cairn_binary(),
@@ -327,18 +331,27 @@ class Cluster(Deployment):
                 self.state,
             ],
             self.directory / "cluster.log",
+            # A variable instead of `--first-port`, because the upgrade tests may start a release without that option.
+            {**root_environment(), "CAIRN_FIRST_PORT": str(self.first_port)},
         )
         return self
 
     def start(self, seconds=120):
         """Starts the cluster, or starts it again, and waits until every process is ready."""
+        earlier_starts = self._count_starts()
         self.launch()
         wait_until(self._is_described, "cluster.json describes running processes", seconds)
         wait_until(lambda: self.daemon.require_running() and self._all_ready(), "all processes are ready", seconds)
+        # Until the supervisor has announced the cluster, a process that a test kills would fail the whole start.
+        wait_until(lambda: self._count_starts() > earlier_starts, "the supervisor announces the cluster", seconds)
         return self
 
+    def _count_starts(self):
+        log = self.directory / "cluster.log"
+        return log.read_bytes().count(b"press Ctrl-C") if log.exists() else 0
+
     def reload(self):
-        """Reads cluster.json again."""
+        """Reads cluster.json again. In this file, `cairn cluster up` lists the processes and their addresses."""
         self.description = json.loads((self.state / "cluster.json").read_text())
         self.endpoints = [http_url(endpoint) for endpoint in self.description["endpoints"]]
         self.region = self.description.get("region", self.region)
@@ -347,13 +360,17 @@ class Cluster(Deployment):
     def _is_described(self):
         self.daemon.require_running()
         self.reload()
-        return all(process.get("pid") and pid_alive(process["pid"]) for process in self.processes())
+        missing = [p["name"] for p in self.processes() if not (p.get("pid") and pid_alive(p["pid"]))]
+        if missing:
+            # `wait_until` goes on, and shows this error when the time is up.
+            raise ValueError(f"{missing} do not run. The supervisor says: {self.daemon.log()[-500:]}")
+        return True
 
     def _all_ready(self):
         return all(self.admin_of(process).ready() for process in self.processes())
 
     def processes(self, role=None):
-        """Returns the processes in cluster.json, of one role or all."""
+        """Returns the processes in cluster.json that have this role. Without `role`, returns all processes."""
         return [p for p in self.description["processes"] if role is None or p["role"] == role]
 
     def process(self, name):
@@ -361,7 +378,7 @@ class Cluster(Deployment):
         return next(p for p in self.processes() if p["name"] == name)
 
     def operator_arguments(self):
-        """Returns the arguments with which a command of `cairn cluster` reaches this cluster."""
+        """Returns the arguments that a `cairn cluster` command needs to reach this cluster."""
         addresses = ",".join(process["address"] for process in self.processes("metadata"))
         return ["--metadata", addresses, "--certificates", self.authority.operator]
 
@@ -472,7 +489,7 @@ def configure(process, key, value):
 
 
 def forbid_panics(paths):
-    """Fails if a log contains a panic. No request and no fault may cause one."""
+    """Fails if a log contains a panic. Requests and faults must never cause a panic."""
     for path in paths:
         text = path.read_text("utf-8", "replace")
         at = text.find("panicked at")
@@ -480,8 +497,8 @@ def forbid_panics(paths):
 
 
 def forbid_missing_rights(paths):
-    """Fails if a log shows that a process made a call that its role does not allow. Background tasks just retry a
-    refused call, so without this check no test would notice the refusal."""
+    """Fails if a log shows that a process made a call that its role does not allow. A background task silently retries
+    a refused call, so only this check notices the refusal."""
     for path in paths:
         refusals = [line for line in path.read_text("utf-8", "replace").splitlines() if "has no right to" in line]
         assert not refusals, f"{path}: {refusals[:3]}"

@@ -15,6 +15,7 @@ BUCKET_SETTINGS = (
     "public_access_block",
 )
 OBJECT_SETTINGS = ("object_acl", "object_tagging", "object_retention", "object_legal_hold")
+# Headers that can differ between two responses although the object is unchanged.
 VOLATILE = {"date", "x-amz-request-id", "x-amz-id-2", "connection", "server", "keep-alive"}
 
 
@@ -23,6 +24,7 @@ def bucket_fingerprint(s3, bucket):
     return {
         "objects": {key: object_fingerprint(s3, bucket, key) for key in keys_of(s3, bucket)},
         "versions": versions_of(s3, bucket),
+        "delete markers": s3.list_object_versions(Bucket=bucket).get("DeleteMarkers", []),
         "uploads": uploads_of(s3, bucket),
     }
 
@@ -53,7 +55,7 @@ def keys_of(s3, bucket):
 
 
 def object_fingerprint(s3, bucket, key):
-    """Returns the digest of an object's bytes and its response headers, except for the VOLATILE headers."""
+    """Returns a pair: the digest of an object's bytes, and the response headers without the VOLATILE ones."""
     answer = s3.get_object(Bucket=bucket, Key=key, ChecksumMode="ENABLED")
     headers = answer["ResponseMetadata"]["HTTPHeaders"]
     kept = {name: value for name, value in headers.items() if name not in VOLATILE}

@@ -46,7 +46,7 @@ def encoded(text):
 
 
 def claims(store, signer=None):
-    """Returns the SigV4 form fields that a policy must cover: algorithm, credential and date."""
+    """Returns the form fields algorithm, credential and date of Signature Version 4. The policy must allow them."""
     signer = signer or store.signer()
     date = signer.date()
     credential = f"{signer.access_key}/{signer.scope(date)}"
@@ -54,7 +54,7 @@ def claims(store, signer=None):
 
 
 def sign_v4(store, fields, policy, signer=None):
-    """Adds `policy` and its version 4 signature to the fields. They must already contain the result of `claims`."""
+    """Adds `policy` and its version 4 signature to `fields`, which must already contain the result of `claims`."""
     signer = signer or store.signer()
     date = dict(fields)["x-amz-date"]
     signature = hmac.new(signer.key(date), policy.encode(), hashlib.sha256).hexdigest()

@@ -1,4 +1,4 @@
-"""Packs the binary under test into the container images, and runs them with podman."""
+"""Packs the tested binary into the container images, and runs them with podman."""
 
 import fcntl
 import os
@@ -21,8 +21,8 @@ CAIRN_MINIO = f"localhost/cairn-minio:{VERSION}"
 
 
 def archive(image):
-    """Returns the OCI archive of `CAIRN` or `CAIRN_MINIO`. The archives are kept beside the binary under test, and are
-    packed again when that binary or xtask has changed."""
+    """Returns the path of the tar file with the image `CAIRN` or `CAIRN_MINIO`. The files are kept beside the tested
+    binary. They are packed again when that binary or the build tool `xtask` has changed."""
     binary = Path(cairn_binary())
     folder = binary.with_name(f"{binary.name}.images")
     folder.mkdir(exist_ok=True)

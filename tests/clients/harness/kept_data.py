@@ -1,7 +1,9 @@
-"""Makes and restores the data directories in tests/clients/kept_data, which later releases must be able to read.
+"""Writes and unpacks the archives in tests/clients/kept_data. Later releases must be able to read their data.
 
-Each folder `format-N` has an archive of a server and of a cluster. Beside each archive, a JSON file says what clients
-saw in that store. To write the folder of this build's format, run `python -m harness.kept_data` in tests/clients.
+There is one folder `format-N` for each version N of the stored format. It has two archives: the data of a single server
+and the data of a cluster. Beside each archive, a JSON file says what clients saw in that store.
+
+To write the folder for the format of this build, run `python -m harness.kept_data` in tests/clients.
 """
 
 import datetime
@@ -60,8 +62,8 @@ def fill(s3):
 
 
 def replicate(store):
-    """Stores a replication rule and a version that it selects. The server also stores the replica. The cluster has no
-    replicator, so its change stays in the feed."""
+    """Stores a replication rule and a version that matches the rule. A single server then also stores the replica.
+    The cluster has no replicator, so there the change stays in the bucket's feed."""
     s3 = store.s3()
     for bucket in ("source", "destination"):
         s3.create_bucket(Bucket=bucket)
@@ -159,6 +161,7 @@ def keep(store):
         paths.append(store.state / "cluster-key")
     folder.mkdir(parents=True, exist_ok=True)
     (folder / f"{store.kind}.json").write_text(json.dumps(seen, indent=1) + "\n")
+    # Leave out the ballast files, which only reserve disk space, and RocksDB's text logs.
     options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--directory", store.directory]
     names = [path.relative_to(store.directory) for path in paths]
     run(["tar", "--create", "--file", folder / f"{store.kind}.tar.xz", *options, *names])

@@ -1,5 +1,6 @@
 """Writes objects under load, remembers the acknowledged ones, and checks that all of them can be read."""
 
+import contextlib
 import hashlib
 import threading
 import time
@@ -28,6 +29,7 @@ class Load:
         self.store, self.bucket, self.prefix, self.sizes = store, bucket, prefix, sizes
         self.acknowledged, self.times, self.refusals = {}, [], []
         self._stop, self._lock = threading.Event(), threading.Lock()
+        self._writing = [threading.Lock() for _ in range(writers)]
         self._threads = [threading.Thread(target=self._write, args=(number,), daemon=True) for number in range(writers)]
 
     def __enter__(self):
@@ -45,6 +47,14 @@ class Load:
             thread.join(120)
             assert not thread.is_alive(), "a write still hangs after 120 s"
 
+    @contextlib.contextmanager
+    def paused(self):
+        """Waits for the running writes to end, and begins no new ones inside the `with` block."""
+        with contextlib.ExitStack() as locks:
+            for lock in self._writing:
+                locks.enter_context(lock)
+            yield
+
     def _write(self, writer):
         s3, turn = self.store.s3(gateway=writer, retries=self.retries, read_timeout=60), 0
         while not self._stop.wait(self.pause):
@@ -52,7 +62,8 @@ class Load:
             name = f"{self.prefix}/{writer}/{turn}"
             body = body_of(name, self.sizes[(turn + writer) % len(self.sizes)])
             try:
-                s3.put_object(Bucket=self.bucket, Key=name, Body=body)
+                with self._writing[writer]:
+                    s3.put_object(Bucket=self.bucket, Key=name, Body=body)
             except FAILURES as error:
                 self._refused(error)
                 continue

@@ -1,6 +1,6 @@
-"""Fresh machines for the commands of the documentation: containers that run a real systemd.
+"""Containers that act as freshly installed machines, with a real systemd. Tests run the commands of the docs in them.
 
-A machine sees this computer's /usr, read-only. Its users, services, other directories and network are its own.
+A container sees the host's /usr, read-only. It has its own users, services, network and other directories.
 """
 
 import shutil
@@ -19,7 +19,7 @@ FILES = {
     "etc/login.defs": "",
     "etc/machine-id": "",
     "etc/pam.d/runuser": "auth sufficient pam_rootok.so\nsession required pam_permit.so\n",
-    # Only the journal starts, and none of this computer's services.
+    # Only the journal starts, and none of the host's services.
     "units/sysinit.target": "[Unit]\nWants=systemd-journald.service\n",
     "units/basic.target": "[Unit]\nRequires=sysinit.target\nAfter=sysinit.target\n",
     "units/multi-user.target": "[Unit]\nRequires=basic.target\nAfter=basic.target\nAllowIsolate=yes\n",
@@ -66,7 +66,8 @@ class Machine:
         self.download(OLD)
 
     def download(self, release):
-        """Puts a release of `harness.releases` into the home directory, as the file `cairn`."""
+        """Imitates downloading a release (see `harness.releases`): writes a script `cairn` into the home directory,
+        which runs that release."""
         variables = " ".join(f"{name}={value}" for name, value in release.items() if name != "CAIRN_BIN")
         binary = release.get("CAIRN_BIN", cairn_binary())
         (self.home / "cairn").write_text(f'#!/bin/sh\nexec env {variables} /opt/{binary} "$@"\n')
@@ -76,7 +77,7 @@ class Machine:
         return self._execute(script, user, check=True).stdout.decode()
 
     def follow(self, heading, words="", replace=None):
-        """Runs the code block that `manual.block` finds in docs/operations.md, and returns its output."""
+        """Finds the code block with `words` under `heading` in docs/operations.md. Runs it and returns the output."""
         return self.run(manual.block(heading, words, replace=replace))
 
     def wait_for(self, script, printing="", seconds=90):

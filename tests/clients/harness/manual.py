@@ -14,7 +14,7 @@ HEADING_OR_BLOCK = re.compile(r"^(#+) ([^\n]+)$|^ *```(\w*)\n(.*?)^ *```$", re.M
 
 
 def blocks(heading, language="sh", page=OPERATIONS):
-    """Returns the fenced blocks of a section, including those of its subsections."""
+    """Returns the code blocks of a section, including those of its subsections."""
     found, open_headings = [], {}
     for marks, title, kind, text in HEADING_OR_BLOCK.findall((CHECKOUT / page).read_text()):
         if marks:
@@ -37,8 +37,8 @@ def block(heading, words="", language="sh", page=OPERATIONS, replace=None):
 
 
 def run(heading, words="", page=OPERATIONS, replace=None, environment=None, **options):
-    """Runs a block with bash, with the binary under test as `cairn`. Returns the output. Fails if any command fails.
-    The options are those of `processes.run`."""
+    """Runs a block with bash, where the command `cairn` is the tested binary. Returns the output. Fails if any command
+    fails. The options are those of `processes.run`."""
     script = block(heading, words, page=page, replace=replace)
     environment = environment or processes.clean_environment()
     with tempfile.TemporaryDirectory() as commands:

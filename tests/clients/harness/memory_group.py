@@ -11,7 +11,7 @@ class MemoryGroup:
 
     def __init__(self, limit_bytes):
         own = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
-        if "memory" in own:
+        if "memory" in own:  # cgroups version 1
             parent = MOUNT / "memory" / own["memory"].lstrip("/")
             limit, swap = "memory.limit_in_bytes", "memory.swappiness"
         else:

@@ -1,4 +1,7 @@
-"""Calls metadata and storage nodes as another process would (docs/formats/rpc.md), but with OpenSSL and by hand."""
+"""Calls metadata and storage nodes in the same way as Cairn's own processes do (docs/formats/rpc.md).
+
+The messages are built by hand and sent through OpenSSL, so this client shares no code with Cairn.
+"""
 
 import http.client
 import socket
@@ -45,12 +48,15 @@ def decode(encoded):
 
 
 class Answer(NamedTuple):
+    # The encoded reply. For a failed call, the encoded details of the error.
     head: bytes
     # Why the caller was refused. Empty if the call reached the service, even if it failed there.
     refusal: str = ""
 
 
 def failure(kind, detail, text):
+    """Returns the `Answer` of a failed call. `DENIED` without `detail` means that the caller was refused before the
+    call reached the service."""
     return Answer(detail, text.decode() if kind == DENIED and not detail else "")
 
 
@@ -94,13 +100,14 @@ class GrpcConnection:
         self._send(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4, "big"))
 
     def announce(self, length):
-        """Begins a call whose message has this length. `send` continues the message."""
+        """Begins a call and announces the length of its message. Call `send` to send the message itself."""
         self.call_id += 2
         headers = {":method": "POST", ":scheme": "http", ":authority": "peer", ":path": "/cairn.rpc.v1.Peer/Call"}
         headers["content-type"] = "application/grpc"
+        # HPACK without compression: each header is a zero byte, then name and value, each preceded by its length.
         literals = "".join(f"\0{chr(len(name))}{name}{chr(len(value))}{value}" for name, value in headers.items())
         self._send(HEADERS, END_HEADERS, self.call_id, literals.encode())
-        self.send(length.to_bytes(5, "big"))
+        self.send(length.to_bytes(5, "big"))  # the gRPC prefix: a zero byte (not compressed) and 4 bytes of length
 
     def send(self, piece, flags=0):
         self._send(DATA, flags, self.call_id, piece)

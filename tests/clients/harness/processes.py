@@ -1,10 +1,11 @@
-"""Starts processes under test, each in its own Unix session with its own log file, and stops them by process id."""
+"""Starts the tested processes, and stops them by process id. Each has its own Unix session and log file."""
 
 import os
 import random
 import signal
 import socket
 import subprocess
+import threading
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -13,6 +14,8 @@ from .waiting import wait_until
 
 STOP_SECONDS = 60
 LOG_TAIL_BYTES = 12_000
+# The kernel uses only higher ports for outgoing connections. So no client takes the port of a stopped server.
+LISTENING_PORTS = range(15_000, 32_000)
 
 ROOT_ACCESS_KEY = "AKCAIRNTESTROOT00001"
 ROOT_SECRET_KEY = "tests/only+secret/With+Signs/0123456789abcd"
@@ -37,21 +40,51 @@ def clean_environment(**extra):
 
 
 def root_environment():
-    """Returns an environment that gives a new cluster its root key pair."""
+    """Returns an environment with the root key pair of the tests. A new cluster takes its pair from there."""
     return clean_environment(CAIRN_ROOT_ACCESS_KEY=ROOT_ACCESS_KEY, CAIRN_ROOT_SECRET_KEY=ROOT_SECRET_KEY)
 
 
+class Ports:
+    """Hands out free TCP ports of 127.0.0.1.
+
+    A port looks free while its server is stopped or has not started yet. So each test process has its own share of
+    `LISTENING_PORTS`, and goes through that share in order."""
+
+    def __init__(self):
+        workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1))
+        # The replacement of a crashed worker gets a number above the count.
+        worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % workers
+        size = len(LISTENING_PORTS) // workers
+        self._share = LISTENING_PORTS[worker * size : (worker + 1) * size]
+        # A random beginning keeps two test runs on one machine apart.
+        self._next = random.SystemRandom().choice(self._share)
+        self._lock = threading.Lock()
+
+    def take(self, count):
+        """Returns the first of `count` consecutive free ports."""
+        with self._lock:
+            while True:
+                first = self._next if self._next + count <= self._share.stop else self._share.start
+                self._next = first + count
+                if all(map(is_free, range(first, first + count))):
+                    return first
+
+
+def is_free(port):
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+            return True
+        except OSError:
+            return False
+
+
+PORTS = Ports()
+
+
 def free_port():
-    """Returns a free TCP port of 127.0.0.1. The port is below the range that the kernel uses for outgoing connections,
-    so that no client takes it while the server is stopped."""
-    while True:
-        port = random.SystemRandom().randrange(15_000, 32_000)
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-                return port
-            except OSError:
-                continue
+    """Returns a free TCP port of 127.0.0.1."""
+    return PORTS.take(1)
 
 
 def http_answer(url):
@@ -77,8 +110,8 @@ def http_url(address):
 
 
 def pid_alive(pid):
-    """Returns whether a process still runs. A zombie counts as dead once its last thread has ended: until then it
-    keeps its ports."""
+    """Returns whether a process still runs. A zombie process counts as running until its last thread has ended,
+    because it keeps its ports until then."""
     try:
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
         return state != "Z" or len(os.listdir(f"/proc/{pid}/task")) > 1

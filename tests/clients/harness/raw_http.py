@@ -110,7 +110,8 @@ def read_response(connection, method):
 
 
 def send_bytes(address, data, method, half_close=False):
-    """Writes `data` to a new connection and reads the response. The server may answer before it has read everything."""
+    """Writes `data` to a new connection and reads the response, which can arrive before all data is sent. With
+    `half_close`, closes the sending direction after `data`, so that the server sees the end of the input."""
     with connect(address) as connection:
         try:
             connection.sendall(data)

@@ -1,4 +1,4 @@
-"""Two stores, east and west, that are linked as regions through a network that tests can disturb."""
+"""Two stores, east and west, linked as regions. Tests can disturb the network between them."""
 
 import contextlib
 import json
@@ -37,7 +37,7 @@ def administer(store, *words, check=True):
 
 
 def versions_of(store, bucket):
-    """Returns what a listing shows of each version and delete marker, in the order of the listing."""
+    """Lists a bucket. Returns a tuple of fields for each version, and then one for each delete marker."""
     fields = ("Key", "VersionId", "IsLatest", "LastModified", "ETag", "Size")
     pages = list(store.s3(retries=3).get_paginator("list_object_versions").paginate(Bucket=bucket))
     entries = [entry for kind in ("Versions", "DeleteMarkers") for page in pages for entry in page.get(kind, [])]
@@ -88,12 +88,13 @@ class Regions:
             wire.delay = seconds / 2
 
     def route(self, bucket, store=None):
-        """Returns the status of the one route that starts at a bucket, by default in east."""
+        """Returns the status of the bucket's only route (its replication to one destination). `store` is the region to
+        ask, by default east."""
         (route,) = administer(store or self.east, "replication", "status", bucket)["routes"]
         return route
 
     def wait_in_step(self, bucket, seconds=60):
-        """Waits until every route of the bucket, in both regions, has delivered everything."""
+        """Waits until both regions have delivered all changes of the bucket to all its destinations."""
         for store in (self.east, self.west):
             routes = []
 

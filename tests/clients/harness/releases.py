@@ -1,7 +1,8 @@
-"""The releases that tests of upgrades run.
+"""The releases that are used in upgrade tests.
 
-Builds for tests can act as a stand-in for the next release (docs/decisions/931-stand-in-release.md). If
-CAIRN_PREVIOUS_BIN names the binary of the previous release, the tests upgrade from that binary to this build instead.
+A build for tests can pretend to be the next release. It is then called the stand-in
+(docs/decisions/931-stand-in-release.md). By default, the tests upgrade from this build to the stand-in. If
+CAIRN_PREVIOUS_BIN names the binary of the previous release, they upgrade from that binary to this build instead.
 """
 
 import json
@@ -13,6 +14,8 @@ from .processes import cairn_binary, run
 # A release is described by the environment variables that select it.
 THIS_BUILD = {}
 STAND_IN = {"TEST_CAIRN_RELEASE": "stand-in"}
+# The stand-in adds one field to the stored format. It must not write the field before the format number is raised.
+# The following variant has a deliberate bug: it writes the field too early.
 STAND_IN_WRITING_EARLY = {"TEST_CAIRN_RELEASE": "stand-in-writing-early"}
 PREVIOUS_BINARY = os.environ.get("CAIRN_PREVIOUS_BIN")
 OLD, NEW = ({"CAIRN_BIN": PREVIOUS_BINARY}, THIS_BUILD) if PREVIOUS_BINARY else (THIS_BUILD, STAND_IN)

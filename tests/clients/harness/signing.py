@@ -39,7 +39,9 @@ def now():
 
 @dataclass(frozen=True)
 class Signer:
-    """The identity and credential scope that sign requests. A test can replace any field with a wrong value."""
+    """Signs requests with a key pair. A test can replace any field with a wrong value.
+
+    The credential scope names the day, region and service of a signature: `20260101/us-east-1/s3/aws4_request`."""
 
     access_key: str
     secret_key: str
@@ -126,7 +128,8 @@ def signed_names(request, leave_out=(), add_names=()):
 
 
 def canonical_request(request, names, payload_hash):
-    """Returns the canonical request of SigV4 for S3, where the path is encoded once."""
+    """Returns the canonical request: the normalised text of a request that Signature Version 4 signs. Unlike other
+    AWS services, S3 percent-encodes the path once, not twice."""
     path = quote(unquote_to_bytes(request.path.encode("utf-8", "surrogateescape")), safe="/-_.~")
     # Sorted by name, then by value. Sorting the joined `name=value` texts would put `select-type` before `select`.
     by_name = sorted(request.query, key=lambda pair: (quote(pair[0], safe="-_.~"), quote(pair[1] or "", safe="-_.~")))
@@ -142,7 +145,11 @@ def _canonical_value(request, name):
 
 @dataclass
 class Stream:
-    """Builds an aws-chunked body frame by frame, so that a test can tamper with single frames."""
+    """Builds an aws-chunked body frame by frame, so that a test can tamper with single frames. A frame is one chunk of
+    the body, together with its size and signature.
+
+    The signature of each chunk covers the previous signature. The chain starts with `seed`, the signature of the
+    request's headers."""
 
     signer: Signer
     date: str

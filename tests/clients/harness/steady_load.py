@@ -18,8 +18,8 @@ from .signing import UNSIGNED, plain, sha256_hex
 
 KIB, MIB = 1024, 1024 * 1024
 REQUESTS_PER_SECOND = 55
-# With `--full-form`, the test fails if the store serves fewer requests per second than this. Without that option the
-# rate is not checked, because other tests use the processors at the same time.
+# With pytest's `--full-form`, a test fails if the store serves fewer requests per second than this. Without that
+# option the rate is not checked, because other tests use the processors at the same time.
 REQUESTS_PER_SECOND_MIN = 50
 REQUESTS_PER_WRITE = 5
 CLIENTS = 16
@@ -32,7 +32,7 @@ COUNTS_PREFIX = "counts: "
 
 
 class WrongAnswer(Exception):
-    """The store answered with an error, or with other bytes than were written."""
+    """The store answered with an error, or with bytes that differ from the written ones."""
 
 
 class SteadyLoad:
@@ -154,7 +154,8 @@ class SteadyLoad:
             raise WrongAnswer(f"GET {name}: other bytes than were written")
 
     def _send(self, connection, method, name, body=b""):
-        # Like every SDK, notice before sending that the server has closed an idle connection.
+        # An idle socket is readable only if the server has closed it. Every SDK checks this before it sends. After
+        # `close`, `http.client` connects again by itself.
         if connection.sock and select.select([connection.sock], [], [], 0)[0]:
             connection.close()
         request = plain(method, f"/{self.bucket}/{name}", f"{connection.host}:{connection.port}", body=body)

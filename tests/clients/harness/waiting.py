@@ -12,7 +12,7 @@ class TooLate(AssertionError):
 
 def wait_until(event, description, seconds):
     """Calls `event` until it returns a true value, and returns that value. Fails after `seconds`, with an error that
-    contains the description of the event."""
+    contains the description of the event. If `event` raises OSError, ValueError or KeyError, the wait goes on."""
     began = time.monotonic()
     end = began + seconds
     last_error = None

@@ -1,4 +1,4 @@
-"""A TCP proxy that stands for the network between two regions. It can delay, cut, freeze, throttle and corrupt."""
+"""A TCP proxy for the traffic between two regions. It can delay, cut, freeze, throttle or corrupt the traffic."""
 
 import contextlib
 import queue
@@ -7,11 +7,11 @@ import threading
 import time
 
 PIECE_BYTES = 256 * 1024
-PIECES_ON_THE_WAY = 64  # for each direction of a connection
+PIECES_ON_THE_WAY = 64  # the most pieces that are queued in each direction of a connection
 
 
 class Wire:
-    """Forwards connections to `targets`, a list of socket addresses, in turn.
+    """Forwards each new connection to the next socket address in `targets` (round robin).
 
     A test may set these attributes at any time:
     - `delay`: seconds that each byte takes in one direction
@@ -116,6 +116,6 @@ class Wire:
 
 
 def end(connection):
-    """Wakes every thread that waits on the socket."""
+    """Shuts a socket down in both directions. This wakes every thread that waits on the socket."""
     with contextlib.suppress(OSError):
         connection.shutdown(socket.SHUT_RDWR)

@@ -1,5 +1,5 @@
-//! Checks invariants D1 and D2: an acknowledged write is still there at the end, unless a later operation may have
-//! replaced it.
+//! Checks invariants D1 and D2: an acknowledged write is still there at the end. The check skips a key if another
+//! operation might have replaced the write.
 //!
 //! The simulated clients already verify the bytes on every read (`workload/actor.rs`), so this check compares only
 //! ETags.
@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use crate::workload::{Act, ETag, Entry, Outcome};
 
-/// Compares the last acknowledged change of each key with `end`, the ETag that the key has after the run.
+/// Compares the last acknowledged change of each key with the key's final ETag. `entries` are all operations of the
+/// simulation. `end` lists each key with its final ETag, or with `None` if the key is absent.
 pub(crate) fn acknowledged_writes_survive(entries: &[Entry], end: &[(&str, Option<ETag>)]) -> Result<(), String> {
     for (key, found) in end {
         let changes: Vec<&Entry> = entries.iter().filter(|entry| entry.key == *key && may_change(entry)).collect();
@@ -16,7 +17,7 @@ pub(crate) fn acknowledged_writes_survive(entries: &[Entry], end: &[(&str, Optio
         let Some(last) = acknowledged.max_by_key(|change| change.began) else { continue };
         let later = |change: &&Entry| change.outcome == Outcome::Unknown || ends_after(change, last.began);
         if changes.iter().filter(|change| !same(change, last)).any(later) {
-            // Another change ran at the same time or later, so only the linearizability check can judge the key.
+            // Another change might have taken effect after `last`, so only the linearizability check can judge the key.
             continue;
         }
         let expected = after(&last.act);
@@ -39,6 +40,7 @@ fn same(one: &Entry, other: &Entry) -> bool {
     std::ptr::eq(one, other)
 }
 
+/// Returns the ETag that a key has after the change `act`, or `None` after a delete.
 fn after(act: &Act) -> Option<&ETag> {
     match act {
         Act::Write(etag) | Act::Create(etag) | Act::Replace(_, etag) => Some(etag),

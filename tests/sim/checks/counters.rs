@@ -8,7 +8,7 @@ use cairn_types::BucketId;
 use crate::cluster::{SimCluster, deadline};
 use crate::workload::{BUCKET, Bodies, ETag};
 
-/// Compares the counters of the workload's bucket with `end`, the ETag that each key has after the simulated run.
+/// Compares the counters of the workload's bucket with `end`, which lists each key with its final ETag.
 pub(crate) async fn counters_equal_a_recount(
     cluster: &SimCluster,
     bodies: &Bodies,
@@ -32,6 +32,7 @@ pub(crate) async fn bucket_id(cluster: &SimCluster, name: &str) -> BucketId {
     found.bucket
 }
 
+/// Adds up the usage counters that the shards keep for a bucket.
 pub(super) async fn usage(cluster: &SimCluster, bucket: BucketId) -> Usage {
     let map = cluster.catalog.shard_map(deadline()).await.expect("there is a map");
     let mut sum = Usage::default();

@@ -1,5 +1,6 @@
-//! Checks the healer's health summary. It must never undercount the blobs in danger, and it must agree with the disks
-//! when the cluster is idle. A disk must never be removed merely because it is missing.
+//! Checks the healer's health summary. The summary must never undercount the blobs in danger (blobs that lack a
+//! fragment), and it must agree with the disks when the cluster is idle. Also checks that the healer never removes a
+//! disk from the cluster merely because the disk is missing.
 
 use std::collections::BTreeSet;
 
@@ -28,8 +29,8 @@ fn endangered(health: &Health) -> Option<u64> {
     }
 }
 
-/// Checks that the summary counts at least `lost` blobs as in danger. `lost` is the number of blobs known to have had a
-/// fragment on the missing disk.
+/// Checks that the summary counts at least `lost` blobs as in danger. The caller knows that `lost` blobs had a fragment
+/// on the missing disk.
 pub(crate) fn blobs_of_missing_disks_count(health: &Health, lost: u64) -> Result<(), String> {
     match endangered(health) {
         Some(counted) if counted < lost => {
@@ -39,7 +40,7 @@ pub(crate) fn blobs_of_missing_disks_count(health: &Health, lost: u64) -> Result
     }
 }
 
-/// Checks that every removed disk is in `removed`, the disks that the test has removed by command.
+/// Checks that no disk is shown as removed unless it is in `removed`. The test has removed those disks by command.
 pub(crate) fn only_commands_remove_disks(health: &Health, removed: &BTreeSet<DiskId>) -> Result<(), String> {
     let is_wrong = |disk: &&DiskHealth| disk.state == DiskState::Removed && !removed.contains(&disk.disk);
     match health.disks.iter().find(is_wrong) {

@@ -25,6 +25,7 @@ pub(crate) fn keys_are_linearizable(entries: &[Entry], pages: &[ListedPage]) -> 
     Ok(())
 }
 
+/// Turns a page of a listing into a read of `key`. Returns `None` if the key is outside the range of the page.
 fn as_read(page: &ListedPage, key: &str) -> Option<Entry> {
     let found = page.says(key)?.cloned();
     let (client, began, ended) = (page.client, page.began, page.ended);

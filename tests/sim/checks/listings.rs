@@ -1,6 +1,6 @@
 //! Checks invariant C2: a listing is sorted, has no duplicates, and stays within the requested range. It shows only
-//! bodies that some client sent. It includes every key whose write was acknowledged before the listing began, unless a
-//! client may have deleted the key.
+//! bodies that some client sent. If a write was acknowledged before the listing began, its key must be listed, unless a
+//! client might have deleted the key.
 
 use crate::workload::{Act, Entry, ListedPage, Outcome};
 
@@ -23,6 +23,7 @@ pub(crate) fn listings_are_complete_and_ordered(entries: &[Entry], pages: &[List
     Ok(())
 }
 
+/// Checks that a client wrote each listed key with the listed ETag. A phantom is an object that nobody wrote.
 fn no_phantoms(entries: &[Entry], page: &ListedPage) -> Result<(), String> {
     for (key, etag) in &page.objects {
         let wrote = |entry: &Entry| {
@@ -47,6 +48,7 @@ fn nothing_missing(entries: &[Entry], page: &ListedPage) -> Result<(), String> {
                 && entry.began <= page.ended
                 && (entry.ended >= written.began || entry.outcome == Outcome::Unknown)
         };
+        // `Some(None)` means that the key is within the range of the page, but the page does not list it.
         if page.says(key) == Some(None) && !entries.iter().any(may_delete) {
             return Err(format!("a listing lacks {key:?}, acknowledged at {:?}", written.ended));
         }

@@ -1,5 +1,5 @@
-//! Checks invariant C4: when clients race to create a key that nobody deletes, at most one is told that it won. The key
-//! must then have the winner's body.
+//! Checks invariant C4: when clients race to create a key, at most one client is told that it won. The key must then
+//! have the winner's body.
 
 use crate::workload::{Act, ETag, Entry, Outcome};
 

@@ -10,8 +10,8 @@ use crate::client::S3Client;
 use crate::cluster::{SimCluster, deadline};
 use crate::workload::{BUCKET, CONTESTED, KEYS};
 
-/// Maximum number of passes of the garbage collector. Several are needed, because the blobs of an open session become
-/// deletable only after a delay.
+/// Maximum number of passes of the garbage collector. Several are needed, because a gateway can leave unpublished blobs
+/// behind. While the gateway's session is open, these blobs can be deleted only after a delay.
 const ROUNDS_MAX: usize = 12;
 
 /// Deletes all objects and uploads of the workload, then checks that garbage collection empties every disk.
@@ -29,7 +29,7 @@ pub(crate) async fn nothing_is_left(cluster: &SimCluster) -> Result<(), String> 
     collect_until_none_is_left(cluster, fragments).await
 }
 
-/// Runs garbage collection until each disk holds only the fragments that the placement map assigns to it.
+/// Runs garbage collection until each disk holds only the fragments that the cluster map assigns to it.
 pub(crate) async fn moved_copies_are_deleted(cluster: &SimCluster) -> Result<(), String> {
     collect_until_none_is_left(cluster, moved_copies).await
 }
@@ -62,7 +62,7 @@ async fn fragments(cluster: &SimCluster) -> Vec<u64> {
     counts
 }
 
-/// Counts, for each storage node, the stored fragments that the placement map assigns to another disk.
+/// Counts, for each storage node, the stored fragments that the cluster map assigns to another disk.
 async fn moved_copies(cluster: &SimCluster) -> Vec<u64> {
     let mut counts = Vec::new();
     for index in 0..cluster.storage.len() {

@@ -1,9 +1,9 @@
-//! Checks invariant C7: after an acknowledged write, the same client reads its write through any gateway, unless
-//! another client may have changed the key in between.
+//! Checks invariant C7: after an acknowledged write, the same client reads its write through any gateway. The check
+//! skips a read if another operation might have changed the key in between.
 
 use crate::workload::{Act, ETag, Entry, Outcome};
 
-/// Checks every read that follows a write of the same client.
+/// Checks each read that follows an acknowledged write or delete of the same key by the same client.
 pub(crate) fn clients_read_their_writes(entries: &[Entry]) -> Result<(), String> {
     for (place, read) in entries.iter().enumerate() {
         let Act::Read(found) = &read.act else { continue };

@@ -1,5 +1,5 @@
-//! Checks invariant E2: each run (the blobs of one body) has exactly one holder. If a version or part refers to a run,
-//! the run's row must name that version or part as its holder, and vice versa.
+//! Checks invariant E2: each run (the blobs of one body) has exactly one holder (owner). If a version or part refers to
+//! a run, the run's row must name that version or part as its holder, and vice versa.
 //!
 //! It is enough to read a single metadata node, even one that lags behind. Each command changes these rows atomically,
 //! so they must agree after every command.
@@ -29,6 +29,7 @@ pub(crate) fn runs_have_one_holder(metadata: &SimNode) -> Result<(), String> {
         let version = decoded::<VersionRow>(row);
         let BodyPlace::Runs(places) = &version.body else { continue };
         for place in &places.runs {
+            // A renamed version keeps its run rows under the key that it was first written to.
             let home = version.body.home(&key).clone();
             named.entry((bucket, home, place.run)).or_default().push(Holder::Version(version.order));
         }

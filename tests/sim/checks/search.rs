@@ -1,11 +1,13 @@
-//! Decides whether a history is linearizable. Uses the Wing and Gong algorithm, with a cache of visited states.
+//! Decides whether a history is linearizable. A history lists the operations of all clients, with their answers and
+//! times. It is linearizable if some order of the operations explains every answer. The search uses the Wing and Gong
+//! algorithm, with a cache of visited states.
 //!
-//! The search builds an order step by step. An operation may come next only if no other remaining operation ended
-//! before it began. When an answer contradicts the state, the search backtracks. An operation with unknown outcome may
-//! take effect at any time after it began, or never.
+//! The search builds an order step by step. If operation A ended before operation B began, A must come before B. When
+//! an answer contradicts the state, the search backtracks. An operation with unknown outcome might take effect at any
+//! time after it began, or never.
 //!
-//! There is one shortcut. Answered reads and refused writes never change the state. So if one of them may come next and
-//! agrees with the state, the search takes it and tries no alternatives.
+//! There is one shortcut. Answered reads and refused writes never change the state. So if one of them is allowed to
+//! come next and agrees with the state, the search takes it and tries no alternatives.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,8 +29,8 @@ pub(super) trait Operation {
     /// Whether the outcome is unknown: the operation may or may not have taken effect.
     fn is_unknown(&self) -> bool;
 
-    /// Whether the operation changes nothing, wherever it stands in the order. This is false for the delete of an
-    /// absent key: later in the order, the same delete may remove a concurrent write.
+    /// Whether the operation never changes the state, at any position in the order. This is false for a delete, even if
+    /// the key is absent now: at a later position, that delete might remove a concurrent write.
     fn only_observes(&self) -> bool;
 
     /// Returns the possible states after the operation. There are none if the answer contradicts `state`.
@@ -78,6 +80,8 @@ impl<'a, O: Operation> Search<'a, O> {
         Ok(false)
     }
 
+    /// Returns whether every operation with a known outcome is in the order. The other operations can be left out,
+    /// because they might never have taken effect.
     fn is_done(&self, taken: &[u64]) -> bool {
         let is_remaining = |(index, operation): (usize, &O)| !operation.is_unknown() && !is_taken(taken, index);
         !self.operations.iter().enumerate().any(is_remaining)

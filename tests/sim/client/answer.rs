@@ -10,7 +10,8 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// Makes an answer. A response with status 200 whose body is an error document counts as status 500.
+    /// Makes an answer. A response with status 200 whose body is an error document counts as status 500. S3 sends such
+    /// a response when a slow operation, such as a copy, fails after the status was sent.
     pub(super) fn new(status: u16, headers: HeaderMap, body: Bytes) -> Self {
         let mut answer = Self { status, headers, body };
         if status == 200 && answer.body.starts_with(b"<?xml") && answer.code().is_some() {

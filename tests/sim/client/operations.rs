@@ -1,4 +1,5 @@
-//! S3 operations on buckets, objects and uploads. Each takes the index of the gateway that it is sent to.
+//! S3 operations on buckets, objects and uploads. In each function, `gateway` is the index of the gateway that gets the
+//! request.
 
 use bytes::Bytes;
 use http::Method;

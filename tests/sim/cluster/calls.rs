@@ -1,6 +1,6 @@
-//! Breakpoints for metadata commands. A test can pause ("hold") a command at the leader, either before it is proposed
-//! or before its reply is sent. This makes races reproducible, for example a publish that arrives after its session was
-//! fenced.
+//! Breakpoints for metadata commands. A test can pause ("hold") a command at the leader, either before it is handed to
+//! Raft or before its reply is sent. This makes races reproducible, for example a publish that arrives after its
+//! session was fenced.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use cairn_types::RequestNumber;
 use cairn_types::record::Record;
 use parking_lot::Mutex;
 
-/// Time that a held command gets to finish after its release. Its original deadline may have passed while it was held.
+/// After its release, a held command has this much time to finish. Its original deadline may have passed while it was
+/// held.
 const RELEASED_WAIT: Duration = Duration::from_secs(10);
 
 /// The point at which a command is held.
@@ -55,8 +56,10 @@ pub(super) struct Breakpoints(Arc<Mutex<Vec<Arc<State>>>>);
 struct State {
     moment: Moment,
     filter: CommandFilter,
+    /// Number of further commands that the breakpoint will hold.
     left: Mutex<usize>,
     held: Mutex<usize>,
+    /// Name of the node that most recently held a command.
     reached: watch::Sender<Option<String>>,
     released: watch::Sender<Release>,
     outcomes: watch::Sender<Vec<Result<Message, Failure>>>,
@@ -98,7 +101,8 @@ impl Breakpoints {
         Breakpoint(state)
     }
 
-    /// Returns the breakpoint that holds this command at `moment`, if any.
+    /// Returns the breakpoint that must hold this command at `moment`, if any, and counts the command against the
+    /// breakpoint's limit. `head` is the encoded command.
     fn find(&self, moment: Moment, head: &[u8], call: &SubmitCall) -> Option<Arc<State>> {
         let breakpoints = self.0.lock();
         let holds = |breakpoint: &&Arc<State>| {
@@ -136,14 +140,15 @@ impl Breakpoint {
         self.0.released.send_replace(Release::Unchanged);
     }
 
-    /// Like [`Breakpoint::release`], but gives the held commands an unused request number. Their session may have
-    /// stopped waiting for the old number, and the shard would then refuse them for that reason alone.
+    /// Like [`Breakpoint::release`], but gives the held commands an unused request number. With its old number, a
+    /// command would fail the shard's first check if its sender has stopped waiting for the reply. With a new number,
+    /// the command reaches the shard's later checks.
     pub(crate) fn release_renumbered(&self) {
         self.0.released.send_replace(Release::Renumbered);
     }
 
-    /// Waits until `count` of the commands held at `BeforeProposal` have finished, and returns their replies. Commands
-    /// that were held at a follower fail, so they contribute no reply.
+    /// Waits until `count` of the commands held at `BeforeProposal` have finished, and returns their replies. A command
+    /// fails if a follower held it, so there can be fewer than `count` replies.
     pub(crate) async fn replies(&self, count: usize) -> Vec<Reply> {
         let mut outcomes = self.0.outcomes.subscribe();
         let outcomes = outcomes.wait_for(|outcomes| outcomes.len() >= count).await.expect("the sender is in `self`");

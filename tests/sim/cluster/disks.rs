@@ -1,4 +1,4 @@
-//! Test operations on the disks of a simulated cluster: destroying them, removing them and listing their fragments.
+//! Lets tests destroy and remove the disks of a simulated cluster, and list their fragments.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// A fragment that a storage node has.
 pub(crate) struct StoredFragment {
     pub(crate) fragment: ListedFragment,
-    /// Whether the placement map assigns the fragment to this disk. If not, this is an old copy left behind by a move.
+    /// Whether the cluster map assigns the fragment to this disk. If not, this is an old copy left behind by a move.
     pub(crate) is_in_place: bool,
 }
 
@@ -52,7 +52,7 @@ impl SimCluster {
         disks.map(|disk| disk.disk).max().expect("the node has a disk")
     }
 
-    /// Waits for a health summary that the healer started computing after this function was called.
+    /// Waits for a fresh health summary: the healer must have begun to compute it after this call.
     pub(crate) async fn health(&self) -> Health {
         let clock = Context::current().clock;
         let called = clock.wall();
@@ -70,7 +70,7 @@ impl SimCluster {
         self.collector.verify_redundancy(deadline()).await.expect("redundancy can be verified")
     }
 
-    /// Returns a client that calls a storage node from the simulated node on which the test runs.
+    /// Returns a client of a storage node. The client runs on the same simulated node as the test.
     pub(crate) fn storage_service(&self, index: usize) -> RemoteStorage {
         let context = Context::current();
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
@@ -89,7 +89,7 @@ impl SimCluster {
     }
 }
 
-/// Returns whether the placement map assigns the fragment to `disk`.
+/// Returns whether the cluster map assigns the fragment to `disk`.
 fn is_in_place(map: &ClusterMap, disk: DiskId, fragment: &ListedFragment) -> bool {
     let place = usize::from(fragment.id.index.get());
     map.group(fragment.group).is_some_and(|group| group.disks.get(place) == Some(&disk))

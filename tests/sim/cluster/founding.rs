@@ -18,7 +18,7 @@ pub(crate) const ACCESS_KEY: &str = "AKIASIMULATEDCLUSTER";
 pub(crate) const SECRET_KEY: &str = "a simulated secret, forty characters long";
 pub(crate) const REGION: &str = "us-east-1";
 
-/// The cluster key, which every gateway gets.
+/// Holds the cluster key, with which gateways encrypt and decrypt the secret keys of accounts.
 pub(super) struct Secrets {
     key: String,
 }

@@ -47,7 +47,8 @@ pub(crate) struct Shape {
 }
 
 impl Shape {
-    /// The smallest cluster in which every part is redundant: six storage nodes for 4+2, three voters, two gateways.
+    /// The smallest cluster in which every part is redundant: six storage nodes for 4+2, three metadata nodes, two
+    /// gateways.
     pub(crate) const WHOLE: Self =
         Self { metadata: 3, spare_metadata: 0, storage: 6, gateways: 2, healing: Healing::Off };
 
@@ -78,7 +79,7 @@ pub(crate) struct SimCluster {
     pub(crate) metadata: Vec<SimNode>,
     pub(crate) storage: Vec<SimNode>,
     pub(crate) gateways: Vec<SimNode>,
-    /// A client of the catalog on the test's own node.
+    /// A client of the metadata nodes. It runs on the same simulated node as the test itself.
     pub(crate) catalog: MetadataClient,
     /// The running metadata nodes, in the same order as `metadata`. An entry is `None` while its process is down.
     members: Arc<Mutex<Vec<Option<MetadataNode>>>>,
@@ -123,7 +124,8 @@ impl SimCluster {
         }
         let (founders, spares) = self.metadata.split_at(shape.metadata);
         founding::found(&self.catalog, founders, &self.secrets, deadline()).await;
-        // Register the spare nodes right after the founders: `metadata_id` assumes that their ids are consecutive.
+        // Register the spare metadata nodes before any other node: `metadata_id` assumes that all metadata nodes have
+        // consecutive ids.
         for host in spares {
             let cluster = registration::cluster(&self.catalog, deadline()).await.cluster;
             let profile = registration::profile(host, METADATA_PORT, "metadata");
@@ -145,7 +147,8 @@ impl SimCluster {
         let (members, metadata, breakpoints) =
             (Arc::clone(&self.members), self.metadata.clone(), self.breakpoints.clone());
         let (starting, healing) = (host.clone(), self.healing);
-        // Store the node from inside the spawned task, because the caller may be cancelled while it waits.
+        // The spawned task itself stores the node in `members`. So the node is stored even if the caller is cancelled
+        // while it waits.
         let start = async move {
             let node = metadata::start(starting, metadata, breakpoints, healing).await;
             members.lock()[index] = Some(node);
@@ -176,7 +179,7 @@ impl SimCluster {
         self.metadata[index].crash().await;
     }
 
-    /// Cuts the power of a metadata node and destroys its directory. Its process then starts with an empty one.
+    /// Cuts the power of a metadata node and destroys its directory. Then restarts the node, which is now empty.
     pub(crate) async fn destroy_metadata(&self, index: usize) {
         self.crash_metadata(index).await;
         metadata::wipe(&self.metadata[index]);
@@ -194,7 +197,8 @@ impl SimCluster {
         remove_member(&self.catalog, metadata_id(index), deadline()).await.expect("other nodes take over");
     }
 
-    /// Runs one pass of the garbage collector on the test's own node. It deletes the blobs that nothing references.
+    /// Runs one pass of the garbage collector on the test's own node. The pass deletes the blobs that nothing
+    /// references.
     pub(crate) async fn collect(&self) {
         let collected = self.collector.collect_once(deadline()).await;
         log(format!("collected: {collected:?}"));
@@ -255,12 +259,12 @@ impl SimCluster {
         self.metadata.iter().position(|host| host.name() == name).expect("it is a metadata node")
     }
 
-    /// Sets a breakpoint that pauses the next metadata command that matches `filter`, until it is released.
+    /// Pauses the next metadata command that matches `filter`, until the returned breakpoint is released.
     pub(crate) fn hold_next(&self, moment: Moment, filter: impl Into<CommandFilter>) -> Breakpoint {
         self.breakpoints.add(moment, filter.into(), 1)
     }
 
-    /// Sets a breakpoint that pauses every metadata command that matches `filter`, until it is released.
+    /// Pauses every metadata command that matches `filter`, until the returned breakpoint is released.
     pub(crate) fn hold_every(&self, moment: Moment, filter: impl Into<CommandFilter>) -> Breakpoint {
         self.breakpoints.add(moment, filter.into(), usize::MAX)
     }
@@ -281,7 +285,7 @@ fn metadata_id(index: usize) -> NodeId {
     NodeId(index as u64 + 1)
 }
 
-/// Returns the `Directory` (the table of node addresses) through which the node of `context` calls the metadata nodes.
+/// Returns a `Directory` (a table of node addresses) of the metadata nodes. Its calls come from the node of `context`.
 fn directory(context: &Context, metadata: &[SimNode]) -> Directory {
     let directory = Directory::new();
     let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));

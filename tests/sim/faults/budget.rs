@@ -10,7 +10,7 @@ pub(super) struct Budget {
     storage: BTreeSet<usize>,
 }
 
-/// Only one of the three metadata nodes may be down, so that a majority remains.
+/// At most one of the three metadata nodes is allowed to be down, so that a majority remains.
 const METADATA_MAX: usize = 1;
 
 /// Maximum number of broken storage nodes. It equals the number of parity fragments in 4+2. With more nodes down,

@@ -19,8 +19,9 @@ use crate::cluster::{Link, Shape, SimCluster};
 /// Time limit for healing. Most of this time is spent waiting for nodes that are down.
 const HEALED_WITHIN: Duration = Duration::from_secs(200);
 
-/// How long other nodes stay down or disconnected after the disk loss is noticed. Meanwhile the healer reassigns the
-/// lost disk's data. This is shorter than a session lease, so that gateways keep their sessions.
+/// `Losses::destroy` can also stop a second storage node and disconnect a gateway. After the healer has noticed the
+/// lost disk, these two faults go on for a random time in this range. That is long enough for the healer to assign the
+/// disk's data to other disks, but too short for the gateway's session to expire.
 const AWAY_MIN_MS: u64 = 5_000;
 const AWAY_MAX_MS: u64 = 12_000;
 
@@ -40,8 +41,8 @@ impl<'a> Losses<'a> {
     }
 
     /// Destroys the disk of a storage node, and returns when the cluster has healed. The node comes back with an empty
-    /// disk, either at once or only after the cluster has healed without it. By random choice, a second storage node is
-    /// also down for a while, and a gateway is cut off from the metadata nodes.
+    /// disk, either at once or only after the cluster has healed without it. Two more faults can happen, each by
+    /// chance: a second storage node is down for a while, and a gateway is cut off from the metadata nodes.
     pub(crate) async fn destroy(&mut self, index: usize) {
         let (cluster, nodes) = (self.cluster, self.cluster.storage.len());
         let (disk, lost) = (cluster.disk_of(index).await, self.kept_blobs_of(index).await);
@@ -79,7 +80,7 @@ impl<'a> Losses<'a> {
     }
 
     /// Destroys one of the metadata nodes that the cluster began with, and replaces it with a spare node. Returns when
-    /// every shard has three voters.
+    /// every shard has three voting members.
     pub(crate) async fn destroy_metadata(&self, index: usize) {
         log(format!("loss of metadata node {index}"));
         self.cluster.destroy_metadata(index).await;
@@ -88,7 +89,7 @@ impl<'a> Losses<'a> {
         self.wait_until("has three voters in every shard", |health| health.fewest_voters == Some(3)).await;
     }
 
-    /// Cuts the power of a storage node until its data is rebuilt on other nodes. Then starts it with its old disk.
+    /// Keeps a storage node powered off until its data is rebuilt elsewhere. Then starts the node with its old disk.
     pub(crate) async fn return_late(&mut self, index: usize) {
         let disk = self.cluster.disk_of(index).await;
         log(format!("{disk} returns after its data has moved"));

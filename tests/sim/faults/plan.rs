@@ -31,7 +31,8 @@ pub(crate) struct Faults<'a> {
     begun: usize,
 }
 
-/// Every run begins with this many fixed faults: a leader crash, then a partition. Random faults follow.
+/// Every run begins with the same two faults: a leader crashes, then a metadata node is cut off from the network.
+/// Random faults follow.
 const FAULTS_OF_EVERY_RUN: usize = 2;
 
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +45,7 @@ enum Fault {
     Storage(usize),
     /// A storage node is cut off from all other nodes.
     StoragePartition(usize),
-    /// One in 200 network writes resets its connection.
+    /// Each write to the network has a chance of 1 in 200 to reset its connection.
     Resets,
 }
 

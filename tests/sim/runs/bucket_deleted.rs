@@ -1,3 +1,5 @@
+//! Simulates a PUT that races with the deletion of its bucket.
+
 use std::time::Duration;
 
 use cairn_runtime::Context;

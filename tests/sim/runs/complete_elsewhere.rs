@@ -1,3 +1,5 @@
+//! Simulates the crash of a gateway in the middle of a multipart upload.
+
 use cairn_runtime::sim::Random;
 
 use crate::workload::Bodies;

@@ -1,3 +1,6 @@
+//! Simulates a publish command that is delayed until the gateway's session has expired and is fenced. A breakpoint
+//! pauses the command at the metadata node.
+
 use cairn_catalog::reply::{Refusal, Reply};
 use cairn_metadata::limits::LEADERS_SETTLE;
 
@@ -11,7 +14,7 @@ fn a_publish_that_arrives_after_its_session_was_fenced_is_refused_and_collected(
     simulate(111, |fixture| async move {
         let cluster = &fixture.cluster;
         // A new cluster moves the leaders of its shards, to spread them over the nodes. Wait until that is over, so
-        // that the leader does not change while it holds the command at the breakpoint.
+        // that the leader does not change while the command waits at the breakpoint.
         sleep(2 * LEADERS_SETTLE.as_secs()).await;
         assert_eq!(status_of(fixture.s3.put(0, BUCKET, "warm", body(1, SMALL)).await), 200);
         let breakpoint = cluster.hold_every(Moment::BeforeProposal, "delayed");

@@ -1,3 +1,6 @@
+//! Simulates a shard leader that crashes after it has applied a command, but before it has replied. The gateway retries
+//! the command, which must not take effect twice (invariant E1).
+
 use cairn_catalog::command::CommandBody;
 use cairn_runtime::sim::Random;
 
@@ -6,8 +9,8 @@ use crate::workload::Bodies;
 
 use super::{BUCKET, Fixture, LARGE, SMALL, body, is_under_way, simulate, status_of};
 
-/// Waits until a command that contains `needle` was applied, then crashes its leader before the reply leaves. Returns
-/// the leader's index.
+/// Waits until a leader has applied a command that contains `needle`. Crashes that leader before the reply leaves, and
+/// returns the leader's index.
 async fn kill_between_commit_and_reply(fixture: &Fixture, needle: &str) -> usize {
     let breakpoint = fixture.cluster.hold_next(Moment::BeforeReply, needle);
     let leader = fixture.cluster.metadata_index(&breakpoint.reached().await);

@@ -1,3 +1,5 @@
+//! Tries every way to delete or replace a version that is under legal hold.
+
 use cairn_types::KIB;
 use http::Method;
 
@@ -5,10 +7,11 @@ use crate::client::S3Request;
 
 use super::{BUCKET, Fixture, body, simulate, status_of};
 
-/// Body length: too large to be stored inline, so the bodies are stored as fragments.
+/// Body length: too large to be stored with the metadata, so the bodies are stored as fragments.
 const BODY: usize = 20 * KIB as usize;
 
-/// A key with two versions under legal hold: the null version, and one with an id.
+/// A key with two versions under legal hold: one with the id `null`, written before versioning was enabled, and one
+/// with an id of its own.
 const KEY: &str = "kept";
 
 /// Writes the two versions of [`KEY`] and puts them under legal hold; returns the id of the second.

@@ -1,3 +1,6 @@
+//! Simulates a command that is applied but whose reply is lost: a breakpoint pauses the reply forever. The gateway
+//! retries the command, which must not take effect twice (invariant E1).
+
 use crate::cluster::Moment;
 
 use super::{BUCKET, LARGE, SMALL, body, is_under_way, simulate, status_of};

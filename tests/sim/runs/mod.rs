@@ -1,5 +1,5 @@
-//! Tests that each use breakpoints to force one particular race, and check the outcome. Random runs would rarely hit
-//! these timings.
+//! Simulations that follow a fixed script. Most of them force one particular race, which random simulations would
+//! rarely produce. To do so, they pause a metadata command at a breakpoint (`cluster/calls.rs`).
 
 mod bucket_deleted;
 mod complete_elsewhere;
@@ -29,7 +29,7 @@ const BUCKET: &str = "named-run";
 const LARGE: usize = 300_000;
 const SMALL: usize = 100;
 
-/// A healthy cluster with a bucket that both gateways have written to, so that both have it in their caches.
+/// A healthy cluster with one bucket. Both gateways have written to the bucket, so both have cached its configuration.
 struct Fixture {
     cluster: SimCluster,
     s3: Arc<S3Client>,

@@ -1,3 +1,6 @@
+//! Changes a bucket's configuration while gateways still have the old one in their caches. Every later request must
+//! follow the new configuration (invariant E5).
+
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;
 use cairn_catalog::reply::{Refusal, Reply};
@@ -115,8 +118,8 @@ fn a_gateway_with_a_stale_cache_serves_a_recreated_bucket() {
         assert_eq!(status_of(fixture.s3.delete(1, BUCKET, "warm").await), 204);
         assert_eq!(status_of(fixture.s3.delete_bucket(1, BUCKET).await), 204);
         assert_eq!(status_of(fixture.s3.create_bucket(1, BUCKET).await), 200);
-        // Gateway 0 may still have the old bucket in its cache, and store the body for that bucket. Such a body cannot
-        // be published in the new bucket, so the client gets 503 and must retry.
+        // Gateway 0 might still have the deleted bucket in its cache. It then labels the fragments with that bucket's
+        // id. These fragments cannot be published in the new bucket, so the client gets 503 and must retry.
         let first = status_of(fixture.s3.put(0, BUCKET, "new", body(2, LARGE)).await);
         assert!(matches!(first, 200 | 503), "{first}");
         assert_eq!(status_of(fixture.s3.put(0, BUCKET, "new", body(3, LARGE)).await), 200);

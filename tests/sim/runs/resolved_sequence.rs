@@ -1,3 +1,6 @@
+//! Simulates a publish command that reaches its shard after the gateway has given up on it. The shard must refuse the
+//! command, because the garbage collector might already have deleted its blobs (invariant E3).
+
 use cairn_catalog::reply::{Refusal, Reply};
 
 use crate::checks::nothing_is_left;

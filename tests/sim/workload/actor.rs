@@ -1,4 +1,4 @@
-//! One client of a run: sends random operations, one after the other, and records the answers.
+//! One simulated S3 client: sends random operations, one after the other, and records the answers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,7 @@ pub(crate) const CONTESTED: &[&str] = &["once/1", "once/2", "once/3"];
 /// Longest pause between two operations.
 const PAUSE_MS: u64 = 800;
 
-/// Replaces [`PAUSE_MS`] in long runs, which last several minutes.
+/// Replaces [`PAUSE_MS`] in `run_until`, which is used for simulations that last several minutes.
 const LONG_PAUSE_MS: u64 = 4_000;
 
 pub(crate) struct Actor {
@@ -110,7 +110,8 @@ impl Actor {
     }
 
     async fn copy(&mut self, gateway: usize, to: usize) {
-        // Skip multipart objects: a copy always gets a single-part ETag, which would differ from the source's.
+        // The history expects the copy to have the ETag of its source. That is false for multipart objects (their ETags
+        // contain `-`), so skip them.
         let plain = |(_, etag): &&(usize, ETag)| !etag.contains('-');
         let Some((from, etag)) = self.seen.iter().rev().find(plain).cloned() else { return };
         if from == to {
@@ -205,7 +206,8 @@ fn success(answer: &Result<Answer, NoAnswer>) -> Option<&Answer> {
     answer.as_ref().ok().filter(|answer| answer.is_success())
 }
 
-/// Reads a key and records the result in the history.
+/// Reads a key and records the result in the history. Returns the ETag, or `None` if the key is absent or the request
+/// failed.
 ///
 /// # Panics
 /// If the body is not the one that some client sent with this ETag.

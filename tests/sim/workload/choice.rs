@@ -9,10 +9,13 @@ pub(super) enum Choice {
     Get,
     Delete,
     List,
+    /// A PUT with `If-None-Match: *`.
     Create,
+    /// A PUT with `If-Match`.
     Replace,
     Copy,
     Multipart,
+    /// Like `Create`, but for a key that is never overwritten or deleted, so that at most one client can win.
     Contest,
 }
 
@@ -43,8 +46,8 @@ impl Choice {
     }
 }
 
-/// Picks a random body length. The four ranges cover inline bodies, a single cell, a few stripes, and several blobs.
-/// Every body has at least 16 random bytes, so no two bodies are equal.
+/// Picks a random body length. The four ranges give: a body stored with the metadata, a single cell, a few stripes, or
+/// several blobs. Every body has at least 16 random bytes, so no two bodies are equal.
 pub(super) fn draw_len(random: &mut Random) -> usize {
     let (low, high) = match random.below(100) {
         0..45 => (16, 4 * KIB),

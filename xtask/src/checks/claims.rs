@@ -1,9 +1,9 @@
 //! Checks `docs/s3-compatibility.md`: every row of its tables must name a test that proves the claim, and every S3
 //! operation in `OPERATIONS` must have a row.
 //!
-//! The last column lists test files and test functions, each in backticks. A bare file name (`test_x.py`) refers to
-//! `tests/clients`; a path (`src/…/x.rs`) is relative to the checkout. Every row must name at least one file, and every
-//! named file and function must exist.
+//! The last column of each table lists test files and test functions, each in backticks. A bare file name (`test_x.py`)
+//! refers to `tests/clients`; a path (`src/…/x.rs`) is relative to the checkout. Every row must name at least one file,
+//! and every named file and function must exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -174,6 +174,7 @@ fn cells(inside: &str) -> Vec<String> {
     inside.strip_suffix('|').unwrap_or(inside).split('|').map(|cell| cell.trim().to_owned()).collect()
 }
 
+/// Returns whether a cell belongs to the line under a table's header, such as `|---|---|`.
 fn is_rule(cell: &str) -> bool {
     !cell.is_empty() && cell.chars().all(|character| matches!(character, '-' | ':'))
 }

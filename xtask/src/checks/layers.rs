@@ -1,7 +1,8 @@
 //! Checks the layers of docs/architecture.md: a crate may depend only on crates of lower layers.
 //!
-//! Layer 0 has stricter rules. Its crates may depend on no workspace crate except `cairn-types`, and on no library for
-//! async, I/O, clocks or randomness. The layer order also applies to dependencies of tests and build scripts.
+//! Layer 0 has stricter rules. The only workspace crate that its crates can use is `cairn-types`. They must not use a
+//! library for async, I/O, clocks or randomness. The layer order also applies to dependencies of tests and build
+//! scripts.
 
 use anyhow::Result;
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
@@ -35,13 +36,14 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-replication", 5),
     ("cairn-bench", 5),
     ("cairn", 6),
-    // The top layer: these may use everything, and nothing may use them.
+    // The top layer: these crates can use all lower layers, and must not be used by any crate.
     ("cairn-tests", 7),
     ("xtask", 7),
 ];
 
-/// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. The gateway
-/// serves the link and the replication settings of buckets. The test cluster starts metadata and storage nodes.
+/// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. `cairn-rpc` makes its
+/// connections with TLS. The gateway receives replicated versions from other regions, and serves the replication
+/// settings of buckets. The test cluster starts metadata and storage nodes.
 const SIDEWAYS: &[(&str, &str)] = &[
     ("cairn-fragments", "cairn-journal"),
     ("cairn-rpc", "cairn-tls"),

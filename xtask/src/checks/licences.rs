@@ -1,7 +1,7 @@
-//! Checks the licences and sources of all dependencies, and that no banned crate is among them. The policy is in
-//! deny.toml.
+//! Checks each dependency: its licence and its registry must be allowed, and the crate must not be banned. The policy
+//! is in deny.toml.
 //!
-//! cargo-deny does the same and more, but it takes too long to compile for `make check`. deny.toml uses cargo-deny's
+//! cargo-deny does the same and more, but compiling it would make `make check` too slow. deny.toml uses cargo-deny's
 //! format, so both tools can read it.
 
 use std::fs;

@@ -1,4 +1,5 @@
-//! Checks of the repository that the compiler does not make: layers, licences, names, documents and claims.
+//! Checks rules that the compiler cannot enforce. They cover layers, licences, module names, documents, and the tests
+//! that `docs/s3-compatibility.md` names.
 
 pub(crate) mod claims;
 pub(crate) mod documents;

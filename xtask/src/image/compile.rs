@@ -1,4 +1,5 @@
-//! Compiles the binary of an image, so that its bytes are the same in every checkout.
+//! Compiles the `cairn` binary for a container image. The build is reproducible: the same sources give the same bytes
+//! in every checkout.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,8 +11,8 @@ use crate::places::Places;
 use crate::run::Profile;
 use crate::{command, packages, rocksdb};
 
-/// jemalloc aborts if the kernel's pages are larger than those that it was built for. Kernels for arm64 use 4, 16 or
-/// 64 KiB, so we build for 2^16 bytes.
+/// jemalloc is built for a page size, and aborts if the kernel's pages are larger. Kernels for arm64 use pages of 4, 16
+/// or 64 KiB, so we build for 2^16 bytes.
 const ARM64_PAGE_BITS: &str = "16";
 
 /// Builds the binary and everything that it needs. Returns its path.

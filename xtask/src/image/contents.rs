@@ -1,4 +1,4 @@
-//! The files and the settings of the two images.
+//! The files and the settings of the two container images, `cairn` and `cairn-minio`.
 
 use std::path::Path;
 use std::process::Command;
@@ -56,8 +56,8 @@ impl Image {
 pub(super) fn program(debian: &Debian, binary: &Path) -> Result<Tree> {
     let stripped = debian.scratch().join("cairn");
     let mut strip = Command::new(debian.architecture.tool("strip"));
-    // Remove the build id too. It is a digest that also covers the stripped parts, so it could differ between two
-    // binaries that are otherwise equal after stripping.
+    // Remove the build id too. It is a hash of the binary before stripping, so it can differ between two builds whose
+    // stripped code is identical.
     command::run(strip.args(["--remove-section=.note.gnu.build-id", "-o"]).arg(&stripped).arg(binary))?;
 
     let mut tree = Tree::default();

@@ -1,4 +1,4 @@
-//! Downloads the Debian packages that the images take files from, and unpacks them in the user's cache.
+//! Downloads Debian packages and unpacks them in the user's cache. The container images take files from these packages.
 //!
 //! apt uses this machine's package sources and checks their signatures. It gets a state folder of its own, so it needs
 //! no root and can fetch packages for another architecture.
@@ -102,7 +102,7 @@ impl Debian {
         Ok(files.iter().map(|file| read(file)).collect::<Result<Vec<_>>>()?.join(&b'\n'))
     }
 
-    /// Asks BusyBox for its commands. Works only for the architecture of this machine.
+    /// Asks BusyBox for its commands. This runs BusyBox, so it works only for the architecture of this machine.
     pub(super) fn busybox_commands(&self) -> Result<Vec<String>> {
         let names = command::text(Command::new(self.file("bin/busybox")?).arg("--list"))?;
         Ok(names.lines().map(str::to_owned).collect())

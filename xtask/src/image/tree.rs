@@ -1,4 +1,4 @@
-//! A set of files that always gives the same tar archive.
+//! A tree of files in memory, for container images. The same tree always gives the same tar archive, byte for byte.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};

@@ -1,5 +1,5 @@
-//! Aliases of `mc`. An alias is a short name for a server's URL and a key pair. The aliases are stored in the same file
-//! that MinIO's real `mc` uses.
+//! Aliases for our replacement of MinIO's client `mc`. An alias is a short name for a server's URL and a key pair. The
+//! aliases are stored in the same file that MinIO's real `mc` uses.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -118,8 +118,8 @@ impl Aliases {
     }
 }
 
-/// Returns `~/.mc`, or `.mc` in the temporary folder (usually `/tmp`) if there is no usable home directory. A container
-/// that runs under an arbitrary uid has none.
+/// Returns `~/.mc`, or `.mc` in the temporary folder (usually `/tmp`) if there is no usable home directory. For
+/// example, a container that runs under an arbitrary uid has no home directory.
 fn default_folder() -> PathBuf {
     let is_usable =
         |home: &PathBuf| home.join(".mc").exists() || rustix::fs::access(home, rustix::fs::Access::WRITE_OK).is_ok();

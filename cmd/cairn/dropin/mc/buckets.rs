@@ -1,4 +1,5 @@
-//! The commands `mb`, `rb`, `anonymous` and `version`.
+//! The bucket commands of our replacement for MinIO's client `mc`: `mb` (make bucket), `rb` (remove bucket),
+//! `anonymous` and `version`.
 
 use std::path::PathBuf;
 
@@ -106,7 +107,7 @@ impl Versioning {
 
 #[derive(Subcommand)]
 pub(super) enum Anonymous {
-    /// Sets the access to a bucket or a prefix
+    /// Sets what anonymous clients may do in a bucket or under a prefix
     Set { access: Access, target: String },
     /// Prints the access to a bucket or a prefix
     Get { target: String },
@@ -140,6 +141,7 @@ impl Anonymous {
 
 async fn set_access(aliases: &Aliases, target: &str, access: Access) -> Result<()> {
     let remote = aliases.in_bucket(target)?;
+    // `set` returns whether other statements in the policy allow anonymous access.
     if anonymous::set(&remote.client, &remote.path, access).await? && access == Access::Private {
         eprintln!("mc: other statements in the policy of `{}` still allow anonymous access", remote.bucket());
         return Ok(());

@@ -1,4 +1,5 @@
-//! Local files and objects behind one interface: finding, listing and removing them.
+//! Finds, lists and removes local files and S3 objects through one interface, for our replacement of MinIO's client
+//! `mc`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -53,7 +54,7 @@ impl Entry {
 }
 
 impl Location {
-    /// Returns the location of `name` in this folder. For a local folder, some names are errors: `../x` would lead out
+    /// Returns the location of `name` in this folder. In a local folder, some names are refused: `../x` would lead out
     /// of the folder, and `a//b` would become the same file as `a/b`.
     pub(super) fn join(&self, name: &str) -> Result<Self> {
         let stays_inside = || name.split_terminator('/').all(|part| !matches!(part, "" | "." | ".."));
@@ -64,8 +65,8 @@ impl Location {
         }
     }
 
-    /// Returns whether this folder is `outer` or lies inside it. Different host names count as different servers, even
-    /// if they lead to the same one.
+    /// Returns whether this folder is `outer` or lies inside it. Two host names count as two servers, even if both
+    /// names lead to the same server.
     pub(super) fn is_inside(&self, outer: &Self) -> Result<bool> {
         Ok(match (self, outer) {
             (Self::Local(inner), Self::Local(outer)) => {
@@ -79,8 +80,8 @@ impl Location {
         })
     }
 
-    /// Returns whether listings of this folder skip `name`, because some component of its path is a special file or a
-    /// symbolic link to a folder.
+    /// Returns whether a listing of this folder leaves out `name`. It does if some component of the path `name` is a
+    /// special file (such as a socket) or a symbolic link to a folder.
     pub(super) fn skips(&self, name: &str) -> bool {
         let Self::Local(folder) = self else { return false };
         let mut path = folder.clone();
@@ -120,8 +121,8 @@ impl Location {
         }
     }
 
-    /// Lists this folder. A recursive listing has no entries for subfolders. Its only names that end with `/` are
-    /// buckets, and objects whose key ends with `/`.
+    /// Lists this folder. A recursive listing has no entries for subfolders. So if one of its names ends with `/`, that
+    /// is a bucket, or an object whose key ends with `/`.
     pub(super) async fn list(&self, depth: Depth) -> Result<Listing> {
         let listing = match self {
             Self::Local(folder) => list_files(folder, depth),
@@ -222,7 +223,7 @@ impl Remote {
             if !page.is_truncated {
                 return Ok(listing);
             }
-            let token = page.next_continuation_token.context("the server does not say where the listing goes on")?;
+            let token = page.next_continuation_token.context("the truncated listing has no continuation token")?;
             call = self.list_call().query("continuation-token", &token);
         }
     }

@@ -1,4 +1,5 @@
-//! The part of MinIO's client `mc` that set-up scripts and health checks use. Unknown commands and flags are errors.
+//! A small replacement for MinIO's client `mc`. It has only the commands that set-up scripts and health checks use.
+//! Unknown commands and flags are errors.
 
 mod aliases;
 mod buckets;
@@ -156,7 +157,8 @@ impl AliasCommand {
                 let alias = Alias::new(url, Keys { access_key, secret_key });
                 let client = aliases.client(alias.clone())?;
                 // Test the alias by listing the buckets. Scripts rely on this test: they repeat the command until the
-                // server is up. `AccessDenied` counts as success, because valid keys may lack the right to list.
+                // server is up. `AccessDenied` counts as success, because a valid key pair might lack the right to
+                // list.
                 if api.is_none()
                     && let Err(error) = client.send(Call::new(Method::GET, "")).await
                     && error.downcast_ref::<Refusal>().is_none_or(|refusal| refusal.code != "AccessDenied")
@@ -216,7 +218,8 @@ async fn admin(aliases: &Aliases, words: &[String]) -> Result<()> {
              container: see \"Coming from MinIO\" in docs/operations.md"
         );
     };
-    // Without this user agent, Cairn reads the path as an object in the bucket `minio`.
+    // Pretend to be `madmin-go`, MinIO's library for administration. Otherwise Cairn reads the path below as the name
+    // of an object in the bucket `minio`.
     let agent = HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static("cairn-mc (like madmin-go)"))]);
     say(aliases.remote(alias)?.client.text(Call::new(Method::GET, "minio/admin/v3/info").headers(agent)).await?)
 }

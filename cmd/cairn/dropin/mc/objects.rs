@@ -1,4 +1,4 @@
-//! The commands `ls`, `cp`, `mirror` and `rm`.
+//! The commands `ls`, `cp`, `mirror` and `rm` of our replacement for MinIO's client `mc`.
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
@@ -42,7 +42,7 @@ impl Ls {
         Ok(())
     }
 
-    /// Prints the columns of the real `mc`, because scripts pick them by their position.
+    /// Prints the same columns as the real `mc`, because scripts pick columns by their position.
     fn print(&self, name: &str, entry: &Entry) -> Result<()> {
         let (kind, class) = if name.ends_with('/') { ("folder", "") } else { ("file", " STANDARD") };
         if self.json {
@@ -71,8 +71,8 @@ impl Cp {
     pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
         let Some((target, sources @ [_, ..])) = self.paths.split_last() else { bail!("name a source and a target") };
         let target = aliases.locate(target)?;
-        // `is_folder` fails for a user who may upload but not list, so its error is ignored. If the error has another
-        // cause, the upload will report it.
+        // Ignore an error of `is_folder`: the call fails for a user who has the right to upload, but not to list. If
+        // the error has another cause, the upload will report it.
         let into_folder = sources.len() > 1 || target.name().is_empty() || target.is_folder().await.unwrap_or(false);
         for source in sources {
             let source = aliases.locate(source)?;
@@ -141,8 +141,8 @@ impl Mirror {
                     return Ok(());
                 }
             }
-            // A local copy gets the modification time from the listing. If the source changes during the copy, the
-            // source is then newer than the copy, and the next mirror notices the change.
+            // A local copy gets the source's modification time from the listing. If the source changes
+            // during the copy, the source is then newer than the copy, and the next mirror notices the change.
             transfer::copy(&from, &to, &HeaderMap::new(), Some(entry.modified.into())).await
         };
         for_each(wanted.keys(), copy).await?;
@@ -157,7 +157,8 @@ impl Mirror {
     }
 }
 
-/// Creates the target of a mirror if it is a local folder. If the target is a whole server, creates its buckets.
+/// Prepares the target of a mirror. A local target folder is created. If the target is a whole server, the buckets in
+/// `wanted` are created there.
 async fn prepare(target: &Location, wanted: &Listing) -> Result<()> {
     match target {
         Location::Local(folder) => transfer::create_folder(folder)?,
@@ -179,8 +180,9 @@ async fn is_outdated(target: &Location, copy: &Entry, source: &Entry) -> Result<
     let (Location::Remote(object), Some(old), Some(new)) = (target, &copy.etag, &source.etag) else {
         return Ok(copy.bytes != source.bytes || copy.modified < source.modified);
     };
-    // The ETag of a multipart upload contains a dash. It also depends on the size of the parts, so it can differ for
-    // the same content. In that case, compare with the source's ETag that the copy has in its metadata.
+    // The ETag of a multipart upload contains a dash. Such an ETag depends on the size of the parts, so it can differ
+    // for the same content. For such objects, `transfer::copy` stores the source's ETag in the copy's metadata. Compare
+    // that stored ETag with the source's current one.
     if old == new || !(old.contains('-') || new.contains('-')) {
         return Ok(old != new);
     }

@@ -1,4 +1,4 @@
-//! Copies one file or object. The target appears complete or not at all.
+//! Copies one file or object, for our replacement of MinIO's client `mc`. The target appears complete or not at all.
 
 use std::fs::File;
 use std::io::{Read as _, Write};
@@ -17,7 +17,8 @@ use serde::Deserialize;
 use super::location::{Location, Remote};
 use crate::s3_client::S3Client;
 
-/// Size of a part, unless the object would need more than [`PARTS_MAX`]. A transfer keeps one part in memory.
+/// Size of a part of a multipart upload. Parts are larger if the object would otherwise need more than [`PARTS_MAX`] of
+/// them. A transfer keeps one part in memory.
 const PART_BYTES: u64 = 16 * MIB;
 const PARTS_MAX: u64 = 10_000;
 
@@ -26,13 +27,14 @@ const KEPT_HEADERS: [&str; 6] =
     ["cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"];
 
 /// The metadata header in which a copied object stores the ETag of its source. It is set if the source or the copy is a
-/// multipart upload, because their own ETags may then differ. `mc mirror` reads it.
+/// multipart upload, because their ETags can then differ for the same content. `mc mirror` reads it.
 pub(super) const SOURCE_ETAG: &str = "x-amz-meta-mc-source-etag";
 
 /// S3's limit for the names and values of user metadata.
 const METADATA_BYTES_MAX: usize = 2048;
 
-/// Copies `from` to `to`. An object also gets the headers in `attributes`. A file gets the time `modified`.
+/// Copies `from` to `to`. If `to` is an object, it also gets the headers in `attributes`. If `to` is a file, `modified`
+/// becomes its modification time.
 pub(super) async fn copy(
     from: &Location,
     to: &Location,
@@ -89,8 +91,8 @@ impl Source {
                     && (bytes >= PART_BYTES || etag.as_bytes().contains(&b'-'))
                 {
                     let used: usize = headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-                    // Leave the header out if the user metadata would then exceed its size limit. Each `mc mirror` then
-                    // sees the copy as changed.
+                    // Leave `SOURCE_ETAG` out if the user metadata would then exceed its size limit. Every later run of
+                    // `mc mirror` then treats the copy as outdated.
                     if used + SOURCE_ETAG.len() + etag.len() <= METADATA_BYTES_MAX {
                         headers.insert(SOURCE_ETAG, etag.clone());
                     }
@@ -117,7 +119,8 @@ impl Source {
         }
     }
 
-    /// Reads the next part. Only the last part is shorter than [`PART_BYTES`]; after it, all parts are empty.
+    /// Reads the next part. Only the last part can be shorter than [`PART_BYTES`]. Returns no bytes at the end of the
+    /// source.
     async fn next_part(&mut self) -> Result<Bytes> {
         let wanted = PART_BYTES.max(self.bytes.div_ceil(PARTS_MAX));
         let mut part = BytesMut::new();
@@ -130,6 +133,8 @@ impl Source {
     }
 }
 
+/// Returns whether a copy keeps this header. Headers that ask the server to unpack an archive are dropped. Otherwise
+/// the server would unpack the copy.
 fn is_kept(header: &str) -> bool {
     match header.strip_prefix("x-amz-meta-") {
         Some(name) => !controls_unpacking(name),
@@ -174,7 +179,7 @@ async fn download(source: Source, path: &Path, modified: Option<SystemTime>) -> 
     })
 }
 
-/// Creates a folder and its missing parents, so that they survive a power cut.
+/// Creates a folder and its missing parents. Syncs them, so that they survive a power cut.
 pub(super) fn create_folder(folder: &Path) -> Result<()> {
     let folder = std::path::absolute(folder)?;
     let missing = folder.ancestors().take_while(|ancestor| !ancestor.exists()).count();
@@ -213,7 +218,7 @@ async fn upload_parts(mut part: Bytes, mut rest: Source, target: &Remote, id: &s
         let number = (parts.len() + 1).to_string();
         let call = target.call(Method::PUT).query("partNumber", &number).query("uploadId", id).body(part);
         let answer = target.client.send(call).await?;
-        let etag = answer.headers().get(header::ETAG).context("the server gives a part no ETag")?.to_str()?;
+        let etag = answer.headers().get(header::ETAG).context("the server sent no ETag for a part")?.to_str()?;
         parts.push(format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"));
         part = rest.next_part().await?;
     }
@@ -221,7 +226,7 @@ async fn upload_parts(mut part: Bytes, mut rest: Source, target: &Remote, id: &s
     let answer = target.client.text(target.call(Method::POST).query("uploadId", id).body(document)).await?;
     // This operation can fail after the server has sent the status 200.
     if !answer.contains("<CompleteMultipartUploadResult") {
-        bail!("the server does not complete the upload: {answer:.300}");
+        bail!("the server did not complete the upload: {answer:.300}");
     }
     Ok(())
 }

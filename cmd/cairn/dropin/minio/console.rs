@@ -1,4 +1,5 @@
-//! The page on the port of MinIO's console. Scripts wait for this port, and people open it in a browser.
+//! Serves a fixed web page on the port where MinIO has its web console. Cairn has no console, but scripts written for
+//! MinIO wait for this port, and people open it in a browser.
 
 use std::future::ready;
 use std::net::SocketAddr;

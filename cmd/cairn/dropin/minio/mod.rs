@@ -104,7 +104,7 @@ impl Minio {
     fn data(&self, variables: &mut Variables) -> Result<Vec<String>> {
         let mut data = self.directories.clone();
         if data.is_empty() {
-            // Compose files for Bitnami's image give no command line, and mount their volume below /bitnami.
+            // Compose files for Bitnami's MinIO image give no command line, and mount their volume below /bitnami.
             let default = if Path::new("/bitnami").exists() { "/bitnami/minio/data" } else { "/data" };
             let named =
                 variables.take(&["MINIO_VOLUMES", "MINIO_DATA_DIR"]).or_else(|| std::env::var("CAIRN_DATA").ok());
@@ -119,7 +119,8 @@ impl Minio {
         Ok(data)
     }
 
-    /// Returns the certificate in the folder of certificates, and then those in its subfolders.
+    /// Returns the TLS files in MinIO's certificate folder (by default `~/.minio/certs`), followed by those in its
+    /// subfolders. Returns nothing if the top folder has neither `public.crt` nor `private.key`.
     fn certificates(&self, variables: &mut Variables) -> Result<Vec<CertificateFiles>> {
         let of_bitnami = variables.take(&["MINIO_SCHEME"]).filter(|scheme| scheme == "https").map(|_| "/certs".into());
         let named = self.certs_dir.clone().or(of_bitnami);
@@ -149,8 +150,8 @@ fn choose_root_pair(config: &mut ServerConfig, variables: &mut Variables) -> Res
         Some(pair) => Some(pair),
         None => credentials::configured_even_if_weak(&config.root)?,
     };
-    // The default pair applies only to a new cluster, and never replaces a stored pair. Otherwise a forgotten variable
-    // would open an existing cluster to everybody.
+    // The default pair applies only to a new cluster, and never replaces a stored pair. Otherwise an operator who
+    // forgets to set the variables would open an existing cluster to everybody.
     config.root_pair_use = if given.is_some() { RootPairUse::EveryStart } else { RootPairUse::FirstStart };
     let default = || RootPair { access_key: DEFAULT_CREDENTIAL.into(), secret_key: DEFAULT_CREDENTIAL.into() };
     let pair = given.unwrap_or_else(default);
@@ -164,9 +165,10 @@ fn choose_root_pair(config: &mut ServerConfig, variables: &mut Variables) -> Res
 
 /// Parses `HOST:PORT`. `:PORT` and `PORT` mean all addresses of the machine.
 fn listen_address(text: &str) -> Result<SocketAddr> {
-    // Remove quotes. If a compose file gives the command as a list, no shell removes them.
+    // Remove quotes. If a compose file gives the command as a list, no shell has removed them.
     let text = text.trim_matches(['"', '\'']);
     let (host, port) = text.rsplit_once(':').unwrap_or(("", text));
+    // If `bindv6only` is 0, a socket on `[::]` accepts both IPv4 and IPv6.
     let serves_both = std::fs::read("/proc/sys/net/ipv6/bindv6only").is_ok_and(|value| value.starts_with(b"0"));
     let host = match host {
         "" | "0.0.0.0" if serves_both => "[::]",
@@ -177,8 +179,8 @@ fn listen_address(text: &str) -> Result<SocketAddr> {
     address.with_context(|| format!("{text:?} is not an address such as :9000"))
 }
 
-/// Moves the admin port and the default console port to free ports if they are taken. For example, a compose file for
-/// MinIO may use 9002 for something else. Returns the address of the console page.
+/// If the admin port or the default console port is already in use, chooses a free port instead. For example, a compose
+/// file for MinIO may use 9002 for something else. Returns the address of the console page.
 fn settle_ports(config: &mut ServerConfig, console: Option<SocketAddr>) -> Result<SocketAddr> {
     let s3 = config.s3.listen;
     let free = |wanted: SocketAddr| {

@@ -48,7 +48,7 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     let owner = owner_of(&data);
     for (directory, path) in data.iter().zip(&config.data) {
         hand_over(directory, owner)
-            .with_context(|| format!("cannot hand {} to uid {}. {ADVICE}", path.display(), owner.uid))?;
+            .with_context(|| format!("cannot make {} belong to uid {}. {ADVICE}", path.display(), owner.uid))?;
     }
     setgroups(&[])
         .and_then(|()| setgid(owner.gid.into()))
@@ -63,16 +63,17 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     Ok(warnings)
 }
 
-/// Opens a data directory, and creates it if it is missing. Refuses a path that leads through a symbolic link that root
-/// does not own. The directory is handed to an ordinary user afterwards, so with a link to `/usr/bin`, that user could
-/// become the owner of `/usr/bin`.
+/// Opens a data directory, and creates it if it is missing. Every symbolic link in the path must belong to root. The
+/// reason is that an ordinary user becomes the owner of the directory afterwards. That user could otherwise plant a
+/// link to `/usr/bin`, and so take over `/usr/bin`.
 fn open_data(path: &Path) -> io::Result<File> {
     let found = walk(File::open("/")?, &std::path::absolute(path)?, 0)?;
     Ok(openat(found, ".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?.into())
 }
 
-/// Follows `path` from `folder`, one name at a time, so that nobody can replace a checked folder with a link. Creates
-/// missing folders, except in the target of a link: that target may be on a disk that is not mounted.
+/// Follows `path` from `folder`, one name at a time. Each name is looked up through the file descriptor of its parent.
+/// So an attacker gains nothing by replacing a folder with a link after that folder was checked. Creates missing
+/// folders, except in the target of a link: that target might be on a disk that is not mounted.
 fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
     if link_depth > LINK_DEPTH_MAX {
         return Err(Errno::LOOP.into());
@@ -95,7 +96,7 @@ fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
         } else {
             let (name, uid) = (name.display(), metadata.uid());
             return Err(io::Error::other(format!(
-                "{name} is a link of uid {uid}, and root follows only its own links"
+                "{name} is a link owned by uid {uid}, and root follows only its own links"
             )));
         };
     }
@@ -110,7 +111,8 @@ fn owner_of(data: &[File]) -> Owner {
     Owner { uid, gid: if gid == 0 { CAIRN_ID } else { gid } }
 }
 
-/// Changes the owner of a directory that belongs to root, and of Cairn's own files in it. Other files keep their owner.
+/// If the directory belongs to root, makes `owner` the owner of the directory and of Cairn's files there. Other files
+/// keep their owner.
 fn hand_over(directory: &File, owner: Owner) -> io::Result<()> {
     if directory.metadata()?.uid() != 0 {
         return Ok(());
@@ -122,7 +124,7 @@ fn hand_over(directory: &File, owner: Owner) -> io::Result<()> {
     fchown(directory, Some(owner.uid), Some(owner.gid))
 }
 
-/// Changes the owner of `name` and of all that it contains. Works on open folders instead of paths. With paths, an
+/// Changes the owner of `name` and of all that it contains. Uses file descriptors instead of paths. With paths, an
 /// attacker could replace a folder with a link meanwhile, and so become the owner of files outside the volume.
 fn hand_over_entry(parent: &File, name: &[u8], owner: Owner) -> io::Result<()> {
     match openat(parent, name, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {

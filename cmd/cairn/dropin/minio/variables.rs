@@ -1,4 +1,4 @@
-//! The environment variables `MINIO_*`.
+//! Reads MinIO's environment variables (`MINIO_*`) when Cairn is run as `minio server`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::credentials::RootPair;
 
-/// The server refuses to start if the name of a variable begins with one of these prefixes. Each prefix is paired with
-/// a description of the harm that ignoring the variable would do.
+/// The server refuses to start if the name of a variable begins with one of these prefixes. The text next to each
+/// prefix says what would go wrong if Cairn ignored the variable.
 const REFUSED: [(&str, &str); 4] = [
     ("MINIO_KMS_", "objects would not be encrypted with your keys (CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)"),
     ("MINIO_NOTIFY_", "no event would be delivered"),
@@ -16,7 +16,8 @@ const REFUSED: [(&str, &str); 4] = [
     ("MINIO_POLICY_", "your policy service would not decide which requests are allowed"),
 ];
 
-/// The variables that have not been used yet. An empty variable counts as not set.
+/// The variables that have not been used yet. At the end, the server warns about each variable that is still unused. An
+/// empty variable counts as not set.
 pub(super) struct Variables(BTreeMap<String, String>);
 
 impl Variables {
@@ -49,6 +50,8 @@ impl Variables {
         names.iter().find_map(|name| self.0.remove(*name))
     }
 
+    /// Returns the root key pair, if one is set. `MINIO_ACCESS_KEY` and `MINIO_SECRET_KEY` count only if
+    /// `MINIO_ROOT_USER` and `MINIO_ROOT_PASSWORD` are unset.
     pub(super) fn take_root_pair(&mut self) -> Result<Option<RootPair>> {
         for (user, password) in [("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"), ("MINIO_ACCESS_KEY", "MINIO_SECRET_KEY")] {
             match (self.take_secret(user)?, self.take_secret(password)?) {

@@ -1,4 +1,4 @@
-//! Turns the responses of the nodes into the lines of the status page.
+//! Turns the responses of the nodes into the lines of the status page, which `cairn admin status` prints.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,8 +18,8 @@ pub(super) struct Responses {
     pub(super) metadata: BTreeMap<NodeId, NodeStatus>,
     /// The disks of each storage node.
     pub(super) storage: BTreeMap<NodeId, Vec<DiskStatus>>,
-    /// Nodes with a registered session. Other nodes cannot query a gateway, so its session is the only sign that it is
-    /// up. If a gateway is killed, its session ends when the lease expires.
+    /// Nodes with a registered session. Other nodes cannot query a gateway, so the gateway's session is the only sign
+    /// that the gateway is up. If a gateway is killed, it still counts as up until its session expires.
     pub(super) in_session: BTreeSet<NodeId>,
     pub(super) sessions: OpenSessions,
 }
@@ -35,7 +35,7 @@ impl Responses {
         self.storage.values().flatten().filter(|disk| !disk.has_failed())
     }
 
-    /// Returns the voters of a shard as its leader sees them; `None` if no leader has answered.
+    /// Returns the voting members of a shard as its leader sees them; `None` if no leader has answered.
     pub(super) fn voters(&self, shard: ShardId) -> Option<Vec<NodeId>> {
         let nodes = self.metadata.values();
         let led = nodes.flat_map(|node| node.shards.iter().filter(|one| one.leader == Some(node.node)));
@@ -43,7 +43,7 @@ impl Responses {
         Some(leader.members.iter().filter(|member| member.is_voter).map(|member| member.node).collect())
     }
 
-    /// Returns whether a member of a shard can store a new entry at once.
+    /// Returns whether a member of a shard can store a new log entry right now.
     pub(super) fn can_store(&self, node: NodeId, shard: ShardId) -> bool {
         self.metadata.get(&node).is_some_and(|status| !status.is_full)
             && self.failure(node, shard).is_none()
@@ -100,6 +100,7 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
                 (_, None) => "down",
                 (_, Some(status)) if status.has_failed() => "failed",
                 (rows::DiskState::Fenced, _) => "fenced",
+                // A fenced disk only serves reads. The node can know this before the root shard does.
                 (_, Some(status)) if !status.writable => "fenced",
                 (rows::DiskState::Draining, _) => "draining",
                 (rows::DiskState::Removed, _) => "gone",
@@ -162,8 +163,10 @@ fn shard(responses: &Responses, node: NodeId, status: &ShardStatus) -> ShardLine
     ShardLine { shard: status.shard.0, leader, members: status.members.iter().map(member).collect() }
 }
 
-/// Returns the shards in which two members report different digests at the same log index. A member quarantines itself
-/// only if a majority contradicts it. If no majority agrees on a digest, this list is the only sign of the problem.
+/// Returns the shards in which two members report different digests (hashes of all their writes) at the same log index.
+/// Normally, if one member's digest differs from that of the majority, this member takes itself out of service
+/// (quarantine). But if three members have three different digests, there is no majority, and this list is the only
+/// sign of the problem.
 pub(super) fn diverged_shards(responses: &Responses) -> Vec<u32> {
     let (mut first_seen, mut diverged) = (BTreeMap::new(), BTreeSet::new());
     let working = responses.metadata.values().filter(|status| status.quarantine.is_empty());
@@ -177,7 +180,9 @@ pub(super) fn diverged_shards(responses: &Responses) -> Vec<u32> {
     diverged.into_iter().collect()
 }
 
-/// Returns the upgrade that is under way, if any. `root` is the format row of the root shard.
+/// Returns the upgrade that is under way, if any. `root` is the row in which the root shard stores its format number.
+/// An upgrade is under way if some process runs a release with a higher format number, or if the cluster requires such
+/// a release.
 pub(super) fn upgrade(root: &rows::FormatRow, members: &Members, responses: &Responses) -> Option<UpgradeLine> {
     let running = members.nodes.iter().filter(|member| responses.is_up(member.node));
     let releases: Vec<_> = running

@@ -1,8 +1,10 @@
-//! Keeps a starting metadata node unready while some shard needs it as a voter. A shard needs the node if it has too
-//! few working voters, and the node is not a voter yet.
+//! Makes a starting metadata node report "not ready" while some shard needs it as a voter (a member that votes in
+//! Raft). A shard needs the node if the shard has fewer than three working voters, and the node is not one of its
+//! voters yet.
 //!
-//! A node that replaces a wiped one holds nothing at first. If it reported itself as ready, Kubernetes' disruption
-//! budget would allow a second voter to be stopped (docs/decisions/950-ready-means-caught-up.md).
+//! Suppose that a new node replaces a node whose data was wiped. The new node is empty at first, so the shard lacks one
+//! voter. If the new node reported itself as ready, Kubernetes would be allowed to stop another voter, and the shard
+//! could lose its majority (docs/decisions/950-ready-means-caught-up.md).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,8 +28,8 @@ const CHECK_PAUSE: Duration = Duration::from_secs(1);
 /// A node that is silent for this long counts as down.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The shards that may need this node as a voter; `None` until the shard map is known. Shards only leave this set, and
-/// are never added again. Otherwise the restart of one node would make other nodes unready.
+/// The shards that might need this node as a voter; `None` until the shard map is known. A shard that has left this set
+/// is never added again. Otherwise the restart of one node would make other nodes unready.
 #[derive(Clone, Default)]
 pub(crate) struct ShardsInNeed(Arc<Mutex<Option<BTreeSet<ShardId>>>>);
 
@@ -42,7 +44,7 @@ impl ShardsInNeed {
         shards
     }
 
-    /// Returns why the node with this status is not ready.
+    /// Returns why the node with this status is not ready, or `None` if no shard is waiting for it.
     pub(crate) fn obstacle(&self, status: &NodeStatus) -> Option<String> {
         let shards = self.0.lock();
         let Some(shards) = shards.as_ref() else { return Some("the node waits for the shard map".to_owned()) };
@@ -76,7 +78,7 @@ impl ShardsInNeed {
     }
 }
 
-/// Returns whether a shard may need `node` as another voter. Returns `true` if no leader of the shard has answered,
+/// Returns whether a shard might need `node` as another voter. Returns `true` if no leader of the shard has answered,
 /// because its voters are unknown then.
 fn may_need(responses: &Responses, shard: ShardId, node: NodeId) -> bool {
     let Some(voters) = responses.voters(shard) else { return true };
@@ -89,8 +91,8 @@ mod tests {
 
     use super::{NodeId, NodeStatus, Responses, ShardId, ShardsInNeed, may_need};
 
-    /// Returns the status of `node` as a member of a root shard that has these voters. Node 1 is the leader. Node 11
-    /// may be a learner.
+    /// Returns the status of `node` as a member of a root shard that has these voters. Node 1 is the leader. Node 11 is
+    /// a member without a vote unless `voters` lists it.
     fn status(node: u64, voters: &[u64]) -> NodeStatus {
         let member =
             |id: &u64| MemberStatus { node: NodeId(*id), is_voter: voters.contains(id), ..MemberStatus::default() };

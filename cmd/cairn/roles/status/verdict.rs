@@ -1,7 +1,7 @@
-//! Decides whether the cluster accepts writes, and whether a node may stop.
+//! Decides whether the cluster accepts writes, and whether it is safe to stop a node. The health checks report both.
 //!
-//! The nodes are asked directly, because the healer's summary is some seconds old. Within those seconds another node
-//! may have stopped, and the summary would wrongly allow a second node to stop.
+//! The nodes are asked directly, because the root shard's summary of the cluster's health is some seconds old. Within
+//! those seconds another node might have stopped, and the summary would wrongly allow a second node to stop.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::admin_listener::ClusterVerdict;
 /// A node that is silent for this long counts as down.
 const SURVEY_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Returns why a metadata node is not ready.
+/// Returns why a metadata node is not ready, or `None` if it is ready.
 pub(crate) fn metadata_obstacle(status: &NodeStatus) -> Option<String> {
     if !status.quarantine.is_empty() {
         return Some("the node is quarantined: see `cairn admin status`".to_owned());
@@ -43,6 +43,8 @@ pub(crate) fn metadata_obstacle(status: &NodeStatus) -> Option<String> {
 }
 
 impl ClusterStatus {
+    /// Asks the nodes whether the cluster accepts writes. If `leaving` is given, also checks that this node can be
+    /// stopped safely.
     pub(super) async fn survey(&self, leaving: Option<NodeId>) -> Result<ClusterVerdict, MetadataError> {
         let deadline = self.context.clock.now() + SURVEY_WAIT_MAX;
         let stored = async {
@@ -61,6 +63,7 @@ struct Survey {
     responses: Responses,
     shards: BTreeSet<ShardId>,
     table: PlacementTable,
+    /// Numbers of blobs. Blobs share an entry if they are in the same placement group and lack the same fragments.
     counts: Vec<GroupCount>,
 }
 
@@ -87,6 +90,7 @@ impl Survey {
         }
         let writable = self.responses.working_disks().filter(|disk| disk.takes_writes()).map(|disk| disk.disk);
         let writable: BTreeSet<DiskId> = writable.filter(|disk| self.owner(*disk) != without).collect();
+        // Ask the question that an upload would ask: is there a placement group with enough writable disks?
         let choice = self.table.choose(&|disk| writable.contains(&disk), &|_| 0, 0, &[]);
         choice.is_none().then(|| "too few disks take writes".to_owned())
     }
@@ -99,13 +103,14 @@ impl Survey {
         2 * voters.iter().filter(works).count() > voters.len()
     }
 
-    /// Counts the blobs for which `node` must keep running. Such a blob has a fragment on `node`, and either lacks
-    /// another fragment already or would be unreadable without `node`. Blobs that are lost for good are left out,
-    /// because they would block all maintenance.
+    /// Counts the blobs for which `node` must keep running. A blob with a fragment on `node` counts in two cases: it
+    /// already lacks another fragment, or it would be unreadable without `node`. Blobs that are lost for good are left
+    /// out, because they would block all maintenance.
     fn blobs_that_need(&self, node: NodeId) -> u64 {
         let map = self.table.map();
         let mut working: BTreeSet<DiskId> = self.responses.working_disks().map(|disk| disk.disk).collect();
-        // The node's own disks count even if they are slow. Otherwise an overloaded node would seem to hold nothing.
+        // Count the node's own disks as working even if they are slow, or if the node has not answered in time.
+        // Otherwise an overloaded node would seem to hold nothing.
         match self.responses.storage.get(&node) {
             Some(own) => working.extend(own.iter().filter(|disk| disk.is_readable).map(|disk| disk.disk)),
             None => working.extend(map.disks.iter().filter(|disk| disk.node == node).map(|disk| disk.id)),
@@ -116,6 +121,8 @@ impl Survey {
             let now = lost(&|disk| !working.contains(&disk));
             let then = lost(&|disk| !working.contains(&disk) || self.owner(disk) == Some(node));
             let parity = group.geometry.parity();
+            // `now` is the number of unavailable fragments of each blob. `then` is that number after `node` has
+            // stopped. `lost(&|_| false)` counts the fragments that would be missing even if every disk were up.
             then > now && (now > 0 || then > parity) && lost(&|_| false) <= parity
         };
         self.counts.iter().filter(needs_node).map(|count| count.blobs).sum()

@@ -1,7 +1,7 @@
 //! The metrics of this process.
 //!
-//! Code counts events with the macros of the `metrics` crate, and shows states through [`cairn_runtime::gauges`]. Each
-//! metric of either kind needs a row in [`table`].
+//! To count events, use the macros of the `metrics` crate. To report a current value, such as the length of a queue,
+//! use [`cairn_runtime::gauges`]. In both cases, the metric needs an entry in [`table`].
 
 mod page;
 mod recorder;
@@ -49,8 +49,8 @@ pub(crate) fn scrape(clock: &Clock) -> Page {
 /// Adds the kernel's figures about this process. Returns `None` if `/proc` cannot be read.
 fn add_resources(page: &mut Page) -> Option<()> {
     let stat = fs::read_to_string("/proc/self/stat").ok()?;
-    // Fields are numbered as in proc_pid_stat(5). Field 2 is the process name in brackets, and may contain spaces. So
-    // split only the text after it, which begins with field 3.
+    // Fields are numbered as in proc_pid_stat(5). Field 2 is the process name in parentheses, and may contain spaces.
+    // So split only the text after it, which begins with field 3.
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let field = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
     let (cpu_ticks, resident_pages) = (field(14)? + field(15)?, field(24)?);

@@ -42,8 +42,8 @@ impl Page {
     }
 
     fn write_metric(&self, f: &mut Formatter<'_>, metric: &Metric, name: &str) -> fmt::Result {
-        // Prometheus misses the first increase of a counter unless it has seen the counter at 0. So a counter without
-        // labels is shown as 0 until it is first used.
+        // Prometheus notices the first increase of a counter only if it has seen the value 0 before. So a counter
+        // without labels is shown as 0 until it is first used.
         let zero = BTreeMap::from([(Labels::default(), Value::Number(0.0))]);
         let series = match self.0.get(metric.name) {
             Some(series) => series,

@@ -1,6 +1,6 @@
-//! Keeps the values that the macros of the `metrics` crate record.
+//! Stores the values that are recorded with the macros of the `metrics` crate.
 //!
-//! All values are atomic numbers, so recording allocates nothing and no task has to clean up.
+//! All values are atomic numbers, so recording a value allocates no memory, and no background task is needed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

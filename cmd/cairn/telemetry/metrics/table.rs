@@ -158,7 +158,7 @@ pub(super) const SECTIONS: &[Section] = &[
         title: "Fragments and garbage",
         note: "Each process counts its own work.",
         metrics: &[
-            counter("cairn_fragments_lost_total", &[], "Lost fragments that reads have found."),
+            counter("cairn_fragments_lost_total", &[], "Lost fragments that were found during reads."),
             counter("cairn_cells_corrupt_total", &[], "Cells whose digest was wrong when they were read."),
             counter("cairn_reads_hedged_total", &[], "Reads that asked for parity because a disk was slow."),
             counter("cairn_reencoded_blobs_total", &[], "Blobs that were encoded again for a new geometry."),

@@ -12,7 +12,8 @@ use super::objects::{ExpectedRefusal, agrees, precondition};
 use super::world::{Conditional, KEYS, Lock, Version, World, pieces_of};
 use crate::support::*;
 
-/// Returns conditions for one key of a rename, and the expected refusal.
+/// Returns conditions of the kind `when` for the old or the new key of a rename, and the expected refusal. `present` is
+/// the latest version of that key.
 fn http(when: Conditional, present: Option<&Version>) -> (HttpConditions, Option<ExpectedRefusal>) {
     let mut conditions = HttpConditions::default();
     let any = || Some(ETagCondition::Any);
@@ -93,7 +94,8 @@ impl World {
         }
     }
 
-    /// Appends to a key. If `fault` is 0, sends a wrong offset. If it is 1, sends a wrong source version.
+    /// Appends to a key. The new bytes are in blobs if `staged` is true, and otherwise in the command. If `fault` is 0,
+    /// sends a wrong offset. If `fault` is 1, omits `source`, the version that is appended to.
     pub(crate) fn append(&mut self, key: usize, staged: bool, fault: u8) {
         let source = self.latest(key).cloned();
         let size = source.as_ref().map_or(0, |version| version.size);
@@ -148,7 +150,8 @@ impl World {
             ..RenameObject::default()
         };
         let locked = |version: &Version| version.is_locked(self.shard.now, false);
-        // With suspended versioning the delete marker replaces a null version, which may be locked too.
+        // With suspended versioning, the old key's new delete marker replaces its null version (the one with the id
+        // `null`). The rename is refused if that version is locked.
         let old_null_is_locked =
             self.keys.get(&from).is_some_and(|versions| versions.iter().any(|version| version.null && locked(version)));
         let marker_is_refused = self.mode == VersioningMode::Suspended && old_null_is_locked;

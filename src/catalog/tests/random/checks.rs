@@ -23,8 +23,7 @@ impl World {
         let (raw, run) = runs.get(usize::from(pick) % runs.len().max(1))?;
         let label = recount::label_of(raw);
         let blobs = recount::blobs_of(&self.shard, &label, run);
-        // Picks one of the last four blobs. In a long run, these are stored in a `RunPageRow`, not in the run's own
-        // row.
+        // Picks one of the last four blobs. This also tests `RunPageRow`, which holds the later blobs of a long run.
         let blob = blobs[blobs.len() - 1 - usize::from(pick) % 4 % blobs.len()].clone();
         Some((label, run.holder.clone(), blob))
     }
@@ -37,8 +36,8 @@ impl World {
         assert_eq!(self.shard.internal(body), Reply::Done);
     }
 
-    /// Replaces a blob. If `fault` is 0, the replacement is a blob that is already in the run. If it is 1, the
-    /// replacement has the wrong length.
+    /// Sends `ReplaceBlob` for a random blob. `missing` is a bit mask of the new blob's missing fragments. If `fault`
+    /// is 0, the new blob has the id of the old one. If `fault` is 1, the new blob has the wrong length.
     pub(crate) fn swap(&mut self, pick: u8, missing: u8, fault: u8) {
         let Some((label, holder, old)) = self.picked_blob(pick) else { return };
         let mut new = self.staged(1, old.length).blobs.remove(0);
@@ -78,6 +77,7 @@ impl World {
         (checked.states[0], checked.missing[0])
     }
 
+    /// Acts as the garbage collector until the garbage table is empty.
     pub(crate) fn collect(&mut self) {
         loop {
             let garbage = self.shard.ask(Query::ListGarbage(ListGarbage { max: 30, ..ListGarbage::default() }));
@@ -251,6 +251,7 @@ impl World {
         assert_eq!(self.shard.usage().usage, Usage::default());
     }
 
+    /// Lifts the legal hold of a key's oldest version. `place` is an index into `KEYS`.
     fn lift(&mut self, place: usize, order: VersionOrder, null: bool) {
         let target = match null {
             true => VersionSelector::Null,

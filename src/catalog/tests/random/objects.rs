@@ -78,8 +78,9 @@ fn delete_conditions(when: Conditional, present: Option<&Version>) -> (DeleteCon
 }
 
 impl World {
-    /// Publishes a new version. The body is inline if `staged` is `None`. Otherwise the first number in `staged`
-    /// decides the number of blobs, and the second is a bit mask of the last blob's missing fragments.
+    /// Publishes a new version. If `staged` is `None`, the body is inline (stored with the metadata). Otherwise the
+    /// first number in `staged` decides the number of blobs, and the second is a bit mask of the last blob's missing
+    /// fragments.
     pub(crate) fn put(&mut self, key: usize, staged: Option<(u8, u8)>, (when, lock): (Conditional, Lock)) {
         let tag = format!("e{}", self.number);
         let body = match staged {
@@ -109,6 +110,8 @@ impl World {
         }
     }
 
+    /// Deletes the version that `pick` chooses. If `pick` is `None`, deletes the key without naming a version. `bypass`
+    /// says whether to bypass a governance retention.
     pub(crate) fn delete(&mut self, key: usize, pick: Option<u8>, (when, bypass): (Conditional, bool)) {
         let target = match (pick, self.pick(key, pick)) {
             (None, _) => VersionSelector::Latest,

@@ -49,7 +49,7 @@ impl World {
     }
 
     /// Completes a random upload. Part `n` is left out if bit `n` of `subset` is set. If `late` is true, the command
-    /// has wrong attempt ids, as if the parts had been uploaded again after the gateway read them.
+    /// has wrong attempt ids, as if a client had uploaded the parts again after the gateway had looked them up.
     pub(crate) fn complete(&mut self, pick: u8, subset: u8, late: bool) {
         let Some(place) = self.picked(pick) else { return };
         let (id, upload) = self.uploads[place].clone();

@@ -1,4 +1,4 @@
-//! The model: the expected state of a shard.
+//! A shard together with a simple model of its expected state. `World::step` applies a random operation to both.
 #![allow(clippy::wildcard_imports, reason = "commands and rows are used throughout these tests")]
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use crate::support::*;
 pub(crate) const KEYS: [&str; 6] = ["a", "a/1", "a/2", "a/2/x", "b", "ba"];
 const SESSION: u64 = 7;
 
-/// Kind of condition on the latest or addressed version.
+/// Kind of precondition that a command has.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Conditional {
     Absent,
@@ -34,6 +34,8 @@ pub(crate) enum Lock {
     Hold,
 }
 
+/// A random operation. `key` is an index into `KEYS`, and `pick` chooses among the existing versions, uploads, runs or
+/// earlier commands. The methods that `World::step` calls explain the other fields.
 #[derive(Clone, Debug)]
 pub(crate) enum Op {
     Put { key: usize, staged: Option<(u8, u8)>, when: Conditional, lock: Lock },
@@ -93,6 +95,7 @@ impl Version {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Upload {
     pub(crate) key: usize,
+    /// For each part number: the attempt that uploaded the part, its size and its body.
     pub(crate) parts: BTreeMap<u16, (AttemptId, u64, Vec<Piece>)>,
     pub(crate) done: bool,
 }
@@ -171,7 +174,8 @@ impl World {
         self.keys.get(&key).and_then(|versions| versions.last()).filter(|version| !version.marker)
     }
 
-    /// Returns whether a write to `key` would replace a locked null version. Always false while versioning is enabled.
+    /// Returns whether a write to `key` would replace a locked null version (the one with the id `null`). Always false
+    /// while versioning is enabled.
     pub(crate) fn null_is_locked(&self, key: usize) -> bool {
         let null = self.keys.get(&key).and_then(|versions| versions.iter().find(|version| version.null));
         self.mode != VersioningMode::Enabled && null.is_some_and(|version| version.is_locked(self.shard.now, false))
@@ -217,8 +221,8 @@ impl World {
         }
     }
 
-    /// Sends an earlier command again. Checks invariant E1: the command gets the same reply as before and changes
-    /// nothing.
+    /// Sends an earlier command again. The command must get the same reply as before and change nothing (invariant E1
+    /// in `docs/architecture.md`).
     fn repeat(&mut self, pick: u8) {
         let Some((number, body, reply)) = self.sent.get(usize::from(pick) % self.sent.len().max(1)).cloned() else {
             return;

@@ -1,4 +1,5 @@
-//! Script lines about arrivals. `order=` names the version, and `from=NAME` the bucket that sends it.
+//! Parses the script lines for arrivals: versions and removals that replication brings from another bucket. `order=`
+//! names the version, and `from=NAME` names the bucket that sends it.
 
 use cairn_catalog::command::*;
 use cairn_catalog::rows::*;
@@ -17,7 +18,8 @@ fn terms(words: &Words<'_>) -> ArrivalTerms {
     }
 }
 
-/// Parses a version with its bytes. With `u=`, the `size=` bytes are the pieces of that upload.
+/// Parses an arriving version and its body. If the body has arrived earlier in pieces, `u=` names the upload that holds
+/// the pieces, and `size=` is their total length.
 fn arrive(words: &Words<'_>) -> Arrive {
     let facts = words.facts(Some(&words.body()));
     let mut state = VersionState {

@@ -77,8 +77,9 @@ fn append(words: &Words<'_>) -> CommandBody {
 }
 
 /// Arguments: `from=` is the old key, `k=` the new key. `from-if=`, `from-unless=`, `from-since=` and `from-until=` are
-/// conditions on the old key; the matching `to-…` arguments are conditions on the new key. `decided=` is the version
-/// for which access was checked.
+/// conditions on the old key. They stand for `If-Match`, `If-None-Match`, `If-Modified-Since` and
+/// `If-Unmodified-Since`. The same arguments with `to-` are conditions on the new key. `decided=` is the version for
+/// which access was checked.
 fn rename(words: &Words<'_>) -> CommandBody {
     let etag = |name: &str| {
         words.text(name).map(|tag| match tag {

@@ -13,7 +13,8 @@ fn destination(words: &Words<'_>) -> BucketAddress {
     BucketAddress { name: words.text("to").unwrap_or("west").into(), ..BucketAddress::default() }
 }
 
-/// Reads `NAME=SEQUENCE`. The change is assumed to have the scripts' default time, unless `time=` says otherwise.
+/// Parses a feed position. For example, `after=3` means the sequence number 3. The argument `time=` gives the
+/// position's time; the default is 1000.
 fn position(words: &Words<'_>, name: &str) -> Option<FeedPosition> {
     let time = UnixMillis(words.number("time").unwrap_or(1_000));
     words.number(name).map(|sequence| FeedPosition { sequence, time })
@@ -64,7 +65,8 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
     })
 }
 
-/// Reads `through=SEQUENCE` for all lanes, and `failed=SEQUENCE` or `cleared=SEQUENCE` for the version `k=` `order=`.
+/// Parses `advance`. `through=SEQUENCE` moves the cursors of all lanes. `failed=SEQUENCE` sets a change aside, and
+/// `cleared=SEQUENCE` removes a change that was set aside. `k=` and `order=` name the version of that change.
 fn advance(words: &Words<'_>) -> AdvanceReader {
     let (key, order) = (words.scope().key, words.order("order").unwrap_or_default());
     let failed = words.number("failed").map(|sequence| {

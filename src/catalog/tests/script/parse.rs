@@ -1,5 +1,8 @@
 //! Parses the lines of the golden scripts in `testscripts/`. A line has this form:
 //! `[w<session>#<request number>[/<request floor>]] <verb> <name>=<value> …`.
+//!
+//! For example, `w1#2 put k=cat inline=abc` is request 2 of session 1, and stores `abc` under the key `cat`. A request
+//! floor tells the shard to drop the stored replies of all lower request numbers.
 
 use std::collections::BTreeMap;
 
@@ -91,8 +94,8 @@ impl<'a> Words<'a> {
         self.number("format").map(of).unwrap_or_default()
     }
 
-    /// Parses `<time>.<region>.<index>`. With a `u` before the index, the result is the reserved version id of a
-    /// multipart upload.
+    /// Parses `<time>.<region>.<index>`. With a `u` before the index, as in `1000.1.u5`, the result is the version id
+    /// that a multipart upload reserves when it begins.
     pub(crate) fn order(&self, name: &str) -> Option<VersionOrder> {
         let text = self.text(name)?;
         let mut numbers = text.split('.').map(|word| word.trim_start_matches('u').parse::<u64>().expect("a number"));
@@ -105,8 +108,9 @@ impl<'a> Words<'a> {
         support::upload(self.number("u").unwrap_or(1) as u8)
     }
 
-    /// Parses a body: `inline=text`, or `blobs=<session>.<first>[x<count>]` with `length=` bytes each. `missing=` lists
-    /// the missing fragments of the first blob.
+    /// Parses a body: `inline=text`, or `blobs=<session>.<first>[x<count>]` with `length=` bytes in each blob. For
+    /// example, `blobs=1.4x2` means the blobs 4 and 5 of session 1. `missing=` lists the missing fragments of the first
+    /// blob.
     pub(crate) fn body(&self) -> Body {
         let Some(blobs) = self.text("blobs") else { return Body::Inline(self.bytes("inline")) };
         let (session, rest) = blobs.split_once('.').expect("session.sequence");
@@ -276,8 +280,8 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
     }
 }
 
-/// Parses one entry in the part list of `complete`: `<number>:<session>#<request>`, or only `<number>` for a part that
-/// the gateway did not find.
+/// Parses one entry in the part list of `complete`: `<number>:<session>#<request>`, where session and request identify
+/// the command that published the part. A bare `<number>` means that the gateway did not find the part.
 fn listed(word: &str) -> ListedPart {
     let (number, attempt) = word.split_once(':').map_or((word, None), |(number, attempt)| (number, Some(attempt)));
     let attempt = attempt.and_then(|text| text.split_once('#')).map(|(session, request)| AttemptId {

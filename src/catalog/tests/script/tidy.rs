@@ -76,8 +76,8 @@ pub(crate) fn tidy(value: &impl std::fmt::Debug) -> String {
     short_reserved_ids(&text)
 }
 
-/// Shortens the reserved version ids in `text`. The index of a reserved id is 2^63 plus the log index at which the
-/// upload began. For example, the index 2^63 + 5 is printed as `u5`.
+/// Shortens the reserved version ids in `text`. A multipart upload reserves such an id when it begins. If the upload
+/// began at log index 5, the last number of the id is 2^63 + 5. That number is printed as `u5`.
 fn short_reserved_ids(text: &str) -> String {
     let short = |piece: &str| {
         let (digits, rest) = piece.split_at_checked(19)?;

@@ -1,5 +1,5 @@
 //! A shard in memory, and short functions that make commands.
-#![allow(dead_code, reason = "each test file uses its part")]
+#![allow(dead_code, reason = "each test file uses only some of these helpers")]
 #![allow(unreachable_pub, reason = "`pub` is short for `pub(crate)` in a test program")]
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
@@ -33,6 +33,7 @@ pub struct Shard {
 }
 
 impl Shard {
+    /// Returns an empty data shard (a shard for objects) that owns all object keys.
     pub fn data() -> Self {
         Self::new(ShardId(1), KeyRange::all())
     }
@@ -46,7 +47,7 @@ impl Shard {
         Self { state: MemoryState::default(), context, index: LogIndex(0), now: 1_000 }
     }
 
-    /// Returns a data shard with [`BUCKET`] at configuration version 1. The setup uses up request 1 of session 1.
+    /// Returns a data shard with [`BUCKET`] at configuration version 1. The setup sends request 1 of session 1.
     pub fn with_bucket() -> Self {
         let mut shard = Self::data();
         let scope = BucketScope { bucket: BUCKET, config_version: ConfigVersion(1) };
@@ -60,10 +61,12 @@ impl Shard {
         self.send_with_floor(session, number, 0, body)
     }
 
+    /// Sends a command that belongs to no session.
     pub fn internal(&mut self, body: CommandBody) -> Reply {
         self.send(0, 0, body)
     }
 
+    /// Sends a command, and lets the shard drop the session's stored replies with numbers below `floor`.
     pub fn send_with_floor(&mut self, session: u64, number: u64, floor: u64, body: CommandBody) -> Reply {
         self.run(Command {
             session: SessionId(session),
@@ -130,7 +133,8 @@ impl CatalogRead for Counting<'_> {
     }
 
     fn scan_back<'a>(&'a self, range: Range<&[u8]>) -> Rows<'a> {
-        self.state.scan_back(range)
+        self.seeks.set(self.seeks.get() + 1);
+        Box::new(CountedRows { rows: self.state.scan_back(range), counts: self })
     }
 }
 
@@ -205,6 +209,7 @@ pub fn run(session: u64, first: u64, count: u64, length: u64) -> StagedRun {
     StagedRun { run: RunId(BlobId::new(SessionId(session), BlobSequence(first))), blobs, ..StagedRun::default() }
 }
 
+/// Builds a command that writes the object key `text`, with the ETag `tag`.
 pub fn put(text: &str, versioning: VersioningMode, tag: &str, body: Body) -> PublishVersion {
     let size = match &body {
         Body::Inline(bytes) => bytes.len() as u64,

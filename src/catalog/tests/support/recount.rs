@@ -1,4 +1,4 @@
-//! Recounts and cross-checks all rows of a shard.
+//! Recounts and cross-checks all rows of a shard. Ids such as E8 name invariants in `docs/architecture.md`.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ fn run_of(raw: &Bytes) -> RunId {
     ObjectRowKey::parse(raw).and_then(|parsed| parsed.run()).expect("a run")
 }
 
-/// Returns the label of the run whose row has the row key `raw`.
+/// Parses a run's row key into its label: bucket, object key and run id.
 pub fn label_of(raw: &Bytes) -> Label {
     Label { bucket: BUCKET, key: object_key(raw), run: run_of(raw) }
 }
@@ -146,8 +146,8 @@ pub fn every_run_has_one_holder(shard: &Shard) {
     assert_eq!(holders, rows);
 }
 
-/// Checks that every part belongs to one open upload or one version, or is garbage. Also checks that the parts listed
-/// in a version exist and have the listed lengths.
+/// Checks that every part belongs to one open upload or one version, or is garbage. If a version lists a
+/// part, that part must exist and have the listed length.
 pub fn every_part_is_owned(shard: &Shard) {
     let mut owners: BTreeMap<Bytes, usize> = BTreeMap::new();
     let parts: BTreeMap<Bytes, PartRow> = table(shard, Table::Part).into_iter().collect();
@@ -157,7 +157,7 @@ pub fn every_part_is_owned(shard: &Shard) {
         let mut size = 0;
         for part in place.parts.iter() {
             let key = part_key(BUCKET, &home, place.upload, part.number);
-            let row = parts.get(&key).expect("a part that a version names");
+            let row = parts.get(&key).expect("every part of a version has a row");
             assert_eq!(row.length, part.length);
             size += row.size;
             *owners.entry(key).or_default() += 1;

@@ -14,6 +14,7 @@ use super::{BUCKET, Shard, delete, inline, key, order_of, publish, put, scope};
 
 pub const BUCKET_SCOPE: BucketScope = BucketScope { bucket: BUCKET, config_version: ConfigVersion(1) };
 
+/// The bucket of one region, stored in a single shard.
 pub struct Site {
     pub shard: Shard,
     pub address: BucketAddress,
@@ -21,7 +22,7 @@ pub struct Site {
     number: u64,
 }
 
-/// The state of a version or its removal, on its way to another site.
+/// A message to another site. It carries the state of a version, or says that the version was removed.
 #[derive(Clone, Debug)]
 pub struct Message {
     pub from: BucketAddress,
@@ -47,14 +48,14 @@ pub fn retention(mode: RetentionMode, until: u64) -> VersionChange {
 }
 
 impl Site {
-    /// Creates a site whose bucket has no readers.
+    /// Creates a site whose bucket is not replicated to any destination.
     pub fn plain(region: u8) -> Self {
         let mut shard = Shard::with_bucket();
         shard.context.region = RegionNumber(region.into());
         Self { shard, address: address(region), number: 1 }
     }
 
-    /// Creates a site whose bucket is replicated.
+    /// Creates a site whose bucket is replicated to one destination.
     pub fn new(region: u8) -> Self {
         let mut site = Self::plain(region);
         let reader = AddReader { bucket: BUCKET, destination: address(0), ..AddReader::default() };
@@ -118,7 +119,8 @@ impl Site {
         VersionState::of(self.row(name).expect("the version exists"))
     }
 
-    /// Returns the terms under which this site accepts a message now.
+    /// Returns the fields that are common to all commands that deliver `message` to this site: the sender, the current
+    /// time and the settings of this bucket.
     pub fn terms(&self, message: &Message) -> ArrivalTerms {
         let (source, sent) = (message.from.clone(), UnixMillis(self.shard.now));
         ArrivalTerms {
@@ -131,7 +133,8 @@ impl Site {
         }
     }
 
-    /// Returns the command for a message that holds a version. A replica is sent only as a change.
+    /// Builds the command that stores the message's version in this site. If the version is a replica at the sender,
+    /// the command has no body and can only change an existing version.
     pub fn arrival(&self, message: &Message) -> Arrive {
         let Exported::Version(version) = &message.content else { panic!("no version in {message:?}") };
         let body = match &version.inline {

@@ -6,19 +6,19 @@ use cairn_metadata::record_configuration;
 use cairn_objects::BucketRefusal;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use super::{AuthorisedBucket, can_publish_staged, look_up};
+use super::{AuthorisedBucket, ObjectCheck, look_up};
 use crate::buckets::{Bucket, Moment};
 use crate::limits::{BUCKET_ATTEMPTS_MAX, BUCKET_PAUSE};
 use crate::request::{CallFailure, catalog_failed};
 
-/// Usage: `retry_on_bucket_change!(bucket, |view| call)`. Runs `call`, which sends `view` (the bucket's id and
-/// configuration version) to a shard. If the shard knows a newer configuration, authorises the request again and
-/// repeats the call. The same happens if the object's version has changed since the access check.
+/// Makes a call to a shard, and repeats the call while the shard answers that the bucket or the object has changed.
 ///
-/// A call that changes the bucket's configuration needs no view: `retry_on_bucket_change!(bucket, call)`.
+/// Usage: `retry_on_change!(bucket, |view| call)`. Each attempt gets a new `view` of the bucket, to send to the
+/// shard. Between two attempts, `prepare_retry` reloads the bucket and checks access again. A call that needs no view
+/// can use the short form `retry_on_change!(bucket, call)`.
 ///
-/// This is a macro because `call` borrows the bucket, and the bucket is changed between two calls.
-macro_rules! retry_on_bucket_change {
+/// This is a macro because a closure would borrow the bucket while `prepare_retry` changes it.
+macro_rules! retry_on_change {
     ($bucket:expr, |$view:ident| $call:expr) => {
         loop {
             let $view = $bucket.view();
@@ -33,93 +33,119 @@ macro_rules! retry_on_bucket_change {
         }
     };
     ($bucket:expr, $call:expr) => {
-        $crate::access::retry_on_bucket_change!($bucket, |_view| $call)
+        $crate::access::retry_on_change!($bucket, |_view| $call)
     };
 }
-pub(crate) use retry_on_bucket_change;
+pub(crate) use retry_on_change;
 
-impl AuthorisedBucket {
-    /// Looks up the current bucket and authorises the request again. Operations call this before they refuse a request
-    /// based on the cached configuration.
+impl<C: ObjectCheck> AuthorisedBucket<C> {
+    /// Reloads the bucket and checks access again.
     ///
     /// # Errors
     /// `NoSuchBucket` or `AccessDenied`, if the bucket is gone or the request is no longer allowed.
     pub(crate) async fn reload_and_authorise(&mut self) -> Result<(), S3Error> {
-        self.look_up_since(self.exchange.began).await?;
-        self.authorise().await
+        self.reload().await?;
+        C::check_all_rights(self).await
     }
 
-    /// Prepares another attempt after a failed call. Returns `Ok` if the caller should repeat the call.
-    ///
-    /// # Errors
-    /// `error` itself, unless it was caused by a change of the bucket or of the object. `NoSuchBucket` or
-    /// `AccessDenied`, if the bucket is gone or the request is no longer allowed. `OperationAborted` after
-    /// `BUCKET_ATTEMPTS_MAX` attempts.
-    pub(crate) async fn prepare_retry(&mut self, error: impl Into<CallFailure>) -> Result<(), S3Error> {
-        match error.into() {
-            CallFailure::Final(error) => Err(error),
-            CallFailure::BucketChanged(refusal) => {
-                self.look_up_after_refusal(refusal).await?;
-                self.authorise().await
-            }
-            // The version was replaced. With `DecidedWhenFound` access, the new version cannot be checked until the
-            // operation has found it, so give up here. CopyObject and PutObjectAcl catch `OperationAborted` and start
-            // again from the lookup.
-            CallFailure::VersionChanged if self.object_check.is_postponed() => {
-                Err(S3ErrorCode::OperationAborted.into())
-            }
-            CallFailure::VersionChanged => {
-                self.count_attempt()?;
-                self.authorise().await
-            }
-        }
-    }
-
-    /// Looks the bucket up after a shard refused a call, and counts the attempt. A request that has already stored
-    /// bytes (see `pin`) fails if the bucket was re-created or its encryption settings have changed.
-    pub(super) async fn look_up_after_refusal(&mut self, refusal: BucketRefusal) -> Result<(), S3Error> {
-        let before = Arc::clone(&self.bucket);
-        self.look_up_since(self.found_at).await?;
-        self.count_attempt()?;
-        if before.id == self.bucket.id {
-            self.announce_bucket_or_pause(refusal, &before).await?;
-        }
-        if self.is_pinned && !can_publish_staged(&before, &self.bucket) {
-            // The client has to send its bytes again.
-            return Err(S3ErrorCode::ServiceUnavailable.into());
+    /// Runs `check` on the bucket's configuration. If a cached configuration fails the check, reloads the bucket and
+    /// runs `check` again.
+    pub(crate) async fn check_configuration(
+        &mut self,
+        check: impl Fn(&Bucket) -> Result<(), S3Error>,
+    ) -> Result<(), S3Error> {
+        while let Err(refusal) = check(&self.bucket) {
+            self.refuse_or_reload(refusal).await?;
         }
         Ok(())
     }
 
-    fn count_attempt(&mut self) -> Result<(), S3Error> {
+    /// Returns `refusal` if the bucket's configuration is up to date. Otherwise reloads the bucket and returns `Ok`, so
+    /// that the caller repeats its check. A refused request never reaches a shard, so no shard could notice that the
+    /// configuration is outdated.
+    pub(crate) async fn refuse_or_reload(&mut self, refusal: S3Error) -> Result<(), S3Error> {
+        if self.is_fresh { Err(refusal) } else { Box::pin(self.reload_and_authorise()).await }
+    }
+
+    /// Prepares another attempt after a failed call to a shard. Returns `Ok` if the call should be repeated.
+    ///
+    /// # Errors
+    /// - `error` itself, if another attempt would fail in the same way.
+    /// - `NoSuchBucket` or `AccessDenied`, if the bucket is gone or the request is no longer allowed.
+    /// - `OperationAborted` after `BUCKET_ATTEMPTS_MAX` attempts.
+    pub(crate) async fn prepare_retry(&mut self, error: impl Into<CallFailure>) -> Result<(), S3Error> {
+        if self.is_pinned {
+            // The request has stored bytes, which can take far longer than the deadline allows.
+            self.exchange.renew_deadline();
+        }
+        match error.into() {
+            CallFailure::Final(error) => Err(error),
+            CallFailure::BucketChanged(refusal) => {
+                self.catch_up_with_shard(refusal).await?;
+                C::check_all_rights(self).await
+            }
+            CallFailure::VersionChanged => C::handle_replaced_object(self).await,
+        }
+    }
+
+    /// Gets a configuration that includes every change acknowledged before the request began. Does not check access.
+    pub(super) async fn reload(&mut self) -> Result<(), S3Error> {
+        self.look_up_since(self.exchange.began).await
+    }
+
+    /// Reloads the bucket after a shard refused a call, and counts the attempt. Then pauses or completes a half-created
+    /// bucket, if the shard would refuse again. Does not check access.
+    pub(super) async fn catch_up_with_shard(&mut self, refusal: BucketRefusal) -> Result<(), S3Error> {
+        let before = Arc::clone(&self.bucket);
+        self.look_up_since(self.found_at).await?;
+        self.count_attempt()?;
+        let was_re_created = before.id != self.bucket.id;
+        if !was_re_created {
+            self.announce_bucket_or_pause(refusal, &before).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn count_attempt(&mut self) -> Result<(), S3Error> {
         self.attempts += 1;
         if self.attempts < BUCKET_ATTEMPTS_MAX { Ok(()) } else { Err(S3ErrorCode::OperationAborted.into()) }
     }
 
-    /// Looks the bucket up. A cached entry is good enough if it was looked up at `since` or later. So if many object
-    /// keys of one request need the new configuration, only the first waits for the root shard.
-    pub(super) async fn look_up_since(&mut self, since: Moment) -> Result<(), S3Error> {
-        self.bucket = look_up(&self.exchange, &self.name, since).await?;
+    /// Looks the bucket up. Uses the gateway's cache if the cached entry was fetched at the moment `since` or later.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable` if the request has stored bytes that can no longer be published (see `pin`).
+    async fn look_up_since(&mut self, since: Moment) -> Result<(), S3Error> {
+        let found = look_up(&self.exchange, &self.name, since).await?;
+        if self.is_pinned && !can_publish_staged(&self.bucket, &found) {
+            return Err(S3ErrorCode::ServiceUnavailable.into());
+        }
+        self.bucket = found;
         self.found_at = self.exchange.gateway.buckets().moment();
         self.is_fresh = true;
         Ok(())
     }
 
-    /// Prepares a retry after a shard refused a call for a bucket that still exists. The first case that fits applies:
-    /// - The bucket is being deleted: waits for `BUCKET_PAUSE`.
-    /// - The shard does not know the bucket: tells all shards about it.
-    /// - The lookup found no newer configuration: waits too, because an immediate retry would probably be refused.
+    /// Prepares a retry when a reload alone is not enough. `before` is the configuration that the shard refused.
     async fn announce_bucket_or_pause(&self, refusal: BucketRefusal, before: &Bucket) -> Result<(), S3Error> {
-        let gateway = &self.exchange.gateway;
-        let (id, config_version) = (self.bucket.id, self.bucket.config_version);
-        if refusal == BucketRefusal::Unknown && !self.bucket.is_closing {
-            // The creator crashed before every shard knew the bucket. Any gateway may finish the job.
-            let recorded = record_configuration(gateway.objects().session(), id, self.exchange.deadline).await;
-            return recorded.map(|_| ()).map_err(|error| catalog_failed(&error));
-        }
-        if before.config_version == config_version || self.bucket.is_closing {
-            gateway.context().clock.sleep(BUCKET_PAUSE).await;
+        let clock = &self.exchange.gateway.context().clock;
+        if self.bucket.is_closing {
+            // A `DeleteBucket` is in progress. Give it time to succeed or fail.
+            clock.sleep(BUCKET_PAUSE).await;
+        } else if refusal == BucketRefusal::Unknown {
+            // The shard does not know the bucket, because `CreateBucket` crashed halfway. Tell every shard now.
+            let told = record_configuration(self.objects().session(), self.bucket.id, self.exchange.deadline).await;
+            told.map_err(|error| catalog_failed(&error))?;
+        } else if self.bucket.config_version == before.config_version {
+            // The reload found nothing newer, so an immediate retry would be refused again.
+            clock.sleep(BUCKET_PAUSE).await;
         }
         Ok(())
     }
+}
+
+/// Returns whether staged (already stored) bytes can still be published after the bucket changed from `before` to
+/// `now`. The bytes depend on the bucket's id and on its encryption settings.
+fn can_publish_staged(before: &Bucket, now: &Bucket) -> bool {
+    before.id == now.id && before.encryption == now.encryption
 }

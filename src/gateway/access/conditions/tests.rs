@@ -1,7 +1,7 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
-use cairn_policy::{ConditionKey, RequestContext, Value, Values};
+use cairn_policy::{Action, ConditionKey, RequestContext, Value, Values};
 use cairn_s3::address::Namespace;
 use cairn_s3::auth::{AuthScheme, SignatureFacts};
 use cairn_s3::payload::PayloadMode;
@@ -10,7 +10,7 @@ use cairn_types::s3::{Retention, RetentionMode};
 use cairn_types::{AccountId, UnixMillis, VersionId};
 use http::Request;
 
-use super::Context;
+use super::ConditionValues;
 use crate::entrance::Client;
 use crate::request::{ConditionOverrides, RequestFacts};
 
@@ -33,17 +33,25 @@ fn facts(target: &str, headers: &[(&str, &str)]) -> RequestFacts {
     }
 }
 
+/// Returns the value of a condition key, for a listing if the key is a parameter of listings, and otherwise for a PUT.
 fn asked(request: &RequestFacts, key: &str) -> Values<'static> {
+    let is_for_listings = ["s3:prefix", "s3:delimiter", "s3:max-keys"].contains(&key);
+    asked_for(if is_for_listings { Action::ListBucket } else { Action::PutObject }, request, key)
+}
+
+fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'static> {
     let tags = [("team".to_owned(), "red".to_owned())];
-    let context = Context {
+    let context = ConditionValues {
+        action,
+        is_creation: action == Action::PutObject,
         request,
         user_tags: &tags,
-        own_namespace: Namespace::parse("team").expect("a namespace"),
-        own_account: Some(AccountId { number: 7 }),
+        caller_namespace: Namespace::parse("team").expect("a namespace"),
+        caller_account: Some(AccountId { number: 7 }),
         region: "eu-1",
         namespace: "",
         version: Some(VersionId::Null),
-        was_version_read: false.into(),
+        was_version_tested: false.into(),
         prefix: None,
         object_tags: &tags,
         new_tags: OnceCell::new(),
@@ -196,5 +204,20 @@ fn only_presigned_urls_and_forms_have_a_signature_age() {
     ] {
         request.signature = Some(SignatureFacts { scheme, signed_at, payload: PayloadMode::Unsigned });
         assert_eq!(asked(&request, "s3:signatureAge"), age, "{scheme:?}");
+    }
+}
+
+#[test]
+fn a_value_that_the_action_ignores_is_absent() {
+    let headers = [("x-amz-tagging", "team=blue"), ("x-amz-acl", "private"), ("referer", "http://a/")];
+    let request = facts("/b/k?prefix=home", &headers);
+    assert_eq!(asked_for(Action::PutObject, &request, "s3:prefix"), Values::Absent);
+    assert_eq!(asked_for(Action::PutObjectAcl, &request, "s3:x-amz-acl"), one("private"));
+    assert_eq!(asked_for(Action::PutObjectAcl, &request, "s3:RequestObjectTag/team"), Values::Absent);
+    for action in [Action::GetObject, Action::DeleteObjectVersion, Action::PutObjectRetention] {
+        for key in ["s3:prefix", "s3:RequestObjectTag/team", "s3:x-amz-acl"] {
+            assert_eq!(asked_for(action, &request, key), Values::Absent, "{action:?} {key}");
+        }
+        assert_eq!(asked_for(action, &request, "aws:Referer"), one("http://a/"));
     }
 }

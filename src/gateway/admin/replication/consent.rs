@@ -1,12 +1,14 @@
-//! Implements `replication accept`, and the two lists in which a bucket names the other buckets that it trusts.
+//! Implements `cairn admin replication accept`, and the two lists in which a bucket names the other buckets that it
+//! trusts.
 //!
-//! The first list holds the bucket's *sources*: they may deliver versions to it. The second list holds the buckets that
-//! have its *consent*: they may also ask it to turn versioning on, and to add a rule that replicates back to them. This
-//! needs a separate permission, because such a rule lets the other region read the bucket.
+//! The first list of a bucket B holds its *sources*: they may deliver versions to B. The second list holds the buckets
+//! that have B's *consent*: they may also ask B to turn versioning on, and to add a rule that replicates back to them.
+//! Consent is a separate permission, because such a rule lets the other region read B.
 //!
 //! # Invariants
-//! A bucket of a linked region gets on these lists in three ways only: this cluster's administrator adds it, the linked
-//! region creates the bucket that has the lists, or both buckets belong to the same carried account.
+//! A bucket of this cluster lists a bucket of a linked region in only three cases. First, this cluster's administrator
+//! has added the entry. Second, the linked region has created this cluster's bucket. Third, both buckets belong to the
+//! same *carried account* (an account that exists in both regions).
 
 use cairn_catalog::command::{SetBucketDocument, VersionCheck};
 use cairn_catalog::reply::Refusal;
@@ -54,9 +56,10 @@ impl Perform for AcceptReplication {
             list_source(gateway, pair, &owner, |_| Acceptance::Agreed).await?;
         } else {
             set_consent(gateway, pair, false).await?;
-            // If the other region created this bucket, it also asked for the rules that replicate to it, so remove
-            // them. Do that before removing the `Creator` entry below: as long as that entry exists, root cannot
-            // mistake the bucket for one of its own.
+            // `Creator` means that the other region created this bucket. So assume that the other region also
+            // added the rules that replicate back to `there`, and remove them. Remove the `Creator` entry only
+            // afterwards. Otherwise a crash could leave a bucket that looks like the root account's own, but still
+            // replicates to the other region.
             if bucket.sources().find(&there).is_some_and(|listed| listed.acceptance == Acceptance::Creator) {
                 let remove = |rules: &mut Rules| {
                     rules.remove(&there);
@@ -102,8 +105,9 @@ pub(super) async fn set_consent(gateway: &Gateway, pair: Pair<'_>, is_given: boo
     .await
 }
 
-/// Lists `pair.there` as a source of `pair.here`. The function `acceptance` chooses the `Acceptance` of the new entry.
-/// Its argument is the present `Acceptance`, if that bucket is already listed with the same owner.
+/// Lists `pair.there` as a source of `pair.here`. The closure `acceptance` returns the entry's `Acceptance`, which says
+/// why the source is trusted. Its argument is the present `Acceptance` if `pair.there` is already listed with the same
+/// owner, and `None` otherwise.
 pub(super) async fn list_source(
     gateway: &Gateway,
     pair: Pair<'_>,
@@ -117,7 +121,7 @@ pub(super) async fn list_source(
     .await
 }
 
-/// Lists `pair.there` as a source of `pair.here`, because its region has asked for that. The entry is stored only if
+/// Lists `pair.there` as a source of `pair.here`, at the request of the other region. The entry is stored only if
 /// the consent is still in force, so a request that races with a revocation cannot add the source again.
 pub(super) async fn list_asking_source(
     gateway: &Gateway,
@@ -134,15 +138,15 @@ fn asked_entry(bucket: &LocalBucket, other: &BucketAddress, owner: &CanonicalId)
     if !has_consent(bucket, other) {
         return known;
     }
-    // If the asking region created this bucket, its entry stays `Creator`, even if it names another owner. The region
-    // must not be able to change its own entry to `Agreed`.
+    // If the asking region created this bucket, its entry stays `Creator`, even if `owner` has changed. The region must
+    // not be able to change its own entry to `Agreed`, which would claim that an administrator here has agreed.
     let is_creator = known.is_some_and(|known| known.acceptance == Acceptance::Creator);
     let acceptance = if is_creator { Acceptance::Creator } else { Acceptance::Agreed };
     Some(AcceptedSource { bucket: other.clone(), owner: owner.clone(), acceptance, ..Default::default() })
 }
 
-/// Turns `there` from a standby (a destination that may send versions back only after a failover) into a full source of
-/// `here`. Called when this cluster's administrator hands the bucket over to the region of `there`.
+/// If `there` is a *standby*, makes it a full source of `here`. A standby is a destination that may send versions back
+/// only after a failover. Called when this cluster's administrator hands the bucket over to the other region.
 pub(crate) async fn agree_to_standby(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -184,14 +188,15 @@ fn stored_list(name: &str, list: &impl Record, length: usize) -> Result<SetBucke
     Ok(SetBucketDocument { sub_resource: name.to_owned(), document, ..Default::default() })
 }
 
-/// Counts `pair.here` towards the limit on buckets that the region of `pair.there` may create in this cluster's root
-/// account. Each counted bucket is recorded in a region document.
+/// The region of `pair.there` may create a limited number of buckets in this cluster's root account. This function
+/// counts `pair.here` as one of them. Each counted bucket has a *region document*, a named row in the root shard.
 ///
-/// Near the limit, creations that run at the same time may all be refused. Their documents stay for a while, because
-/// another creation of the same name may depend on them.
+/// Near the limit, creations that run at the same time might all be refused. A refused creation does not delete its
+/// document, because a parallel creation of the same bucket may need it. `require_room` removes such documents
+/// later.
 ///
 /// # Errors
-/// The region has created too many buckets that no administrator has accepted.
+/// Fails if the region has already created too many buckets that no administrator has accepted.
 pub(super) async fn count_creation(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
     require_room(gateway, pair).await?;
     let (session, any) = (gateway.objects().session(), VersionCheck::Any);
@@ -211,8 +216,8 @@ async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminErro
     if count < CREATED_BUCKETS_MAX {
         return Ok(());
     }
-    // Remove the entries whose buckets were deleted or never created. Skip recent entries, because their buckets may be
-    // being created right now.
+    // Remove the entries whose buckets were deleted or never created. Skip recent entries, because the creation of
+    // their buckets may still be running.
     let (session, now) = (gateway.objects().session(), gateway.context().clock.wall());
     others.retain(|entry| now.since(entry.row.modified) > CREATION_COUNTED_MIN);
     for entry in others {
@@ -231,8 +236,8 @@ async fn require_room(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminErro
         return Ok(());
     }
     Err(AdminError::Refused(format!(
-        "a region can create {CREATED_BUCKETS_MAX} buckets for root. For more, the administrator there must agree to \
-         some of them with `cairn admin replication accept`, or create this bucket and accept it"
+        "a region can create at most {CREATED_BUCKETS_MAX} buckets for root. For more, the administrator there must \
+         agree to some of them with `cairn admin replication accept`, or create this bucket and accept it"
     )))
 }
 

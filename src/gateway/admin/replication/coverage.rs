@@ -1,5 +1,9 @@
-//! Finds out what would be missing in the other region after a failover, so that the administrator can be warned:
-//! versions that no rule selects, and buckets that their owner could not use there.
+//! Finds problems that would appear after a failover, so that the administrator can be warned. There are two kinds:
+//! - Some versions are not selected by any rule.
+//! - The owner of a bucket cannot use the bucket's copy in the other region.
+//!
+//! A *carried account* is an account that exists in two linked regions, with its users, keys and policies. To *carry*
+//! an account means to copy it to the other region, and to keep that copy up to date.
 
 use std::sync::Arc;
 
@@ -18,8 +22,8 @@ use crate::admin::error::AdminError;
 use crate::gateway::Gateway;
 use crate::limits::BUCKETS_PER_QUERY;
 
-/// Describes the kinds of versions that the rules leave out. Looks only at the rules, so the bucket may have no such
-/// versions.
+/// Describes the kinds of versions that the rules leave out. Looks only at the rules, and does not check whether the
+/// bucket has such versions.
 pub(in crate::admin) fn left_out(selection: &Selection) -> Vec<String> {
     let takes_every_key = |filter: &RuleFilter| {
         let RuleFilter { prefixes, tags, excluded_prefixes, excluded_tags, .. } = filter;
@@ -56,8 +60,8 @@ pub(in crate::admin) async fn buckets_of(
     Ok(buckets)
 }
 
-/// Returns the buckets of `region` that `replication enable` has made destinations of `bucket`. Such a bucket is both
-/// the destination of a rule and an accepted source, and only `enable` sets up both.
+/// Returns the destinations of `bucket` in `region` that were set up with `replication enable`. They are recognised by
+/// two facts: `bucket` has a rule for them, and `bucket` lists them as accepted sources. Only `enable` sets up both.
 pub(super) fn enabled_destinations(bucket: &LocalBucket, region: ClusterId) -> Vec<BucketAddress> {
     let sources = bucket.sources().sources.into_iter().map(|source| source.bucket);
     sources.filter(|other| other.cluster == region && bucket.route_to(other).is_some()).collect()
@@ -84,8 +88,8 @@ pub(in crate::admin) async fn require_no_earlier_replicas(
     Ok(())
 }
 
-/// Returns an explanation if the owner of `bucket` could not use the bucket `there` of another region after a failover.
-/// An administrator's bucket is fine: it passes to the other region's administrators.
+/// `there` is the copy of `bucket` in the other region. Returns a warning if the owner of `bucket` could not use that
+/// copy after a failover. An administrator's bucket gets no warning: the other region's administrators take it over.
 pub(in crate::admin) async fn owner_problem(
     gateway: &Gateway,
     bucket: &LocalBucket,
@@ -102,7 +106,7 @@ pub(in crate::admin) async fn owner_problem(
     explain_other_owner(gateway, pair, &owner.row.name).await.map(Some)
 }
 
-/// As [`owner_problem`], but returns `None` if the owner is not a carried account: nobody expects such an account to
+/// Like [`owner_problem`], but returns `None` if the owner is not a carried account: nobody expects such an account to
 /// work in both regions.
 pub(super) async fn carried_owner_problem(
     gateway: &Gateway,
@@ -115,8 +119,8 @@ pub(super) async fn carried_owner_problem(
     }
 }
 
-/// Returns the canonical id of the owner of `pair.here`, if that account is carried to the region of `pair.there`. That
-/// region learns nothing about other accounts.
+/// Returns the canonical id of the owner of `pair.here`, if that account is carried to the region of `pair.there`.
+/// Otherwise returns `None`, so that the asking region learns nothing about accounts that it does not share.
 pub(super) async fn carried_owner(gateway: &Gateway, pair: Pair<'_>) -> Result<Option<String>, AdminError> {
     let Some(bucket) = gateway.replication().bucket(pair.here).await? else { return Ok(None) };
     let owner = &bucket.row.owner;
@@ -124,7 +128,8 @@ pub(super) async fn carried_owner(gateway: &Gateway, pair: Pair<'_>) -> Result<O
     Ok(is_known_there.then(|| owner.digits.clone()))
 }
 
-/// Asks the region of `there` whether `there` replicates to `here`. Returns true if the region answers no.
+/// Asks the region of `there` whether `there` replicates to `here`. Returns `true` only if the region answers no. If
+/// the call fails, returns `false`.
 pub(in crate::admin) async fn lacks_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,

@@ -1,4 +1,8 @@
-//! `replication enable`: pairs two buckets. `consent.rs` has the lists that say which bucket may ask for what.
+//! Implements `cairn admin replication enable`, which sets up replication between two buckets.
+//!
+//! A bucket B keeps two lists of other buckets (`consent.rs`). B's *sources* may deliver versions to B. Buckets that
+//! have B's *consent* may also ask B to turn versioning on, and to replicate back to them. A *carried account* is an
+//! account that exists in two linked regions, with its users, keys and policies.
 //!
 //! # Crash
 //! Every step can be repeated, and rules are written last. So an interrupted `enable` is finished by running it again.
@@ -76,8 +80,9 @@ impl Perform for EnableReplication {
         let paired = pair_prepared(gateway, pair, mode, &options).await;
         paired.map_err(|error| error.after(format!("bucket {destination} is ready to receive")))?;
         if is_remote && is_shared_with(gateway, &source.row.owner, &there).await? {
-            // Copy the bucket's configuration to the other region now. Otherwise an immediate `verify` would find a
-            // difference. If this fails, the replicator's next round copies it.
+            // Copy the carried account's data to the other region now, including the configuration of this bucket.
+            // Otherwise an immediate `verify` would find a difference. An error can be ignored, because the replicator
+            // makes the same copy regularly.
             let _ = failover::repair_identities(gateway, there.cluster).await;
         }
         let owner_problem = carried_owner_problem(gateway, &source, &there).await;
@@ -103,6 +108,8 @@ async fn pair_prepared(
     options: &RuleOptions,
 ) -> Result<(), AdminError> {
     turn_versioning_on(gateway, pair.here).await?;
+    // List the destination as a source too. With a one-way rule it is only a `Standby`: it may send versions back only
+    // after a failover.
     let acceptance = |known: Option<Acceptance>| match mode {
         ReplicationMode::OneWay => known.unwrap_or(Acceptance::Standby),
         ReplicationMode::TwoWay | ReplicationMode::OneWriter => Acceptance::Agreed,
@@ -126,9 +133,9 @@ async fn pair_prepared(
     }
 }
 
-/// Returns the address of the bucket that `choice` pairs with `bucket`. The choice may name the other bucket's
-/// namespace. If it does not, the namespace is that of `bucket` if the owner of `bucket` also exists in the other
-/// cluster, and otherwise the default namespace.
+/// Returns the address of the other bucket in `choice`. Its name can include a namespace, as in `sales:photos`. A plain
+/// name gets the namespace of `bucket` if the owner of `bucket` also exists in the other cluster. Otherwise a plain
+/// name is in the shared namespace.
 pub(super) async fn other_address(
     gateway: &Gateway,
     bucket: &LocalBucket,
@@ -146,7 +153,8 @@ pub(super) async fn other_address(
     Ok(other)
 }
 
-/// Returns whether the cluster of `other` is this cluster, or has `account` as a carried account.
+/// Returns whether `account` also exists in the cluster of `other`: either that is this cluster, or the account is
+/// carried there.
 async fn is_shared_with(gateway: &Gateway, account: &CanonicalId, other: &BucketAddress) -> Result<bool, AdminError> {
     if other.cluster == gateway.replication().cluster {
         return Ok(true);
@@ -176,8 +184,8 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
         let name = bucket_text(pair.here);
         return Err(AdminError::Refused(format!("the source has object lock: turn it on for bucket '{name}' too")));
     }
-    // Store the consent only if it follows from having the same owner. In the other cases it is stored already, and
-    // storing it again could undo a revocation that was made meanwhile.
+    // Buckets with the same owner get consent automatically, so store it now. A consent from an administrator is stored
+    // already. Storing that one again could undo a revocation that was made meanwhile.
     if is_same_owner {
         set_consent(gateway, pair, true).await?;
     }
@@ -185,24 +193,25 @@ pub(super) async fn prepare(gateway: &Gateway, pair: Pair<'_>, source: &Preparat
         turn_versioning_on(gateway, pair.here).await?;
         list_asking_source(gateway, pair, &owner).await?;
     }
-    // An earlier attempt may have ended before every shard knew the bucket.
+    // Tell the shards about the bucket again. An earlier attempt to create it might have ended before every shard knew
+    // it.
     let recorded = record_configuration(gateway.objects().session(), bucket.view.id, deadline(gateway)).await;
     recorded.map(|_| false).map_err(AdminError::Catalog)
 }
 
-/// Returns whether the region of `other` may pair `other` with `bucket`. Once they are paired, a failover can make
+/// Returns whether the region of `other` may register the two buckets as a pair for failover. A failover can then make
 /// `bucket` replicate to `other`. So `bucket` must replicate to `other` already, or have given its consent.
 pub(crate) fn may_pair(bucket: &LocalBucket, other: &BucketAddress) -> bool {
     bucket.sources().accepts(other) && (has_consent(bucket, other) || bucket.route_to(other).is_some())
 }
 
-/// Withdraws the consent, so that the region of `pair.there` can no longer make `pair.here` replicate to it. If
+/// Withdraws the consent, so that the other region can no longer make `pair.here` replicate to `pair.there`. If
 /// `pair.there` is a source, it may still deliver versions.
 pub(super) async fn withdraw_consent(gateway: &Gateway, pair: Pair<'_>) -> Result<(), AdminError> {
     set_consent(gateway, pair, false).await
 }
 
-/// Returns the refusal that tells the other region's administrator what to ask for.
+/// Returns the error for a missing consent. It names the command that this cluster's administrator must run.
 async fn consent_needed(gateway: &Gateway, pair: Pair<'_>) -> Result<AdminError, AdminError> {
     let (name, BucketReference { region, bucket }) =
         (bucket_text(pair.here), BucketReference::of(gateway, pair.there).await?);
@@ -230,12 +239,12 @@ async fn create(
         let text = format!("bucket '{name}' does not exist, and is outside the namespace of its future owner");
         return Err(AdminError::Refused(text));
     }
-    // Fix the deadline before `count_creation` records the bucket. Then the creation ends before that record is old
-    // enough to be removed as a failed creation.
+    // Compute the deadline before `count_creation` records the bucket. If a record is older than `CREATION_COUNTED_MIN`
+    // and has no bucket, `require_room` removes it. With this deadline, the creation ends before that can happen.
     let deadline = deadline(gateway);
     if !is_shared {
         count_creation(gateway, pair).await?;
-        tracing::info!(bucket = name, region = %pair.there.cluster, "a linked region creates a bucket for root");
+        tracing::info!(bucket = name, region = %pair.there.cluster, "a linked region creates a bucket owned by root");
     }
     let sources = AcceptedSources { sources: vec![listed], ..AcceptedSources::default() };
     let consents = Consents { buckets: vec![pair.there.clone()], ..Consents::default() };
@@ -290,10 +299,10 @@ pub(super) async fn add_asked_rule(gateway: &Gateway, pair: Pair<'_>, options: &
 }
 
 /// Makes a bucket of this cluster replicate its new versions to `there`, unless it has a rule for `there` already. The
-/// other region is not called, so this works during a takeover.
+/// other region is not called, so this also works while that region is down.
 ///
-/// Returns whether the bucket has a rule now. The other region can trigger this function at any time, by a handover or
-/// takeover. So the bucket gets a new rule only if [`may_get_rule`] allows it.
+/// Returns whether the bucket has a rule now. The other region can trigger this function at any time, by starting a
+/// failover. So the bucket gets a new rule only if [`may_get_rule`] allows it.
 pub(crate) async fn add_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,
@@ -311,8 +320,9 @@ pub(crate) async fn add_return_rule(
     add_rule_with_consent(gateway, Pair { here, there }, &RuleOptions { deletes, ..RuleOptions::default() }).await
 }
 
-/// Returns whether the region of `other` may make `bucket` replicate to it. A source that belongs to the same carried
-/// account as `bucket` needs no explicit consent, because its region has the account's keys anyway.
+/// Returns whether the other region may make `bucket` replicate to `other`. No explicit consent is needed if `other`
+/// is a source of `bucket` and both belong to the same carried account. The other region has that account's keys
+/// anyway.
 async fn may_get_rule(gateway: &Gateway, bucket: &LocalBucket, other: &BucketAddress) -> Result<bool, AdminError> {
     let owner = &bucket.row.owner;
     let is_same_owner = bucket.sources().find(other).is_some_and(|listed| listed.owner == *owner);
@@ -320,7 +330,7 @@ async fn may_get_rule(gateway: &Gateway, bucket: &LocalBucket, other: &BucketAdd
 }
 
 /// Adds a rule if [`may_get_rule`] allows it, and returns whether it was allowed. The rule is stored only if the bucket
-/// is unchanged since the check, so a request that races with a revocation cannot add the rule.
+/// did not change after the check. So a request that races with a revocation cannot add the rule.
 async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &RuleOptions) -> Result<bool, AdminError> {
     for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
         let bucket = existing_bucket(gateway, pair.here).await?;
@@ -361,8 +371,8 @@ async fn add_rule(gateway: &Gateway, bucket: &LocalBucket, rule: NewRule) -> Res
     change_rules(gateway, bucket, |rules: &mut Rules| insert_rule(rules, bucket, rule.clone())).await
 }
 
-/// Adds `rule` to `rules`, with the expected owner of its destination. That owner is taken from the bucket's list of
-/// sources, because the other region may be unreachable.
+/// Adds `rule` to `rules`, and records which account is expected to own the rule's destination. The other region might
+/// be unreachable. But the destination is also in the bucket's list of sources, so the owner is taken from there.
 fn insert_rule(rules: &mut Rules, bucket: &LocalBucket, rule: NewRule) -> Result<(), S3Error> {
     let destination = rule.destination.clone();
     rules.add(rule)?;
@@ -398,7 +408,8 @@ async fn turn_versioning_on(gateway: &Gateway, address: &BucketAddress) -> Resul
     .await
 }
 
-/// Applies the change that `plan` derives from the bucket. Begins again if the bucket has changed meanwhile.
+/// Reads the bucket, asks `plan` for a change, and stores that change. `plan` returns `None` if there is nothing to do.
+/// Begins again if somebody else has changed the bucket meanwhile.
 pub(super) async fn change_bucket(
     gateway: &Gateway,
     address: &BucketAddress,

@@ -1,11 +1,13 @@
-//! The link service `admin`: the parts of `enable` and `verify` that the other region performs.
+//! Some steps of `cairn admin replication enable` and `verify` must run in the other region. This file sends and
+//! answers those calls. They go over the link between the regions, to the service named `admin`.
 //!
-//! The head of a call is a [`Request`] in JSON. The answer has an empty head. Its body is the JSON of a `Result`, after
-//! any number of spaces. The spaces show the caller that a slow request is still being worked on.
+//! Every call and answer on the link consists of a short *head* and a streamed *body*. Here the call's head is a
+//! [`Request`] in JSON. The answer's head is empty. The answer's body is any number of spaces, followed by a `Result`
+//! in JSON. The spaces show the caller that a slow request is still being worked on.
 //!
 //! # Invariants
-//! A request names two buckets: one in the called region, and one that is always taken to be in the calling region. So
-//! a region cannot act for a third region.
+//! A request names two buckets. The first is in the called region. The second is always looked up in the calling
+//! region. So a region cannot act for a third region.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -46,10 +48,10 @@ pub(super) enum Task {
     /// Add a rule that replicates the bucket to the caller's bucket. The answer is `null`.
     AddRule(RuleOptions),
     /// Do one step of comparing the bucket with its replicas in the caller's bucket. The answer is the new progress, or
-    /// `null` if there is no such rule.
+    /// `null` if the bucket has no rule for the caller's bucket.
     Compare { options: ComparisonOptions, progress: Progress },
-    /// The answer is the canonical id of the bucket's owner if that account is carried over the link. Otherwise it is
-    /// `null`.
+    /// The answer is the canonical id of the bucket's owner if that account is *carried* (also exists in the calling
+    /// region). Otherwise the answer is `null`.
     CarriedOwner,
     /// The answer says whether the bucket replicates to the caller's bucket.
     HasRule,

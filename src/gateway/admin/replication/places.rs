@@ -37,7 +37,7 @@ pub(super) fn parse_address(cluster: ClusterId, text: &str) -> Result<BucketAddr
     Ok(BucketAddress { cluster, namespace: namespace.to_owned(), name: name.to_owned() })
 }
 
-/// Returns the text that [`parse_address`] reads.
+/// Formats an address as `NAME` or `NAMESPACE:NAME`. The opposite of [`parse_address`].
 pub(super) fn bucket_text(address: &BucketAddress) -> String {
     match address.namespace.as_str() {
         "" => address.name.clone(),

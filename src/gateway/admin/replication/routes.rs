@@ -1,4 +1,5 @@
-//! Shows and changes the routes of a bucket: `status`, `failures`, `pause`, `resume`, `resync` and `disable`.
+//! Shows and changes the *routes* of a bucket. A route is the replication from the bucket to one destination. This file
+//! implements the `cairn admin replication` commands `status`, `failures`, `pause`, `resume`, `resync` and `disable`.
 
 use std::collections::BTreeSet;
 
@@ -47,6 +48,7 @@ impl Perform for ShowReplication {
     }
 }
 
+/// Returns the buckets whose feed (list of changes) has a reader. A feed has one reader for each destination.
 async fn buckets_with_readers(gateway: &Gateway) -> Result<BTreeSet<BucketId>, AdminError> {
     let mut buckets = BTreeSet::new();
     for shard in gateway.metadata().data_shards(deadline(gateway)).await? {
@@ -106,8 +108,8 @@ async fn act(
     match action {
         RouteAction::Pause | RouteAction::Resume => change_rules(gateway, bucket, edit).await,
         RouteAction::Disable => {
-            // Remove the rule only after the consent and the pair. As long as the rule exists, an interrupted command
-            // can be repeated.
+            // First withdraw the destination's permission to ask for rules, and end the pairing of the two buckets for
+            // failover. Remove the rule last: without the rule, an interrupted command could not be repeated.
             withdraw_consent(gateway, Pair { here: &bucket.address, there: destination }).await?;
             failover::unpair_bucket(gateway, &bucket.address, destination).await?;
             change_rules(gateway, bucket, edit).await?;
@@ -117,6 +119,7 @@ async fn act(
         RouteAction::Resync => {
             let Some(route) = bucket.route_to(destination) else { return Ok(()) };
             let (bucket, reader) = (bucket.view.id, route.reader);
+            // A *gap* marks the feed's reader as having missed changes. The replicator then compares both buckets.
             let gap = OpenGap { bucket, reader, cause: GapCause::Resync, after_config: ConfigVersion::default() };
             gateway.metadata().open_gap(gap, deadline(gateway)).await.map_err(AdminError::Catalog)
         }
@@ -128,8 +131,9 @@ impl Perform for ListReplicationFailures {
         self.routes.to_string()
     }
 
-    /// Returns one page of set-aside changes, starting at `self.after`. A page comes from a single reader: the next one
-    /// that has such changes.
+    /// Returns one page of set-aside changes, starting at `self.after`. These are changes that the replicator retries
+    /// separately, because they were slow or refused. Each shard has one feed reader for each destination. A page
+    /// covers only one reader: the next one that has set-aside changes.
     async fn perform(self, by: &Administrator) -> Result<ReplicationFailureList, AdminError> {
         let (gateway, start) = (&by.gateway, self.after.unwrap_or_default());
         let bucket = named_bucket(gateway, &self.routes.bucket).await?;

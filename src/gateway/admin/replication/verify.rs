@@ -1,5 +1,6 @@
-//! `replication verify`. A comparison always runs in the cluster of its source, because only the source knows its rules
-//! and its undelivered changes. So if the source is in another region, that region is asked to do the comparison.
+//! Implements `cairn admin replication verify`, which compares a source bucket with its destination. A comparison
+//! always runs in the cluster of its source, because only the source knows its rules and its undelivered changes. So if
+//! the source is in another region, that region is asked to do the comparison.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,8 @@ fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
     bucket.routes.iter().map(|route| route.destination.clone()).collect()
 }
 
-/// Returns the buckets that may replicate to `bucket`.
+/// Returns the buckets that might replicate to `bucket`: its accepted sources, and its own destinations, which
+/// might replicate back.
 fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
     destinations(bucket).into_iter().chain(bucket.sources().sources.into_iter().map(|source| source.bucket)).collect()
 }
@@ -130,6 +132,8 @@ pub(super) async fn step(
             return Ok(None);
         };
         if asker == Asker::OtherRegion {
+            // A repair can fetch versions from the destination into the source. The destination's region must not be
+            // able to cause that.
             comparison.never_fetch_back();
         }
         if options.repair && comparison.is_paused() {
@@ -138,7 +142,7 @@ pub(super) async fn step(
         attempts += 1;
         match comparison.step(&mut progress).await {
             Ok(()) => return Ok(Some(progress)),
-            // The next attempt reads the new configuration and the new epoch.
+            // The bucket's configuration or the list of replicators has changed. The next attempt reads both again.
             Err(SiteError::SourceChanged | SiteError::Replaced) if attempts < BUCKET_CHANGE_ATTEMPTS_MAX => {}
             Err(error) => return Err(error.into()),
         }

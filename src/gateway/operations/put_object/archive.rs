@@ -26,8 +26,8 @@ use crate::archive::ArchiveReader;
 use crate::archive_memory::ArchiveRoom;
 use crate::limits::{ARCHIVE_BLOB_BYTES, ARCHIVE_FILE_BYTES, ARCHIVE_PUBLISHES_AT_ONCE, ARCHIVE_READER_BYTES};
 use crate::request::{CallFailure, Exchange, Payload};
-use crate::steps::encryption::{new_encryption, whole_seal};
-use crate::steps::new_object::{BodyIntegrity, NewLock, Protection, new_meta};
+use crate::steps::encryption::{new_encryption, seal_for_object};
+use crate::steps::new_object::{Protection, SentChecksum, new_meta};
 
 /// Stores each file of the archive as an object. The archive itself is not stored.
 ///
@@ -50,9 +50,7 @@ pub(super) async fn unpack(
     // Get the current bucket policy. With an outdated one from the cache, a forbidden object key would be noticed only
     // after other objects have been published.
     bucket.reload_and_authorise().await?;
-    let lock = NewLock::new(exchange, put.settings.lock, BodyIntegrity::of(&put));
-    lock.check(bucket.configuration())?;
-    let protection = Protection::resolve(exchange, &put.settings.acl, lock).await?;
+    let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::of(&put)).await?;
     let upload = Upload { exchange, bucket, put: &put, protection };
 
     let mut memory = exchange.gateway.archive_memory().room_for(account);
@@ -62,7 +60,9 @@ pub(super) async fn unpack(
     let archive = ArchiveReader::open(body, exchange.gateway.settings().limits.archive_bytes_max).await?;
     let files = upload.stage_all(archive, &mut memory).await?;
     let md5 = md5.finish();
-    put.content_md5.map_or(Ok(()), |sent| sent.verify(&md5))?;
+    if let Some(sent) = put.content_md5 {
+        sent.verify(&md5)?;
+    }
 
     let files = stream::iter(files.into_values()).map(Ok);
     files.try_for_each_concurrent(ARCHIVE_PUBLISHES_AT_ONCE, |file| upload.publish(*file)).await?;
@@ -96,7 +96,8 @@ impl Upload<'_> {
         mut archive: ArchiveReader<'_>,
         memory: &mut ArchiveRoom<'_>,
     ) -> Result<BTreeMap<ObjectKey, Box<StagedFile>>, S3Error> {
-        let (unpacking, mut files) = (Unpacking::of(self.put), BTreeMap::new());
+        let unpacking = Unpacking::of(self.put);
+        let mut files = BTreeMap::new();
         while let Some(entry) = archive.next_entry().await? {
             // With a large policy, one access check can take milliseconds. Let other tasks run between two files.
             tokio::task::yield_now().await;
@@ -119,9 +120,8 @@ impl Upload<'_> {
         memory: &mut ArchiveRoom<'_>,
     ) -> Result<StagedFile, S3Error> {
         let mut bucket = self.bucket.authorised_for_archive_file(rights_to_put(self.put, &object.key)).await?;
-        let exchange = self.exchange.with_new_deadline();
-        let encryption = new_encryption(&exchange, &bucket, &self.put.settings.encryption).await?;
-        let objects = exchange.gateway.objects();
+        let encryption = new_encryption(self.exchange, &mut bucket, &self.put.settings.encryption).await?;
+        let objects = self.exchange.gateway.objects();
         let is_inline = size <= objects.settings().inline_bytes() && memory.is_plentiful();
         let inline_bytes = if is_inline { size } else { 0 };
         let context_bytes = encryption.as_ref().map_or(0, |new| new.row.context.len());
@@ -130,7 +130,7 @@ impl Upload<'_> {
         let data = stream::try_unfold(archive, |archive| async move {
             Ok::<_, S3Error>(archive.next_data().await?.map(|piece| (piece, archive)))
         });
-        let seal = whole_seal(encryption.as_ref());
+        let seal = seal_for_object(encryption.as_ref());
         let target =
             StageTarget { bucket: bucket.pin(), key: object.key.clone(), length: Some(size), checksum: None, seal };
         let staged =
@@ -141,7 +141,8 @@ impl Upload<'_> {
     /// Checks the rights for one staged file again, and makes the file visible.
     async fn publish(&self, file: StagedFile) -> Result<(), S3Error> {
         let StagedFile { object: UnpackedObject { key, headers, user_metadata }, encryption, staged } = file;
-        let (put, writer) = (self.put, &self.protection.writer);
+        let put = self.put;
+        let writer = &self.protection.writer;
         let mut bucket = self.bucket.authorised_for_archive_file(rights_to_put(put, &key)).await?;
         let mut meta = new_meta(writer, headers, user_metadata, put.tags.clone(), &put.settings);
         meta.encryption = encryption;
@@ -151,10 +152,11 @@ impl Upload<'_> {
     }
 }
 
-/// Returns the most memory that a staged file of `size` bytes needs, apart from inline bytes: a fixed amount, its text
-/// and encryption context, and one entry for each blob.
+/// Returns the most memory that a staged file of `size` bytes needs, apart from inline bytes.
 fn bookkeeping_bytes(object: &UnpackedObject, context_bytes: usize, size: u64) -> u64 {
     let text_bytes = (object.text_bytes() + context_bytes) as u64;
-    let blobs_max = size / BLOB_BYTES_SCARCE;
-    ARCHIVE_FILE_BYTES + text_bytes + blobs_max * ARCHIVE_BLOB_BYTES
+    // `ARCHIVE_FILE_BYTES` covers the first blob. A file has the most blobs when memory is scarce, because it is then
+    // cut after every `BLOB_BYTES_SCARCE` bytes.
+    let further_blobs_max = size / BLOB_BYTES_SCARCE;
+    ARCHIVE_FILE_BYTES + text_bytes + further_blobs_max * ARCHIVE_BLOB_BYTES
 }

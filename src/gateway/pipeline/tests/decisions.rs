@@ -4,20 +4,23 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_catalog::query::AccessKeyFound;
+use cairn_catalog::query::{AccessKeyFound, Answer, BodyRange, Query};
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, ObjectMeta, Requester, UserRow, VersionRow};
+use cairn_metadata::ServiceError;
+use cairn_objects::{BucketRefusal, ObjectError};
 use cairn_policy::{Acl, AclTarget};
 use cairn_runtime::{Context, sim};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::operation::{Operation, S3Request};
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
-use cairn_types::ObjectKey;
 use cairn_types::record::Record;
 use cairn_types::s3::CannedAcl;
+use cairn_types::{ConfigVersion, ObjectKey};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri};
 
-use super::{Photos, owner, version};
-use crate::access::{Access, AuthorisedBucket};
+use super::{PUBLIC, Photos, owner, version};
+use crate::access::{Access, AuthorisedBucket, CheckedVersion, READ_TAGS, Right, WhenFound};
 use crate::cluster_key::SecretOwner;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
@@ -29,6 +32,8 @@ use crate::request::{Caller, ConditionOverrides, Exchange, RequestFacts};
 const SILENT: &str = r#"{"Statement":{"Effect":"Allow","Principal":{"CanonicalUser":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/none"}}"#;
 /// A policy that forbids replacing objects tagged `keep=yes` or deleting their tags.
 const KEEPS_TAGGED: &str = r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":["s3:PutObject","s3:DeleteObjectTagging"],"Resource":"arn:aws:s3:::photos/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/keep":"yes"}}}}"#;
+
+const CHANGED: ConfigVersion = ConfigVersion(1);
 
 fn operation(method: &Method, target: &'static str) -> Operation {
     let mut headers = HeaderMap::new();
@@ -83,13 +88,17 @@ async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) 
 
 async fn decide(exchange: &Exchange, method: &Method, target: &'static str) -> Result<AuthorisedBucket, S3Error> {
     match operation(method, target) {
-        Operation::GetObject(get) => get.access().authorise(exchange, None).await,
         Operation::PutObject(put) => put.access().authorise(exchange, None).await,
         Operation::DeleteObject(delete) => delete.access().authorise(exchange, None).await,
         Operation::DeleteObjectTagging(delete) => delete.access().authorise(exchange, None).await,
         Operation::CompleteMultipartUpload(complete) => complete.access().authorise(exchange, None).await,
         other => panic!("no test needs {}", other.name()),
     }
+}
+
+async fn decide_get(exchange: &Exchange) -> Result<AuthorisedBucket<WhenFound>, S3Error> {
+    let Operation::GetObject(get) = operation(&Method::GET, "/photos/k") else { panic!("another operation") };
+    get.access().authorise(exchange, None).await
 }
 
 fn code<T>(result: Result<T, S3Error>) -> Option<S3ErrorCode> {
@@ -101,13 +110,53 @@ fn each_version_that_a_request_reads_needs_its_own_decision() {
     sim::run(1, |context| async move {
         let gateway = Photos::under(SILENT).root().gateway(&context).await;
         let exchange = exchange(&gateway, Caller::Anonymous);
-        let mut bucket = decide(&exchange, &Method::GET, "/photos/k").await.expect("it depends on the object");
+        let mut bucket = decide_get(&exchange).await.expect("the decision waits until the object is found");
         let private = version(("a", "b"));
         let acl = Acl::canned(CannedAcl::PublicRead, AclTarget::Object { owner: &owner(), bucket_owner: &owner() });
         let acl = Some(acl.expect("an ACL of objects").encode());
         let public = VersionRow { meta: ObjectMeta { acl, ..private.meta.clone() }, ..private.clone() };
-        assert_eq!(code(bucket.admit(&public)), None);
-        assert_eq!(code(bucket.admit(&private)), Some(S3ErrorCode::AccessDenied), "a private version replaced it");
+        assert_eq!(code(bucket.check_version(&public)), None);
+        assert_eq!(
+            code(bucket.check_version(&private)),
+            Some(S3ErrorCode::AccessDenied),
+            "a private version replaced it"
+        );
+    });
+}
+
+#[test]
+fn a_further_right_is_decided_for_a_version_that_the_bucket_policy_admitted() {
+    const SHOWS_OPEN_TAGS: &str = r#"{"Statement":[
+        {"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"},
+        {"Effect":"Allow","Principal":"*","Action":"s3:GetObjectTagging","Resource":"arn:aws:s3:::photos/*",
+         "Condition":{"StringEquals":{"s3:ExistingObjectTag/open":"yes"}}}]}"#;
+    sim::run(1, |context| async move {
+        let gateway = Photos::without_acls(SHOWS_OPEN_TAGS).root().gateway(&context).await;
+        let key = ObjectKey::parse("k".to_owned()).expect("a key");
+        for (tag, refused) in [("yes", None), ("no", Some(S3ErrorCode::AccessDenied))] {
+            let mut bucket = decide_get(&exchange(&gateway, Caller::Anonymous)).await.expect("the bucket is public");
+            assert_eq!(code(bucket.check_version(&version(("open", tag)))), None);
+            assert_eq!(code(bucket.require(vec![Right::on_version(READ_TAGS, &key, None)]).await), refused, "{tag}");
+        }
+    });
+}
+
+#[test]
+fn an_unreadable_acl_refuses_every_right_that_the_bucket_policy_has_not_already_granted() {
+    sim::run(1, |context| async move {
+        let mut damaged = version(("a", "b"));
+        damaged.meta.acl = Some(Bytes::from_static(&[0xff]));
+        for (photos, refused) in
+            [(Photos::without_acls(PUBLIC), None), (Photos::under(PUBLIC), Some(S3ErrorCode::AccessDenied))]
+        {
+            let gateway = photos.root().gateway(&context).await;
+            let mut bucket = decide_get(&exchange(&gateway, Caller::Anonymous)).await.expect("no policy denies it");
+            assert_eq!(code(bucket.check_version(&damaged)), refused, "{:?}", photos.ownership);
+        }
+        // The owner's rights are decided for the found version, even though the owner needs no grant.
+        let exchange = known(&context, Photos::under(SILENT), None).await;
+        let mut bucket = decide_get(&exchange).await.expect("the caller owns the bucket");
+        assert_eq!(code(bucket.check_version(&damaged)), Some(S3ErrorCode::AccessDenied));
     });
 }
 
@@ -131,9 +180,65 @@ fn a_decision_based_on_a_version_is_valid_only_for_that_version() {
         let exchange = known(&context, Photos::under(KEEPS_TAGGED), None).await;
         // The object's own ACL and tags matter for changing its tags, but not for deleting the object.
         let seen = version(("a", "b")).order;
-        for (target, decided) in [("/photos/k?tagging", Some(seen)), ("/photos/k", None)] {
+        for (target, decided) in [("/photos/k?tagging", CheckedVersion::Only(seen)), ("/photos/k", CheckedVersion::Any)]
+        {
             let bucket = decide(&exchange, &Method::DELETE, target).await.expect("the owner is allowed");
             assert_eq!(bucket.checked_version(&key, None), decided, "{target}");
+        }
+    });
+}
+
+/// Returns the answers of `photos` as a shard gives them after the bucket's configuration has changed to `CHANGED`.
+fn after_change(photos: &Photos, query: &Query) -> Answer {
+    if matches!(query, Query::LookupVersion(lookup) if lookup.scope.config_version < CHANGED) {
+        return Answer::Refused(Refusal::StaleConfiguration(CHANGED));
+    }
+    let mut answer = photos.answer(query);
+    if let Answer::Bucket(found) = &mut answer {
+        found.row.config_version = CHANGED;
+    }
+    answer
+}
+
+#[test]
+fn a_slow_upload_gets_new_time_to_reload_its_bucket() {
+    const WRITABLE: &str =
+        r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::photos/*"}}"#;
+    sim::run(1, |context| async move {
+        let photos = Photos::without_acls(WRITABLE);
+        let root = photos.root();
+        let exchange = exchange(&root.gateway(&context).await, Caller::Anonymous);
+        let mut bucket = decide(&exchange, &Method::PUT, "/photos/k").await.expect("anybody may write");
+        bucket.pin();
+        context.clock.sleep(2 * CATALOG_WAIT_MAX).await;
+        // The fake answers in no time, so only a second try shows whether the deadline has passed.
+        let mut is_busy = true;
+        root.answer(move |query| {
+            if std::mem::take(&mut is_busy) { Err(ServiceError::Busy) } else { Ok(after_change(&photos, query)) }
+        });
+        assert_eq!(code(bucket.prepare_retry(ObjectError::Bucket(BucketRefusal::Stale(CHANGED))).await), None);
+        assert_eq!(bucket.configuration().config_version, CHANGED);
+    });
+}
+
+#[test]
+fn a_repeated_lookup_is_not_refused_because_of_the_version_that_was_found_before() {
+    const READS_OLD: &str = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",
+        "Resource":"arn:aws:s3:::photos/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/age":"old"}}}}"#;
+    const READS_NEW: &str = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",
+        "Resource":"arn:aws:s3:::photos/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/age":"new"}}}}"#;
+    sim::run(1, |context| async move {
+        let key = ObjectKey::parse("k".to_owned()).expect("a key");
+        for (tag, refused) in [("new", None), ("old", Some(S3ErrorCode::AccessDenied))] {
+            let root = Photos { tag: ("age", "old"), ..Photos::without_acls(READS_OLD) }.root();
+            let gateway = root.gateway(&context).await;
+            let mut bucket = decide_get(&exchange(&gateway, Caller::Anonymous)).await.expect("the tags will decide");
+            assert_eq!(code(bucket.find_object(&key, None, BodyRange::Nothing).await), None);
+
+            // The policy and the object are replaced, so access is checked again in the middle of the second lookup.
+            let changed = Photos { tag: ("age", tag), ..Photos::without_acls(READS_NEW) };
+            root.answer(move |query| Ok(after_change(&changed, query)));
+            assert_eq!(code(bucket.find_object(&key, None, BodyRange::Nothing).await), refused, "{tag}");
         }
     });
 }
@@ -167,7 +272,11 @@ fn only_a_write_to_a_replicated_bucket_names_its_requester() {
             let mut exchange = known(&context, Photos { is_replicated, ..Photos::under(SILENT) }, None).await;
             Arc::make_mut(&mut Arc::make_mut(&mut exchange.facts).parts).method = method.clone();
             exchange.operation = "PutObject";
-            let bucket = decide(&exchange, &method, "/photos/k").await.expect("the caller owns the bucket");
+            let view = match method {
+                Method::GET => decide_get(&exchange).await.map(|bucket| bucket.view()),
+                _ => decide(&exchange, &method, "/photos/k").await.map(|bucket| bucket.view()),
+            };
+            let requester = view.expect("the caller owns the bucket").requester;
             let expected = Requester {
                 operation: "PutObject".to_owned(),
                 principal: exchange.caller.principal().arn().expect("the caller has an account"),
@@ -175,7 +284,7 @@ fn only_a_write_to_a_replicated_bucket_names_its_requester() {
                 request_id: exchange.request_id.as_str().to_owned(),
                 ..Requester::default()
             };
-            assert_eq!(bucket.view().requester, is_named.then(|| Box::new(expected)), "{is_replicated} {method}");
+            assert_eq!(requester, is_named.then(|| Box::new(expected)), "{is_replicated} {method}");
         }
     });
 }

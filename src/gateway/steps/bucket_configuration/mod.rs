@@ -26,8 +26,8 @@ use crate::buckets::Bucket;
 use crate::failover::require_configurable;
 use crate::request::{CallFailure, Exchange, catalog_failed};
 
-/// A change of a bucket's configuration. The configuration has two parts: settings in the bucket's row, which shards
-/// read when they apply commands, and documents, which gateways read.
+/// A change of a bucket's configuration. The configuration has two parts: settings and documents. The settings are in
+/// the bucket's row, and shards need them to apply commands. The documents are read by gateways.
 pub(crate) struct Change {
     document: DocumentChange,
     /// New settings in the bucket's row; `None` leaves them unchanged.
@@ -35,7 +35,7 @@ pub(crate) struct Change {
 }
 
 enum DocumentChange {
-    SettingsOnly,
+    AclOnly,
     Set(BucketConfiguration, Bytes),
     Remove(BucketConfiguration),
     /// New replication rules. Empty rules remove the document.
@@ -43,9 +43,9 @@ enum DocumentChange {
 }
 
 impl Change {
-    /// Changes only the settings in the bucket's row.
-    pub(crate) fn settings(settings: BucketSettings) -> Self {
-        Self { document: DocumentChange::SettingsOnly, settings: Some(settings) }
+    /// Replaces the ACL, which is one of the settings in the bucket's row.
+    pub(crate) fn acl(bucket: &Bucket, acl: Option<Bytes>) -> Self {
+        Self { document: DocumentChange::AclOnly, settings: Some(BucketSettings { acl, ..bucket.settings.clone() }) }
     }
 
     pub(crate) fn set(kind: BucketConfiguration, document: Bytes) -> Self {
@@ -65,9 +65,8 @@ impl Change {
         Self { settings: Some(settings), ..self }
     }
 
-    /// Applies the change if the bucket still has the configuration version that the change is based on. Otherwise
-    /// returns `BucketRefusal::Stale`. The caller then reloads the bucket and computes the change again, so that no
-    /// concurrent change is lost.
+    /// Applies the change, or returns `BucketRefusal::Stale` if the bucket's configuration has changed meanwhile. The
+    /// operation then reloads the bucket and computes the change again, so that no concurrent change is lost.
     pub(crate) async fn apply(self, exchange: &Exchange, authorised: &AuthorisedBucket) -> Result<(), CallFailure> {
         let bucket = authorised.configuration();
         if !self.is_allowed_in_every_region() {
@@ -85,11 +84,11 @@ impl Change {
         }
     }
 
-    /// Returns true for versioning and replication rules, which each region sets itself. Everything else may be changed
-    /// only in the home region of the bucket's owner; other regions copy it.
+    /// Returns true for a change of versioning or of the replication rules: each region sets these itself. Everything
+    /// else may be changed only in the home region of the bucket's owner; other regions copy it.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
-            DocumentChange::SettingsOnly => false,
+            DocumentChange::AclOnly => false,
             DocumentChange::Set(kind, _) | DocumentChange::Remove(kind) => kind == BucketConfiguration::Versioning,
             DocumentChange::Rules(_) => true,
         }
@@ -99,7 +98,7 @@ impl Change {
         let session = exchange.gateway.objects().session();
         let (sub_resource, document) = match self.document {
             // An empty `sub_resource` leaves all documents as they are.
-            DocumentChange::SettingsOnly => ("", None),
+            DocumentChange::AclOnly => ("", None),
             DocumentChange::Set(kind, document) => (kind.parameter(), Some(document)),
             DocumentChange::Remove(kind) => (kind.parameter(), None),
             DocumentChange::Rules(new) => {

@@ -56,8 +56,8 @@ pub(crate) async fn change(
     if !put.may_lock_out_self && authorised.locks_out(Arc::new(policy)) {
         return Err(S3Error::with_message(
             S3ErrorCode::AccessDenied,
-            "The new policy would not allow you to change it again; x-amz-confirm-remove-self-bucket-access says that \
-             this is meant",
+            "With this policy you could not change the policy again. To set it anyway, send the header \
+             x-amz-confirm-remove-self-bucket-access: true.",
         ));
     }
     Ok(Change::set(BucketConfiguration::Policy, kept.encode()))
@@ -80,10 +80,10 @@ fn malformed(error: &PolicyError) -> S3Error {
     S3Error::with_message(S3ErrorCode::MalformedPolicy, error.to_string())
 }
 
-/// The result of looking up a principal in a policy.
+/// The result of looking up a principal that a policy names.
 enum Found {
     User(KeptUser),
-    /// An existing account, everybody, or a service.
+    /// The policy stores ids only for users. This is an existing account, `Everyone` or `Nobody` (such as a service).
     NeedsNoId,
     /// A principal that does not exist. The policy is refused, because a user created later with that name would
     /// otherwise get the rights.
@@ -91,26 +91,34 @@ enum Found {
 }
 
 async fn find_principal(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, S3Error> {
-    let (identifier, text) = match principal {
-        NamedPrincipal::Everyone | NamedPrincipal::Nobody => return Ok(Found::NeedsNoId),
-        NamedPrincipal::Account(number) => (AccountIdentifier::Number(*number), format!("arn:aws:iam::{number}:root")),
-        NamedPrincipal::Canonical(id) => (AccountIdentifier::Canonical(id.clone()), id.digits.clone()),
+    match principal {
+        NamedPrincipal::Everyone | NamedPrincipal::Nobody => Ok(Found::NeedsNoId),
+        NamedPrincipal::Account(number) => {
+            let exists = account_exists(exchange, AccountIdentifier::Number(*number)).await?;
+            Ok(if exists { Found::NeedsNoId } else { Found::Missing(format!("arn:aws:iam::{number}:root")) })
+        }
+        NamedPrincipal::Canonical(id) => {
+            let exists = account_exists(exchange, AccountIdentifier::Canonical(id.clone())).await?;
+            Ok(if exists { Found::NeedsNoId } else { Found::Missing(id.digits.clone()) })
+        }
         NamedPrincipal::User { account, path_and_name, .. } => {
             let arn = principal.user_arn().unwrap_or_default();
-            let user_id = find_user(exchange, *account, path_and_name).await?;
-            return Ok(match user_id {
+            Ok(match find_user(exchange, *account, path_and_name).await? {
                 Some(user_id) => Found::User(KeptUser { arn, user_id }),
                 None => Found::Missing(arn),
-            });
+            })
         }
-    };
-    let is_own = match (exchange.require_account(), &identifier) {
-        (Ok((_, own)), AccountIdentifier::Number(number)) => own == *number,
-        (Ok((own, _)), AccountIdentifier::Canonical(id)) => own == id,
+    }
+}
+
+/// Returns whether an account exists. The caller's own account needs no lookup.
+async fn account_exists(exchange: &Exchange, identifier: AccountIdentifier) -> Result<bool, S3Error> {
+    let is_own = match (exchange.caller.principal().account(), &identifier) {
+        (Some((_, own)), AccountIdentifier::Number(number)) => own == *number,
+        (Some((own, _)), AccountIdentifier::Canonical(id)) => own == id,
         _ => false,
     };
-    let exists = is_own || find_account(exchange, identifier).await?.is_some();
-    Ok(if exists { Found::NeedsNoId } else { Found::Missing(text) })
+    Ok(is_own || find_account(exchange, identifier).await?.is_some())
 }
 
 /// Returns the unique id of a user, or `None` if the user does not exist.
@@ -119,9 +127,9 @@ async fn find_user(exchange: &Exchange, account: AccountId, path_and_name: &str)
     let Some((path, name)) = path_and_name.rsplit_once('/') else { return Ok(None) };
     let find = FindUser { account: account.id, name: name.to_owned(), ..FindUser::default() };
     match exchange.gateway.metadata().query(Route::ROOT, find, exchange.deadline).await {
-        // An empty path in a user's row means `/`.
-        Ok(user) => Ok((user.path.trim_end_matches('/') == path).then_some(user.user_id)),
-        Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
+        // The ARN's path must match too. `path` has no final slash, so compare the user's path without it.
+        Ok(user) if user.path.trim_end_matches('/') == path => Ok(Some(user.user_id)),
+        Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
         Err(error) => Err(catalog_failed(&error)),
     }
 }

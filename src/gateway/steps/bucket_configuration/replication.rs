@@ -2,7 +2,8 @@
 //! are stored, each destination must be added as a reader of the bucket's feed of changes.
 
 use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
-use cairn_replication::rules::{self, BaseConfiguration, Rule, Rules, Source};
+use cairn_replication::destinations::{self, Source};
+use cairn_replication::rules::{self, BaseConfiguration, Rule, Rules};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::replication::{ReplicationConfiguration, Switch};
 use cairn_s3::response::Response;
@@ -10,7 +11,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
 
 use super::{Change, unreadable_document};
-use crate::access::{AuthorisedBucket, require_of_all_keys};
+use crate::access::{AuthorisedBucket, require_on_all_keys};
 use crate::buckets::{Bucket, QualifiedName};
 use crate::request::{Exchange, catalog_failed};
 
@@ -30,14 +31,15 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
         region: exchange.gateway.settings().region(),
         rules: &Rules::of_documents(&bucket.configuration().documents).unwrap_or_default(),
     };
-    let rules = rules::resolve(replication, source, configuration).await?;
+    let rules = destinations::resolve(replication, source, configuration).await?;
     require_rights_at_destinations(exchange, bucket, &rules).await?;
     Ok(Change::rules(rules))
 }
 
-/// Checks that the caller has the right to replicate into each destination. Replication writes with the rights of the
-/// account that owns the source bucket. Without this check, anybody who may add a rule could write wherever that
-/// account can. The owning account itself is not checked, but its users are.
+/// Checks that the caller has the right to replicate into each destination.
+///
+/// Replication writes with the rights of the source bucket's owner. Without this check, a caller could use a rule to
+/// borrow those rights. The owning account itself skips the check; its users do not.
 async fn require_rights_at_destinations(
     exchange: &Exchange,
     source: &AuthorisedBucket,
@@ -49,12 +51,12 @@ async fn require_rights_at_destinations(
     }
     for rule in &rules.rules {
         let access = access_at_destination(exchange, source, rule).await?;
-        require_of_all_keys(exchange, Action::ReplicateObject, &access)?;
+        require_on_all_keys(exchange, Action::ReplicateObject, &access)?;
         // A rule also needs `ReplicateDelete` if it replicates either of these:
         // - Delete markers. They are replicated unless the rule disables that; a rule of schema V1 cannot disable it.
         // - Deletions of a version by its id (`removals`).
         if rule.s3.delete_markers != Some(Switch::Disabled) || rule.options.removals {
-            require_of_all_keys(exchange, Action::ReplicateDelete, &access)?;
+            require_on_all_keys(exchange, Action::ReplicateDelete, &access)?;
         }
     }
     Ok(())
@@ -67,15 +69,18 @@ async fn access_at_destination(
     source: &AuthorisedBucket,
     rule: &Rule,
 ) -> Result<BucketAccess, S3Error> {
-    let (namespace, name) = (&source.qualified_name().namespace, &rule.s3.destination.bucket.bucket);
+    let namespace = &source.qualified_name().namespace;
+    let name = &rule.s3.destination.bucket.bucket;
     if rule.destination.cluster != exchange.gateway.replication().cluster {
         let owner = source.access().owner.clone();
         return Ok(BucketAccess::private(BucketRef { namespace: namespace.as_str(), name }, owner));
     }
     let name = QualifiedName { namespace: namespace.clone(), name: name.clone() };
     let found = exchange.gateway.buckets().find(&name, exchange.began, exchange.deadline).await;
-    let found = found.map_err(|error| catalog_failed(&error))?.filter(|found| found.fault.is_none());
-    Ok(found.ok_or(S3ErrorCode::AccessDenied)?.access.clone())
+    match found.map_err(|error| catalog_failed(&error))? {
+        Some(destination) if destination.fault.is_none() => Ok(destination.access.clone()),
+        Some(_) | None => Err(S3ErrorCode::AccessDenied.into()),
+    }
 }
 
 pub(crate) fn removal() -> Change {

@@ -6,7 +6,7 @@ use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::{Change, unreadable_document};
-use crate::access::{AuthorisedBucket, retry_on_bucket_change};
+use crate::access::{AuthorisedBucket, retry_on_change};
 use crate::buckets::Bucket;
 use crate::request::Exchange;
 
@@ -24,7 +24,7 @@ pub(crate) async fn edit(
     bucket: &mut AuthorisedBucket,
     edit_pairs: impl Fn(&mut Vec<(String, String)>),
 ) -> Result<(), S3Error> {
-    retry_on_bucket_change!(bucket, async {
+    retry_on_change!(bucket, async {
         let mut pairs = pairs(bucket.configuration())?;
         edit_pairs(&mut pairs);
         let change = match document_to_store(&TagSet::new(TagHolder::Bucket, pairs)?) {

@@ -1,4 +1,4 @@
-//! `?versioning`: stored as a setting in the bucket's row, since shards read it. The request's document is stored as
+//! `?versioning`: stored as a setting in the bucket's row, because shards read it. The request's document is stored as
 //! well, but only if it excludes some object keys from versioning.
 
 use bytes::Bytes;
@@ -32,8 +32,8 @@ pub(super) fn has_exclusions(bucket: &Bucket) -> bool {
     bucket.document(KIND.parameter()).is_some()
 }
 
-/// Enables or suspends versioning. A bucket with object lock must keep versioning enabled for all keys, since locks
-/// protect versions. A bucket with replication rules must keep it enabled, since only versions are replicated.
+/// Enables or suspends versioning. A bucket with object lock must keep versioning enabled for all keys, because locks
+/// protect versions. A bucket with replication rules must keep it enabled, because only versions are replicated.
 pub(crate) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error> {
     let wanted = VersioningConfiguration::parse(document)?;
     let versioning = match wanted.status {
@@ -51,9 +51,11 @@ pub(crate) fn change(bucket: &Bucket, document: &[u8]) -> Result<Change, S3Error
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     }
     let settings = BucketSettings { versioning, ..bucket.settings.clone() };
-    let change = match wanted.exclusions.is_empty() {
-        true => Change::remove(KIND),
-        false => Change::set(KIND, Bytes::from(wanted.to_xml())),
+    // The mode is in `settings`. Only exclusions need a document, so without them remove any earlier document.
+    let change = if wanted.exclusions.is_empty() {
+        Change::remove(KIND)
+    } else {
+        Change::set(KIND, Bytes::from(wanted.to_xml()))
     };
     Ok(change.with_settings(settings))
 }

@@ -1,5 +1,6 @@
-//! A simple reference evaluator that the real one is compared with. It is written from the rules alone: nothing is
-//! compiled, and texts are matched by trying all possibilities.
+//! A simple second implementation of access decisions. Tests compare its answers with those of the real implementation.
+//! This implementation is written from the rules alone: nothing is compiled, and texts are matched by trying all
+//! possibilities.
 
 use serde_json::{Value as Json, json};
 
@@ -81,6 +82,7 @@ pub(crate) struct Bucket {
     pub(crate) grants: Vec<GrantText>,
     pub(crate) acls_are_off: bool,
     pub(crate) ignores_public_acls: bool,
+    /// The setting `RestrictPublicBuckets`: a public policy then allows nothing to callers outside account `a`.
     pub(crate) restricts: bool,
     /// Whether the policy is public. The real evaluator computes this, and `public_access.rs` tests it separately.
     pub(crate) is_public: bool,
@@ -104,6 +106,7 @@ pub(crate) fn may(request: &Request, own_policies: &[Statement], bucket: &Bucket
     if requester.account.is_none() && matches!(content, KeyContent::Upload { .. }) {
         return false;
     }
+    // The account that controls access: the object's owner for some actions, and otherwise the bucket's owner.
     let governor = match content {
         KeyContent::Object { owner, .. } if OBJECT_OWNER_ACTIONS.contains(&request.action) && !bucket.acls_are_off => {
             *owner
@@ -112,6 +115,7 @@ pub(crate) fn may(request: &Request, own_policies: &[Statement], bucket: &Bucket
     };
     let own_allows = is_root || own_policies.iter().filter(|statement| !statement.denies).any(|s| applies(&s));
     let resource_grants = resource_grants(request, bucket, content, governor);
+    // Level 2 means that a rule names the caller or everybody, not just the caller's account.
     if requester.account == Some(governor) {
         return own_allows || resource_grants.contains(&2);
     }
@@ -120,8 +124,9 @@ pub(crate) fn may(request: &Request, own_policies: &[Statement], bucket: &Bucket
     resource_allows && (own_allows || requester.account.is_none()) && !of_policy
 }
 
-/// Finds the bucket policy statements, ACL grants and upload ownership that allow the request. Returns the level of
-/// each: 2 if it names the caller or everybody, 1 if it names only the caller's account.
+/// Finds the rules that allow the request: statements of the bucket's policy, ACL grants, and the right to abort one's
+/// own upload. Returns a level for each rule: 2 if it names the caller or everybody, 1 if it names only the caller's
+/// account.
 fn resource_grants(request: &Request, bucket: &Bucket, content: &KeyContent, governor: char) -> Vec<u8> {
     let mut resource_grants = Vec::new();
     let is_outsider = request.requester.account != Some('a');
@@ -247,6 +252,7 @@ fn filled(pattern: &str, request: &Request, content: &KeyContent) -> Option<Stri
     Some(text)
 }
 
+/// Returns the request's values for a condition key.
 fn said(key: &str, request: &Request, content: &KeyContent) -> Vec<String> {
     match (key, content) {
         ("aws:username", _) => request.requester.user.iter().map(|user| (*user).to_owned()).collect(),

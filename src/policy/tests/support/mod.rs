@@ -1,4 +1,5 @@
-//! Accounts, users, buckets and requests for tests.
+//! Accounts, users, buckets and requests for tests. A letter stands for an account: `'a'` has the number 111111111111,
+//! `'b'` has 222222222222, and so on.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::collections::BTreeMap;
@@ -49,7 +50,8 @@ pub(crate) fn key(text: &str) -> ObjectKey {
     ObjectKey::parse(text.to_owned()).expect("a key")
 }
 
-/// Parses a policy of the bucket. Each user that the policy names gets the id that [`user`] would give it.
+/// Parses a policy of the bucket. Each user who is named in the policy gets the id that [`user`] would give to that
+/// name.
 pub(crate) fn parse_bucket_policy(document: &str) -> Result<BucketPolicy, PolicyError> {
     let bucket = BucketRef { namespace: "", name: &bucket_name(BUCKET) };
     let mut policy = BucketPolicy::parse(document.as_bytes(), bucket)?;

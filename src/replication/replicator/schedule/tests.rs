@@ -19,7 +19,8 @@ use crate::site::SiteRefusal;
 
 const DELIVERED: ShipOutcome = ShipOutcome::Delivered { bytes: 1 };
 
-/// A schedule for all lanes, with a feed, a shard that stores progress at once, and a time that the test moves.
+/// A test bench around a schedule for all lanes. It imitates the feed, the clock, and a shard that stores progress at
+/// once.
 struct Bench {
     schedule: Schedule,
     head: u64,

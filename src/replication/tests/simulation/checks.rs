@@ -1,7 +1,10 @@
 //! Compares the buckets with the history: a few times a second while the clients write, and once more at the end.
 //!
-//! A check of the end alone would be weak. A comparison repairs a lost change, and a repeated delete removes a version
-//! that came back. So the audits catch a broken promise while it is broken.
+//! Ids such as G1 name the invariants in docs/architecture.md.
+//!
+//! A check at the end alone would miss bugs. By then a replicator may have compared the buckets and repaired a lost
+//! change, or a repeated delete may have removed a version that came back. So the checks also run during the load, as
+//! *audits*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,14 +20,14 @@ use super::history::{SharedHistory, region_of};
 use super::region::deadline;
 use crate::tests::support::Bucket;
 
-/// More versions than a run writes.
+/// A limit that is higher than the number of versions in any simulation run.
 const VERSIONS_MAX: u32 = 1_000;
 
-/// Checks a bucket that clients and replicators are changing: no version is lost, none comes back, no tags go back, and
-/// the newest version of each key is its latest.
+/// Checks a bucket that clients and replicators are changing: no version is lost, no deleted version or replaced tag
+/// comes back, and a read of a key returns its newest version.
 pub(super) async fn audit_bucket(bucket: &Bucket, history: &SharedHistory) -> Result<(), Failure> {
     let (view, address) = (view_of(bucket).await?, &bucket.address);
-    // The read must show only the facts that the history had before the read began, so copy the history first.
+    // Copy the history before reading the rows, because the rows might not show a change that happens during the read.
     let before = history.lock().of(address).clone();
     let rows = read_rows(bucket, &view, history).await?;
     for name in before.held.iter().filter(|name| !rows.contains_key(name)) {
@@ -38,7 +41,7 @@ pub(super) async fn audit_bucket(bucket: &Bucket, history: &SharedHistory) -> Re
         assert!(!has_old_tags, "G2 tags is broken: {name:?} has its replaced tags again in {address:?}");
     }
     history.lock().of(address).held.extend(rows.keys().cloned());
-    // Reading the latest version costs a query, so ask only for the keys that have got a version.
+    // Reading the latest version costs a query, so ask only for the keys that have a new version.
     let changed: BTreeSet<_> = rows.keys().filter(|name| !before.held.contains(name)).map(|name| &name.key).collect();
     for key in changed {
         let (target, body) = (LookupTarget::Latest, BodyRange::From(0));
@@ -51,11 +54,11 @@ pub(super) async fn audit_bucket(bucket: &Bucket, history: &SharedHistory) -> Re
     Ok(())
 }
 
-/// Checks G1: the destination has every change that the cursor has passed, unless the change is set aside or lies in
-/// a gap. Also checks E9: the feed keeps the rows after the cursor.
+/// Checks G1: the destination has every change that the cursor has passed, unless the change is set aside or lies in a
+/// gap (a part of the feed that is marked as lost). Also checks E9: the feed keeps the rows after the cursor.
 ///
-/// The order of the reads matters. Whatever one read says has happened, the later reads must show. They may also show
-/// more.
+/// The order of the reads matters. The cursor is read first, then the source, then the destination. So if the cursor
+/// had passed a change, that change must be visible in the destination.
 pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: &SharedHistory) -> Result<(), Failure> {
     let Some(covers_existing) = history.lock().of(&source.address).rules.get(&destination.address).copied() else {
         return Ok(());
@@ -100,8 +103,8 @@ pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: 
     Ok(())
 }
 
-/// Returns whether `copy` has the changes that clients of `source` made to `row`, or later ones. A retention is not
-/// judged here, because an earlier compliance retention may win against it.
+/// Clients of `source` may have changed `row`. Returns whether `copy` has these changes or later ones. A retention is
+/// not judged here, because an earlier compliance retention may win against it.
 fn has_changes_of(source: &Bucket, row: &VersionRow, copy: &VersionRow) -> bool {
     let stamps = |row: &VersionRow| {
         let stamps = row.stamps.as_deref().cloned().unwrap_or_default();
@@ -113,7 +116,7 @@ fn has_changes_of(source: &Bucket, row: &VersionRow, copy: &VersionRow) -> bool 
         .all(|(own, other)| own.region != region_of(&source.address) || other >= own)
 }
 
-/// Checks the buckets after all routes have come in step.
+/// Checks the buckets after all changes have been delivered.
 pub(super) async fn check_end(stage: &Stage) {
     let (east, west, archive) = (list(&stage.east).await, list(&stage.west).await, list(&stage.archive).await);
     for name in east.keys().chain(west.keys()) {
@@ -131,7 +134,7 @@ pub(super) async fn check_end(stage: &Stage) {
     };
     let is_foreign = |name: &&VersionName| name.order.region != region_of(&stage.east.address);
     assert_eq!(archive.keys().find(is_foreign), None, "G4 is broken: a replica was replicated to the archive");
-    // East passes on only the deletes of its own clients.
+    // East replicates a delete to the archive only if one of east's own clients made it.
     let missed = buckets[&stage.east.address].deleted.iter().find(|name| archive.contains_key(name));
     assert_eq!(missed, None, "G1 is broken: a delete has not reached the archive");
     for (name, written) in &written {

@@ -1,4 +1,5 @@
-//! The clients. Those of both regions write the same few keys, and change and delete each other's versions.
+//! The simulated clients. The clients of both regions write the same few keys, and change and delete each other's
+//! versions.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -33,7 +34,8 @@ const KEY_WITH_HOLDS: &str = "a";
 /// Longest pause between two operations of a client, in milliseconds.
 const PAUSE_MAX_MS: u64 = 300;
 
-/// Longest retention in milliseconds. It is short, so that a delete that the other region refuses succeeds later.
+/// Longest retention in milliseconds. It is short, so that a delete succeeds soon even if the other region refuses it
+/// at first.
 const RETENTION_MAX_MS: u64 = 4_000;
 
 /// A client changes and deletes only the newest versions, so that clients often choose the same one.
@@ -94,8 +96,8 @@ impl Client<'_> {
         Ok((self.bucket.objects().put(view, put, &staged).await?, body))
     }
 
-    /// Uploads a version that has parts, so that the replicator sets it aside and ships it on its own. S3 allows a
-    /// short part only as the last one, so a single part keeps the runs cheap.
+    /// Uploads a version that has parts, so that the replicator sets it aside and ships it on its own. The version has
+    /// a single part. That keeps the runs cheap, because in S3 every part except the last must be large.
     async fn put_in_parts(&mut self, view: &BucketView, key: &ObjectKey) -> Result<(Published, Vec<u8>), Failure> {
         let (objects, meta, number) = (self.bucket.objects(), self.meta(), 1 + self.random.below(9) as u16);
         let new = NewUpload { key: key.clone(), initiator: meta.owner.clone(), meta, checksum: None };
@@ -172,7 +174,8 @@ impl Client<'_> {
         Ok(self.bucket.objects().delete(view, delete).await?.version)
     }
 
-    /// Returns a recent version that this bucket holds. Leaves replicas alone until a rule sends their changes back.
+    /// Returns a recent version that this bucket holds. Replicas are chosen only after the bucket has a rule that sends
+    /// their changes back to the source.
     async fn choose(&mut self, view: &BucketView) -> Result<Option<(VersionName, VersionRow)>, Failure> {
         let has_rule =
             self.history.lock().of(&self.bucket.address).rules.keys().any(|to| to.name == self.bucket.address.name);

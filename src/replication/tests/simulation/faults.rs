@@ -1,5 +1,6 @@
-//! The faults of a run. Each kind has its own timeline, so faults overlap. A seed leaves out some kinds, because one
-//! fault can hide the harm of another: the comparison after a resync, for example, repairs every lost change.
+//! The faults of a run. Each kind has its own timeline, so faults overlap. Each run leaves out some kinds at random,
+//! because one fault can hide the harm of another: for example, the fault `Resync` starts a comparison, which repairs
+//! every lost change.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ use crate::tests::support::Bucket;
 /// Longest pause before a fault, in milliseconds.
 const PAUSE_MAX_MS: u64 = 6_000;
 
-/// Longest duration of a fault, in milliseconds. It exceeds the time after which the roster drops a silent member.
+/// Longest duration of a fault, in milliseconds. It is long enough for the root shard to drop a silent replicator from
+/// its list.
 const OUTAGE_MAX_MS: u64 = 4_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -88,7 +90,8 @@ impl<'a> Timeline<'a> {
                 start_metadata(node).await;
             }
             Fault::FeedCut => {
-                // A running replicator holds the rows in memory, and delivers them although they are cut.
+                // Usually pause the replication first. A running replicator holds the feed's rows in memory, and would
+                // deliver them even after the shard has dropped them.
                 let (source, destination) = self.route();
                 set_paused(source, Some(destination).filter(|_| self.random.chance(2, 3))).await;
                 clock.sleep(outage / 2).await;

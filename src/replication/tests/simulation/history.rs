@@ -1,4 +1,5 @@
-//! Records what the clients did and were told, and what crossed the link. The checks compare the buckets with it.
+//! Records what the clients did and were told, and what crossed the link. The checks compare the buckets with this
+//! history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,7 +37,7 @@ pub(super) struct BucketHistory {
     pub(super) rules: BTreeMap<BucketAddress, bool>,
     /// The versions that were written here, or seen here.
     pub(super) held: BTreeSet<VersionName>,
-    /// The versions that were deleted by id here, or that were seen to have gone.
+    /// The versions that were deleted by id here, or that an audit no longer found here.
     pub(super) removed: BTreeSet<VersionName>,
     /// The versions that were still here when a client of this bucket deleted them by id.
     pub(super) deleted: BTreeSet<VersionName>,
@@ -55,7 +56,8 @@ impl History {
         self.buckets.entry(bucket.clone()).or_default()
     }
 
-    /// Checks G4 for a batch that reaches its destination. Returns the highest epoch that was accepted there so far.
+    /// Checks a batch that reaches its destination: no change may go back to the bucket in which it was made (invariant
+    /// G4 in docs/architecture.md). Returns the highest epoch that was accepted there so far.
     pub(super) fn note_batch(&mut self, source: &BucketAddress, destination: &BucketAddress, batch: &Batch) -> u64 {
         self.batches += 1;
         for item in &batch.items.0 {
@@ -84,8 +86,8 @@ impl History {
 }
 
 impl BucketHistory {
-    /// Resets the expectations about this bucket to those of `earlier`. Returns the versions that clients have deleted
-    /// since then.
+    /// Resets the expectations about this bucket to those of `earlier`. Returns the versions that clients deleted after
+    /// `earlier` was taken.
     pub(super) fn forget_since(&mut self, earlier: Self) -> BTreeSet<VersionName> {
         let forgotten = &self.deleted - &earlier.deleted;
         *self = Self { touched: std::mem::take(&mut self.touched), ..earlier };

@@ -1,5 +1,6 @@
 //! The connection between the simulated regions, with its faults. A call travels in a task of its own, so it can arrive
-//! after its caller has given up or was killed. The checks of G4 and G5 see every call.
+//! after its caller has given up or was killed. Every delivery is checked here against the invariants G4 (no loops) and
+//! G5 (no outdated replicators) of docs/architecture.md.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -98,7 +99,7 @@ impl Wan {
         edit(&mut self.state.lock().conditions);
     }
 
-    /// Forgets the sites. They refer to this network, so neither would ever be freed.
+    /// Drops the regions' services. They and this network refer to each other, so otherwise neither would be freed.
     pub(super) fn close(&self) {
         self.state.lock().sites.clear();
     }
@@ -160,7 +161,7 @@ impl Wan {
         site.serve(&Region { cluster: packet.from, ..Region::default() }, packet.head, whole_body(packet.body)).await
     }
 
-    /// Waits for the time of one direction. Fails if the network is cut then.
+    /// Waits as long as a message needs to cross the network. Fails if the network is cut at the end of the wait.
     async fn cross(&self) -> Result<(), LinkError> {
         let Conditions { delay, jitter, .. } = self.state.lock().conditions;
         self.context.clock.sleep(delay + self.draw_time(jitter)).await;

@@ -37,7 +37,7 @@ use crate::regions::Region;
 use crate::rules::{self, NewRule, Rules};
 use crate::status::{RouteState, RouteStatus, route_status};
 
-/// Seeds that every test run tries, unless `CAIRN_SIM_SEED` names others.
+/// The default seeds. `CAIRN_SIM_SEED` can replace them.
 const SEEDS: Range<u64> = 1..6;
 
 /// Time for which the clients write.
@@ -48,14 +48,14 @@ const CLIENTS_PER_REGION: usize = 2;
 /// Pause between two audits of a bucket or a route.
 const AUDIT_PAUSE: Duration = Duration::from_millis(400);
 
-/// Longest time from the last fault until a route is in step. It is the promise for new versions, and far below the
-/// period of the daily comparison.
+/// Longest time from the last fault until every change is delivered. It is far shorter than a day, so the daily
+/// comparison cannot hide a lost change.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 
-/// Time for which no batch may travel at the end of a run.
+/// At the end of a run, the test checks for this long that no further batch is sent.
 const SILENCE: Duration = Duration::from_secs(2);
 
-/// Most milliseconds by which the clock of a metadata node is ahead or behind.
+/// The clock of a metadata node is ahead or behind by at most this many milliseconds.
 const SKEW_MAX_MS: u64 = 1_500;
 
 /// The two regions, their buckets, and all that has happened to them.
@@ -137,13 +137,13 @@ impl Stage {
         [(&self.east, &self.west), (&self.west, &self.east), (&self.east, &self.archive)]
     }
 
-    /// Gives the archive a replica that east knows nothing about, as if east had lost its data. No comparison may
-    /// remove the replica. East's bucket is deleted and created again for this.
+    /// Gives the archive a replica that east knows nothing about, as if east had lost its data. To do so, deletes
+    /// east's bucket and creates it again. A comparison must never remove this replica.
     async fn strand_a_replica(&mut self) {
         let (east, archive) = (&self.east, &self.archive);
         east.add_rule(archive).await;
-        // Wait for the reader, so that the planted bug that misses the first writes after a rule shows later in the
-        // run, and not during this setup.
+        // The deliberate bug `WriteMissedAfterEnable` adds the rule's reader late. Wait for the reader, so that this
+        // bug shows later in the run, and not during this setup.
         Context::current().clock.sleep(2 * PLANTED_READER_DELAY).await;
         let name = east.put("stranded", b"the only copy").await;
         east.shipper(archive).await.ship(&[created(&name)]).await.unwrap();
@@ -198,7 +198,8 @@ impl Stage {
         join_all(buckets.into_iter().map(client)).await;
     }
 
-    /// Adds the three rules at random times. East and west must end equal, so their rules cover existing versions.
+    /// Adds the three rules at random times. East and west must be equal at the end, so their rules cover existing
+    /// versions.
     async fn add_rules(&self, mut random: Random) {
         let rules = self.routes().map(|(source, destination)| {
             let existing = destination.address != self.archive.address || random.chance(1, 3);
@@ -222,7 +223,8 @@ impl Stage {
     }
 }
 
-/// Repeats an audit for ever. An audit that cannot read a bucket has found nothing.
+/// Repeats an audit for ever. A failed check panics. An error only means that a bucket could not be read, so it is
+/// ignored.
 async fn repeat<F: Future<Output = Result<(), clients::Failure>>>(audit: impl Fn() -> F) {
     loop {
         let _ = Box::pin(audit()).await;
@@ -245,9 +247,11 @@ async fn status(source: &Bucket, destination: &Bucket) -> RouteStatus {
     route_status(&source.cluster.replication, &local, local.route_to(&destination.address).unwrap()).await.unwrap()
 }
 
-/// Reads the status of a route, with the given pause, until it has nothing left to do. Returns how long that took.
+/// Polls the status of a route at intervals of `pause`, until the route has nothing left to do. Returns how long that
+/// took.
 ///
-/// A route may then say that its buckets differ, for example because of the stranded replica. The checks judge that.
+/// The final status can be `Differs`, for example because of `strand_a_replica`. The checks decide whether the
+/// difference is allowed.
 async fn wait_until_in_step(source: &Bucket, destination: &Bucket, pause: Duration) -> Duration {
     let clock = Context::current().clock;
     let began = clock.now();

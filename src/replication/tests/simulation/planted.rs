@@ -1,4 +1,5 @@
-//! Proves that the checks can fail. Each test plants a bug, and expects that the check meant for the bug finds it.
+//! Proves that the checks can fail. Each test switches on a deliberate (*planted*) bug, and expects the matching check
+//! to find it. Ids such as G1 name the invariants in docs/architecture.md.
 
 use cairn_types::planted::Bug;
 
@@ -7,8 +8,8 @@ use super::run;
 /// The last seed that is tried for a bug.
 const SEEDS_MAX: u64 = 12;
 
-/// Checks that the run of one of the first seeds fails with `symptom`. In an earlier seed the bug may break another
-/// promise first.
+/// Tries seeds until a run fails with `symptom`. A run that fails in another way does not count, and the search goes
+/// on.
 fn is_found(bug: Bug, symptom: &str) {
     for seed in 1..=SEEDS_MAX {
         match bug.failure_of(|| drop(run(seed))) {

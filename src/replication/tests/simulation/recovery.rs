@@ -1,5 +1,6 @@
-//! East's metadata is recovered from a member that missed the last seconds, while both regions write. East forgets
-//! versions, changes, cursors and arrivals, and uses the numbers of its feed again.
+//! Both regions write. Meanwhile east's metadata is recovered from a member that has missed the commands of the last
+//! seconds. East forgets versions, changes, cursors and arrivals, and gives new changes the sequence numbers of
+//! forgotten ones.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use super::checks::{audit_bucket, list};
 use super::link::LATE_MAX;
 use super::{Stage, on_stage, seeds, wait_until_in_step};
 
-/// Time for which the clients write in each of the three phases: before the copy, after it, and after the recovery.
+/// Time for which the clients write in each of the three phases: before the metadata is copied, after that, and after
+/// the recovery.
 const PHASE: Duration = Duration::from_secs(3);
 
 #[test]
@@ -53,8 +55,8 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
         audit_bucket(bucket, &stage.history).await.unwrap();
     }
     let (mut east, mut west) = (list(&stage.east).await, list(&stage.west).await);
-    // A comparison does not notice a lost change that set an attribute to the value which it already had. Only the
-    // stamps differ then, so ignore them.
+    // A lost change may have set an attribute to its existing value. Then only the stamps differ, and a comparison does
+    // not notice that. So ignore the stamps.
     east.values_mut().chain(west.values_mut()).for_each(|state| state.stamps = Stamps::default());
     // East has forgotten some deletes, and so has those versions again. A comparison reports them, and neither removes
     // them nor sends them to west.

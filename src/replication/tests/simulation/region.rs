@@ -89,7 +89,7 @@ impl SimRegion {
         });
     }
 
-    /// Returns a copy of the metadata, as a member would have it that stops following now.
+    /// Returns a copy of the metadata. It stands for a member that receives no further commands.
     pub(super) async fn copy_metadata(&self) -> MemberFiles {
         self.metadata.crash().await;
         let MemberFiles { log, rows } = MemberFiles::of(&self.metadata);
@@ -99,7 +99,7 @@ impl SimRegion {
     }
 
     /// Stops the region, and recovers its metadata from `copy`. All later commands are lost. Starts a new gateway, but
-    /// no replicator. The metadata node must not crash afterwards, because `copy` is not its own disk.
+    /// no replicator. The test must not crash the metadata node afterwards, because `copy` is not that node's own disk.
     pub(super) async fn recover_from(&mut self, copy: MemberFiles) {
         for node in self.replicators.iter().chain([&self.metadata]) {
             node.crash().await;

@@ -61,7 +61,7 @@ fn time_of_backlog(replicators: usize) -> Duration {
         let put = async |number| drop(east.put(&format!("key {number}"), &body).await);
         stream::iter(0..192).for_each_concurrent(32, |number| Box::pin(put(number))).await;
         set_paused(east, None).await;
-        // Measure from the first batch on, because the replicators need a moment to notice that the pause is over.
+        // Start measuring at the first batch, because the replicators need a moment to notice that the pause is over.
         while history.lock().batches == 0 {
             Context::current().clock.sleep(ROUND_TRIP / 20).await;
         }
@@ -73,6 +73,7 @@ fn time_of_backlog(replicators: usize) -> Duration {
 fn two_replicators_ship_one_bucket_nearly_twice_as_fast_as_one() {
     let (one, two) = (time_of_backlog(1), time_of_backlog(2));
     println!("one replicator takes {one:?}, and two take {two:?}");
-    // Both times include the last round trip and the last move of the cursors. A longer backlog comes closer to 2.
+    // Both times include the last round trip and the last move of the cursors. With a longer backlog, the ratio would
+    // be closer to 2.
     assert!(one.div_duration_f64(two) > 1.5);
 }

@@ -1,4 +1,4 @@
-//! Direct I/O, which needs aligned addresses, offsets and lengths.
+//! Direct I/O (`O_DIRECT`), which bypasses the page cache. It needs aligned addresses, offsets and lengths.
 
 use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, OwnedFd};
@@ -12,8 +12,8 @@ use crate::buffers::BufferPool;
 use crate::disk::SECTOR_BYTES;
 use crate::limits::IO_SLICES_MAX;
 
-/// Returns whether the file system of `probe` supports direct I/O; tmpfs and some overlays do not. Tests this by
-/// creating the file `probe`. If the device is full, opens the file `existing` instead.
+/// Returns whether the file system of `probe` supports direct I/O; tmpfs and some overlay file systems do not. Tests
+/// this by creating the file `probe`. If the device is full, tries to open the file `existing` for direct I/O instead.
 pub(super) fn is_supported(probe: &Path, existing: &Path) -> io::Result<bool> {
     match rustix::fs::unlink(probe) {
         Ok(()) | Err(Errno::NOENT) => {}
@@ -49,6 +49,9 @@ fn is_aligned(piece: &Bytes) -> bool {
 /// Prepares `pieces` for direct I/O. Aligned pieces are kept, others are copied together into aligned buffers.
 pub(super) fn align(pool: &BufferPool, pieces: Vec<Bytes>) -> Vec<Bytes> {
     let mut aligned = Vec::with_capacity(pieces.len());
+    // Consecutive pieces that must be copied. They are collected until their total length is a multiple of a sector.
+    // Until then, even an aligned piece is collected, because its data would begin in the middle of a sector of the
+    // file.
     let mut odd: Vec<Bytes> = Vec::new();
     let mut odd_len = 0;
     for piece in pieces.into_iter().filter(|piece| !piece.is_empty()) {

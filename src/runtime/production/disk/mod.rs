@@ -3,8 +3,8 @@
 //! # Invariants
 //! Only one process may use a directory: an exclusive lock is held as long as the disk or any of its files is open.
 //! Creating, renaming or removing a file is durable once [`Disk::sync_names`] has synced the file's folder. Concurrent
-//! callers of that method wait for each other. Reads through the page cache see direct writes, because the kernel drops
-//! the cached pages of a range that is written.
+//! callers of that method wait for each other. A cached read never returns outdated bytes, because a direct write makes
+//! the kernel drop the cached pages of its range.
 //!
 //! # Limits
 //! [`DISK_THREADS`], [`DISK_WRITE_THREADS`], [`DISK_QUEUE_MAX`], [`DISK_POOL_BYTES`].
@@ -52,7 +52,8 @@ struct Inner {
     pool: BufferPool,
     folders: Mutex<Folders>,
     counters: Counters,
-    /// Keeps the directory locked. Must be the last field, because fields are dropped in order.
+    /// Keeps the directory locked. Must be the last field, so that the lock is released after all other fields are
+    /// dropped.
     lock: OwnedFd,
 }
 
@@ -160,6 +161,7 @@ impl Inner {
     /// Fails if the path no longer leads to the directory that was opened, for example after `umount -l`. New files
     /// would otherwise land in the empty mount point, or on the disk that replaced this one.
     fn check_in_place(&self) -> io::Result<()> {
+        // The lock file at the path must still be the file that this disk holds open.
         let held = rustix::fs::fstat(&self.lock)?;
         match rustix::fs::stat(self.path(LOCK_NAME)) {
             Ok(found) if (found.st_dev, found.st_ino) == (held.st_dev, held.st_ino) => Ok(()),
@@ -198,8 +200,8 @@ impl Inner {
     }
 
     fn sync_names(&self) -> io::Result<()> {
-        // Hold the lock during the whole sync. Otherwise a second caller could return while its names are still being
-        // synced.
+        // Hold the lock during the whole sync. Otherwise a second caller could return while the first caller is still
+        // syncing a folder that both have changed.
         let mut folders = self.folders.lock();
         while let Some(folder) = folders.changed.first().cloned() {
             folders.open(&folder)?;

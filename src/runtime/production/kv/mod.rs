@@ -1,14 +1,17 @@
 //! The key-value engine used in production: RocksDB with one column family and without a write-ahead log.
 //!
 //! # Invariants
-//! Each batch lies in one memtable, and memtables are flushed in order. So the data on disk always equals the state
-//! after some batch. A replacement of whole key ranges (`Kv::begin_replace`) flushes all earlier batches first, and
-//! locks out writers while its files are added. So a replacement never becomes durable before an earlier batch.
+//! Each batch of writes lies in one memtable (RocksDB's write buffer in memory), and memtables are flushed in order. So
+//! the data on disk always equals the state after some batch.
+//!
+//! A replacement (`Kv::begin_replace`) exchanges whole key ranges: it writes the new rows to files, and adds these
+//! files to RocksDB. It flushes all earlier batches first, and blocks writers while the files are added. So a
+//! replacement never becomes durable before an earlier batch.
 //!
 //! # Crash
 //! See [`crate::kv`]. Opening an engine removes the files of unfinished replacements. The data of an engine with
-//! [`KvProfile::Index`] can be rebuilt. If such an engine is damaged, or `condemn` has marked it as damaged, opening it
-//! also deletes all its data.
+//! [`KvProfile::Index`] can be rebuilt. So such an engine is opened empty if it is damaged, or if `condemn` has marked
+//! it as damaged.
 //!
 //! If the device is full, the engine stops writing until there is space again. It checks this every five seconds.
 //!
@@ -158,8 +161,8 @@ pub(super) fn cached_only() -> ReadOptions {
     options
 }
 
-/// Converts the result of a read with [`cached_only`]. Relies on all SST files being open (see `options`): if a file is
-/// closed, RocksDB answers such a read with an empty value instead of `Incomplete`.
+/// Converts the result of a read with [`cached_only`]. This is correct only because `options.rs` keeps all of RocksDB's
+/// data files open. If a file were closed, RocksDB would answer such a read with an empty value, not `Incomplete`.
 pub(super) fn cached_read(read: Result<Option<DBPinnableSlice<'_>>, rocksdb::Error>) -> io::Result<CachedRead> {
     match read {
         Ok(Some(value)) => Ok(CachedRead::Found(Bytes::copy_from_slice(&value))),

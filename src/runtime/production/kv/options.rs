@@ -1,4 +1,4 @@
-//! The configuration of RocksDB, and the memory budget that all engines of a process share.
+//! The configuration of RocksDB, and the memory budget that is shared by all engines of a process.
 
 use std::sync::Arc;
 
@@ -12,7 +12,8 @@ const MIB: usize = 1024 * 1024;
 /// The purpose of an engine, which decides its configuration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum KvProfile {
-    /// The state of metadata shards. Has larger memtables, for bursts of writes and for the bytes of small objects.
+    /// The state of metadata shards. Has larger memtables (write buffers in memory), for bursts of writes and for the
+    /// bytes of small objects.
     Metadata,
     /// The index of one disk. Its rows are small, and a process may open many such engines. The data can be rebuilt, so
     /// a damaged index is emptied when it is opened.
@@ -43,10 +44,11 @@ pub(super) fn options(profile: KvProfile, budget: &KvBudget) -> Options {
     options.set_write_buffer_manager(&budget.write_buffers);
     options.set_compression_type(DBCompressionType::Lz4);
     options.set_max_background_jobs(2);
-    // Keep every SST file open: reads that must not block rely on this.
+    // Keep every SST file (data file) open. If a file were closed, RocksDB would answer `get_cached` with an empty
+    // value, instead of saying that the row is not in memory.
     options.set_max_open_files(-1);
     options.set_avoid_unnecessary_blocking_io(true);
-    // Compact SST files with many deleted rows early. Otherwise scans would read these rows again and again.
+    // If an SST file has many deleted rows, compact it early. Otherwise scans would read these rows again and again.
     options.add_compact_on_deletion_collector_factory(4_096, 2_048, 0.5);
     options.set_block_based_table_factory(&tables(budget));
     set_blobs(&mut options, budget);
@@ -59,7 +61,7 @@ fn tables(budget: &KvBudget) -> BlockBasedOptions {
     tables.set_block_cache(&budget.cache);
     tables.set_bloom_filter(10.0, false);
     tables.set_optimize_filters_for_memory(true);
-    // Count indexes and filters against the budget, too.
+    // Keep RocksDB's index and filter blocks in the cache too, so that they count against the budget.
     tables.set_cache_index_and_filter_blocks(true);
     tables.set_cache_index_and_filter_blocks_with_high_priority(true);
     tables.set_pin_l0_filter_and_index_blocks_in_cache(true);

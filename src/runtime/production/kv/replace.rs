@@ -1,10 +1,11 @@
-//! Replaces ranges of rows: writes SST files that delete the old rows and contain the new ones, then has RocksDB ingest
-//! all the files in one step.
+//! Replaces ranges of rows: writes SST files (the data files of RocksDB) that delete the old rows and contain the new
+//! ones, then tells RocksDB to add ("ingest") all the files in one step.
 //!
 //! # Invariants
-//! The files do not overlap. Each begins after the last key of the one before and deletes exactly its own part of the
-//! ranges. RocksDB gives all entries of an added file the same sequence number, and a deletion only affects older
-//! entries. So a file never deletes its own rows. All files are added by a single, synced change of RocksDB's manifest.
+//! The files do not overlap. Each covers its own part of the ranges: it deletes the old rows in that part, and contains
+//! the new ones. A file never deletes its own rows: RocksDB gives all entries of an added file the same sequence
+//! number, and a deletion only affects entries with lower numbers. All files are added by a single, synced change of
+//! RocksDB's manifest (its list of files).
 //!
 //! # Crash
 //! A crash before the change of the manifest has no effect on the rows. The leftover files are removed the next time
@@ -112,7 +113,8 @@ impl Files {
     }
 
     fn ingest(&self, engine: &Inner) -> io::Result<()> {
-        // Flush once without the lock. The second flush is then short, so writers wait only briefly.
+        // All earlier writes must be durable before the files are added. Flush once without the lock, so that the flush
+        // under the lock has little left to do and writers wait only briefly.
         engine.flush()?;
         let _gate = engine.gate.write();
         engine.flush()?;

@@ -20,7 +20,7 @@ pub(super) struct View {
 
 impl View {
     pub(super) fn new(db: Arc<DB>) -> Self {
-        // SAFETY: the reference is used by `snapshot` alone. The engine lives in the heap allocation of `_db`, which
+        // SAFETY: the reference is used by `snapshot` alone. The database lives in the heap allocation of `_db`, which
         // does not move with this value, and is freed only after `snapshot` is gone. No method hands out anything that
         // borrows for longer than `&self`.
         let borrowed: &'static DB = unsafe { &*Arc::as_ptr(&db) };
@@ -107,6 +107,7 @@ impl KvScan for Rows<'_> {
             self.step();
         }
         if self.is_back {
+            // Go to the last key below `prefix`. `seek_for_prev` may stop at `prefix` itself, which is skipped too.
             self.iterator.seek_for_prev(prefix);
             if self.iterator.key() == Some(prefix) {
                 self.step();

@@ -5,13 +5,13 @@ use super::inode::{Inode, put_sector};
 use crate::disk::SECTOR_BYTES;
 use crate::sim::Random;
 
-/// Size of the pieces that every disk writes completely or not at all.
+/// A disk writes a piece of this size either completely or not at all.
 const ATOM_BYTES: usize = 512;
 
 /// An item that a power cut may lose.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Unsynced {
-    /// A sector with `versions` unsynced versions.
+    /// A sector with unsynced changes. `versions` is the number of these changes.
     Sector {
         file: String,
         /// Number of the sector in the file.
@@ -24,7 +24,7 @@ pub enum Unsynced {
         /// The unsynced lengths, oldest first.
         lengths: Vec<u64>,
     },
-    /// A created, removed or renamed file.
+    /// The creation, removal or renaming of a file.
     Name(String),
 }
 
@@ -82,6 +82,8 @@ fn random(seed: u64) -> Box<dyn FnMut(&Unsynced) -> SurvivingVersion> {
         0 => Box::new(|_| SurvivingVersion::Old),
         1 => Box::new(|_| SurvivingVersion::New(usize::MAX)),
         _ => {
+            // On average, `kept_of_16` out of 16 items survive. This includes 1 out of 16 that is torn: it survives
+            // only partly.
             let kept_of_16 = 1 + random.below(15);
             Box::new(move |unsynced| match random.below(16) {
                 draw if draw >= kept_of_16 => SurvivingVersion::Old,

@@ -19,7 +19,8 @@ const DEFAULT_CAPACITY_BYTES: u64 = 1 << 40;
 pub(super) struct Device {
     pub(super) label: String,
     pub(super) id: u64,
-    /// Grows with every crash and unmount. Mounts with an older number are invalid.
+    /// Grows with every crash and unmount. A mount (the handle through which one process uses the disk) remembers this
+    /// number, and is invalid once the number has changed.
     pub(super) incarnation: u64,
     pub(super) has_power: bool,
     pub(super) steps: u64,
@@ -56,7 +57,7 @@ impl Device {
         }
     }
 
-    /// Fails if the mount with this `incarnation` is invalid or the power is off.
+    /// Fails if the power is off, or if the caller's `incarnation` is out of date after a crash, unmount or wipe.
     pub(super) fn check(&self, incarnation: u64) -> io::Result<()> {
         if self.has_power && self.incarnation == incarnation { Ok(()) } else { Err(faults::no_power()) }
     }
@@ -197,7 +198,8 @@ impl Device {
         Space { total_bytes: self.capacity_bytes, free_bytes: self.capacity_bytes.saturating_sub(taken) }
     }
 
-    /// Deletes the files that have neither a name nor an open handle.
+    /// Deletes the files that have neither a name nor an open handle. A removed name still counts if a crash could
+    /// bring it back.
     pub(super) fn collect(&mut self) {
         let names = &self.names;
         self.inodes.retain(|id, inode| inode.handles > 0 || names.refer_to(*id));

@@ -1,4 +1,4 @@
-//! Planned faults of a simulated disk.
+//! Faults that a test has scheduled for a simulated disk, and the errors that they cause.
 
 use std::io;
 
@@ -30,7 +30,7 @@ impl Faults {
     }
 }
 
-/// Decrements `count` if it is above 0, and returns whether it was.
+/// Uses up one of `count` planned faults. Returns `false` if none is left.
 pub(in crate::sim) fn take(count: &mut u32) -> bool {
     let due = *count > 0;
     *count = count.saturating_sub(1);
@@ -50,7 +50,7 @@ pub(super) fn too_many_files() -> io::Error {
     Errno::MFILE.into()
 }
 
-/// The error of a device without power, and of every mount from before a crash.
+/// The error of a device without power, and of every handle that was opened before a crash.
 pub(super) fn no_power() -> io::Error {
     io::Error::new(io::ErrorKind::NotConnected, "the simulated disk lost power or was unmounted")
 }

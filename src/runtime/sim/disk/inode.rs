@@ -1,4 +1,4 @@
-//! Content and length of one file: the durable state and all later versions.
+//! Content and length of one file on a simulated disk: the durable state and all later versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,7 +18,7 @@ pub(super) struct Version<T> {
     pub(super) value: T,
 }
 
-/// A file without its name. A sector without bytes is a hole.
+/// A file without its name. A sector without bytes is a hole, and reads as zeroes.
 #[derive(Clone, Default)]
 pub(super) struct Inode {
     pub(super) durable: BTreeMap<u64, Bytes>,
@@ -89,7 +89,8 @@ impl Inode {
         self.pending_lens.push(Version { stamp, value: len });
     }
 
-    /// Zeroes everything from `len` on. If the file grows again later, this range must read as zeroes.
+    /// Sets all bytes at or after the offset `len` to zero. If the file grows again later, this range must read as
+    /// zeroes.
     fn cut(&mut self, stamp: u64, len: u64) {
         let (first_whole, within) = (len.div_ceil(SECTOR_BYTES), (len % SECTOR_BYTES) as usize);
         if within != 0 {
@@ -118,7 +119,7 @@ impl Inode {
         }
     }
 
-    /// Discards everything that is not durable, at the end of a crash.
+    /// The last step of a crash: discards all unsynced versions, and all bytes beyond the length that survived.
     pub(super) fn forget_pending(&mut self) {
         self.pending.clear();
         self.pending_lens.clear();
@@ -134,7 +135,7 @@ impl Inode {
         }
     }
 
-    /// Changes the bytes of a sector, both in the cache and on the medium.
+    /// Changes the newest version of a sector in place, whether it is durable or not. This imitates damage.
     pub(super) fn damage(&mut self, sector: u64, change: impl Fn(&mut [u8])) {
         let damaged = |bytes: &Bytes| {
             let mut bytes = if bytes.is_empty() { ZEROES.to_vec() } else { bytes.to_vec() };
@@ -160,8 +161,8 @@ pub(super) fn put_sector(sectors: &mut BTreeMap<u64, Bytes>, sector: u64, value:
     }
 }
 
-/// Finds the last version whose stamp is above `lost` and at most `stamp`. Removes it and all earlier versions, and
-/// returns its value.
+/// Returns the value that a sync at the time `stamp` makes durable. That is the last version whose stamp is above
+/// `lost` and at most `stamp`. Removes this version and all earlier ones.
 fn settle_versions<T: Clone>(versions: &mut Vec<Version<T>>, lost: u64, stamp: u64) -> Option<T> {
     let last = versions.iter().rposition(|version| version.stamp > lost && version.stamp <= stamp)?;
     let value = versions[last].value.clone();

@@ -1,20 +1,21 @@
-//! A disk in memory with the faults of real disks: lost, torn, damaged and misdirected writes.
+//! A disk in memory with the faults of real disks: writes that are lost, torn (partly stored), damaged or stored at the
+//! wrong offset.
 //!
 //! A [`SimDisk`] is the device. [`SimDisk::mount`] returns the [`crate::disk::Disk`] for one process. Both also work
-//! outside of a simulated world, in a plain `#[tokio::test]`.
+//! without a `SimWorld`, in a plain `#[tokio::test]`.
 //!
 //! # Invariants
-//! Only synced data is durable. For every sector, file length and name the device stores the durable state and all
-//! later versions. A power cut decides separately for each item which version survives ([`CrashPolicy`]). Syncing a
-//! file makes its bytes and its length durable; only [`crate::disk::Disk::sync_names`] makes its name durable. A sync
-//! covers writes that ended before the sync was called, but not writes made during the sync. After a failed sync the
-//! affected data is lost for good, even if a later sync succeeds, as on Linux.
+//! Only synced data is durable. The device stores the durable state and all later versions of every item: each sector,
+//! each file length and each name. In a power cut, a [`CrashPolicy`] decides for each item which version survives.
+//! Syncing a file makes its bytes and its length durable; only [`crate::disk::Disk::sync_names`] makes its name
+//! durable. A sync covers the writes that ended before it was called. It does not cover writes that are made while it
+//! runs. As on Linux, the data of a failed sync never becomes durable, even if a later sync succeeds.
 //!
 //! # Crash
 //! A step is a call that writes, syncs or changes a name. [`SimDisk::cut_power_at_step`] cuts the power in the middle
-//! of a step. The effects of this call stay unsynced. The call fails, and so do all later calls until
-//! [`SimDisk::crash`] decides which data survives. [`SimDisk::fork`] copies the device, so that a test can try every
-//! possible outcome of the same crash.
+//! of a step. The effects of this call stay unsynced. The call fails, and so do all later calls. [`SimDisk::crash`]
+//! then decides which data survives, and restores the power. [`SimDisk::fork`] copies the device, so that a test can
+//! try every possible outcome of the same crash.
 
 mod crash;
 mod device;
@@ -46,8 +47,8 @@ impl SimDisk {
         Self(Arc::new(Mutex::new(Device::new(label.into(), seed))))
     }
 
-    /// Opens the device for one process. The returned directory and its files fail after the device was crashed or
-    /// unmounted.
+    /// Opens the device for one process. After a crash or an unmount, all calls to the returned directory and its files
+    /// fail.
     pub fn mount(&self) -> Arc<dyn Disk> {
         Arc::new(Mount::new(Arc::clone(&self.0)))
     }
@@ -143,7 +144,7 @@ impl SimDisk {
         self.0.lock().faults.miss_cache_every = n;
     }
 
-    /// Flips one bit of the byte at `offset` of file `name`, both in the cache and on the medium.
+    /// Flips one bit of the byte at `offset` of file `name`, as a damaged disk would.
     pub fn flip_bit(&self, name: &str, offset: u64, bit: u8) -> io::Result<()> {
         self.0.lock().flip_bit(name, offset, bit)
     }

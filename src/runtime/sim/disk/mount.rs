@@ -12,9 +12,11 @@ use super::device::Device;
 use super::names::InodeId;
 use crate::disk::{Disk, File, ReadMode, Space};
 
-/// A mounted device. A change takes effect when its call begins. A sync makes data durable when it ends.
+/// A mounted device. A change takes effect when its call begins. Data becomes durable at the end of a sync.
 pub(super) struct Mount {
     device: Arc<Mutex<Device>>,
+    /// The device's `incarnation` when it was mounted. A crash or an unmount raises the device's number, and all calls
+    /// of this mount fail from then on.
     incarnation: u64,
     label: String,
     id: u64,
@@ -140,6 +142,7 @@ impl File for OpenFile {
     }
 
     async fn sync(&self) -> io::Result<()> {
+        // Note the device's logical time, and wait for the disk's latency. Writes during the wait stay unsynced.
         let stamp = self.change(|device| Ok(device.stamp())).await?;
         let mut device = self.device.lock();
         device.check(self.incarnation)?;
@@ -177,7 +180,8 @@ async fn step<T>(
     incarnation: u64,
     work: impl FnOnce(&mut Device) -> io::Result<T>,
 ) -> io::Result<T> {
-    // Drop the result of an interrupted step outside of the lock: closing a file needs the lock, too.
+    // After a power cut, `result` is dropped. Release the lock first: `result` may hold a file, and dropping a file
+    // takes the same lock.
     let (result, ended) = {
         let mut device = device.lock();
         device.check(incarnation)?;

@@ -1,4 +1,5 @@
-//! Tracks the durable file names, the current file names, and the unsynced changes between the two.
+//! The file names of a simulated disk. Tracks the durable names, the current names, and the unsynced changes between
+//! the two.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,8 +17,8 @@ pub(super) enum NameChange {
 }
 
 impl NameChange {
-    /// Applies the change. A crash may have lost earlier changes that this one depends on. For example, if the old name
-    /// of a rename was lost, only the new name is added.
+    /// Applies the change. A crash may have lost earlier changes that this one depends on. For example, a crash can
+    /// lose the creation of `a`, but keep its renaming to `b`. The rename then only adds `b`.
     pub(super) fn apply(&self, names: &mut BTreeMap<String, InodeId>) {
         match self {
             Self::Create { name, inode } => {

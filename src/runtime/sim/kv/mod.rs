@@ -1,8 +1,8 @@
 //! A key-value engine in memory. A crash loses writes that were not flushed.
 //!
 //! # Invariants
-//! As required by [`crate::kv`], a crash keeps all flushed batches and a prefix of the unflushed batches. [`KvCrash`]
-//! selects the length of that prefix.
+//! As required by [`crate::kv`], a crash keeps all flushed batches of writes. Of the unflushed batches, only the oldest
+//! survive. [`KvCrash`] selects how many.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use super::Random;
 use crate::kv::{CachedRead, Kv, KvRead, KvRow, KvScan, KvWrite, ReadWork, Replace};
 
-/// Maximum number of unflushed batches. Beyond this number the engine flushes by itself, as RocksDB does with a full
-/// memtable.
+/// Maximum number of unflushed batches. Beyond this number the engine flushes by itself, as RocksDB does when its write
+/// buffer is full.
 const UNFLUSHED_BATCHES_MAX: usize = 16_384;
 
 type Rows = BTreeMap<Bytes, Bytes>;
@@ -41,17 +41,21 @@ pub struct SimKv(Arc<Mutex<Engine>>);
 
 #[derive(Clone, Default)]
 struct Engine {
+    /// Grows with every crash and wipe. A `Mount` remembers this number, and its calls fail once the number has
+    /// changed.
     incarnation: u64,
     rows: Arc<Rows>,
     durable: Rows,
     unflushed: Vec<Vec<KvWrite>>,
-    /// Number of batches made durable so far. Tells a flush which batches it must still write.
+    /// Number of batches made durable so far. With this number, a flush skips the batches that a concurrent flush has
+    /// already written.
     flushed: u64,
     stalled: bool,
     miss_cache_every: u32,
     cached_reads: u32,
     failing_writes: u32,
     is_full: bool,
+    /// Whether `Kv::condemn` has marked the rows as damaged. The next crash then deletes all rows.
     is_condemned: bool,
 }
 

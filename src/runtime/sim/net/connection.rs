@@ -90,8 +90,8 @@ impl Connection {
         Self { ends: [from, to], pipes: Default::default(), open: [true; 2], is_reset: false }
     }
 
-    /// Fails if `side` may not write. If `is_peer_silent` is set, writing to a closed peer succeeds, because a host
-    /// without power sends no reset.
+    /// Fails if `side` can no longer write. `is_peer_silent` means that the peer's host has no power. Such a host sends
+    /// no reset, so a write succeeds even if the peer's side is closed.
     pub(super) fn check_open_to_write(&self, side: usize, is_peer_silent: bool) -> io::Result<()> {
         if self.is_reset || !(self.open[1 - side] || is_peer_silent) {
             return Err(io::ErrorKind::ConnectionReset.into());

@@ -1,4 +1,5 @@
-//! All streams, listeners and links of a simulated world, protected by one lock.
+//! The state of the simulated network: all streams, listeners and links between hosts, protected by one lock. A stream
+//! has two sides: side 0 is the client, and side 1 is the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -37,9 +38,11 @@ pub(super) struct State {
     random: Random,
     pub(super) latency: Range<Duration>,
     pub(super) link_latency: BTreeMap<(IpAddr, IpAddr), Range<Duration>>,
+    /// Links that carry no bytes, as (from, to). The other direction may still work.
     pub(super) cut: BTreeSet<(IpAddr, IpAddr)>,
     /// Hosts without power.
     silent: BTreeSet<IpAddr>,
+    /// With the value `n`, each write resets its stream with a probability of 1/n. 0 turns this off.
     pub(super) reset_one_in: u64,
     listeners: BTreeMap<SocketAddr, mpsc::Sender<Incoming>>,
     pub(super) streams: BTreeMap<u64, Connection>,
@@ -172,7 +175,8 @@ impl Fabric {
         }
     }
 
-    /// Closes one side. Bytes that it sent still arrive. If it has unread bytes, the stream is reset, as in TCP.
+    /// Closes one side. The bytes that this side has sent still arrive. If this side has not read all incoming bytes,
+    /// the stream is reset, as in TCP.
     pub(super) fn close(&self, id: u64, side: usize) {
         let mut state = self.state.lock();
         let Some(connection) = state.streams.get_mut(&id) else { return };
@@ -211,8 +215,8 @@ impl Fabric {
         state.streams.values_mut().filter(|connection| connection.has_host(host)).for_each(Connection::wake);
     }
 
-    /// Called when `host` loses power. Waits for `KEEPALIVE`, then resets the streams that the host had at the
-    /// beginning. This imitates the TCP keepalive of its peers.
+    /// Called when `host` loses power. Waits for `KEEPALIVE`, then resets the streams that the host had when it lost
+    /// power. This imitates the TCP keepalive of its peers.
     pub(in crate::sim) async fn reset_after_keepalive(self: Arc<Self>, host: IpAddr) {
         let streams: BTreeSet<u64> = {
             let state = self.state.lock();

@@ -26,5 +26,5 @@ const PIPE_BYTES_MAX: usize = 256 * 1024;
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
 /// Maximum number of connections that wait to be accepted by one listener.
 const BACKLOG_MAX: usize = 1_024;
-/// When a host loses power, its peers reset their streams to it after this time.
+/// This long after a host loses power, its peers reset their connections to that host.
 const KEEPALIVE: Duration = Duration::from_secs(60);

@@ -1,5 +1,5 @@
-//! The event log of a run, in simulated time. Tests compare the logs of two runs with the same seed to check that the
-//! runs are identical.
+//! The event log of a simulation run, in simulated time. Tests compare the logs of two runs with the same seed to check
+//! that the runs are identical.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -63,7 +63,7 @@ impl EventLog {
         Instant::now() - self.start
     }
 
-    /// Adds an event to the log and to the digest.
+    /// Adds an event to the log and to the hash of the whole run.
     pub(super) fn note(&self, node: &str, text: String) {
         self.fold(format_args!("{node}: {text}"));
         let at = self.elapsed();
@@ -72,8 +72,8 @@ impl EventLog {
         state.events.push(Event { at, node: node.to_owned(), text, digest });
     }
 
-    /// Adds `what` to the digest without storing an event. Used for things that are too frequent to log, such as
-    /// network writes.
+    /// Adds `what` to the digest (a hash of the whole run) without storing an event. Used for things that are too
+    /// frequent to log, such as network writes.
     pub(in crate::sim) fn fold(&self, what: fmt::Arguments<'_>) {
         let line = format!("{} {what}\n", self.elapsed().as_nanos());
         self.state.lock().digest.write(line.as_bytes());

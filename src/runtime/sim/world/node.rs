@@ -47,7 +47,9 @@ struct Node {
 
 struct Process {
     state: SimNodeState,
+    /// Grows with every start, so each process of this node has its own number.
     incarnation: u64,
+    /// The owner of the process's tasks. `None` while no process runs.
     owner: Option<Arc<Owner>>,
 }
 

@@ -1,4 +1,4 @@
-//! Frames bodies that are sent in chunks.
+//! Frames a body that is sent in chunks: each chunk gets a header line with its length and, optionally, a signature.
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
@@ -25,7 +25,8 @@ impl ChunkFramer {
         [Bytes::from(self.header(&data)), data, Bytes::from_static(b"\r\n")]
     }
 
-    /// Ends the body, with the trailer if one was announced.
+    /// Returns the end of the body. `trailer` is the name and value of a header that follows the last chunk. The
+    /// request must have announced the trailer's name in `x-amz-trailer`.
     pub fn finish(mut self, trailer: Option<(&str, &str)>) -> Bytes {
         let mut out = self.header(b"");
         if let Some((name, value)) = trailer {
@@ -43,6 +44,7 @@ impl ChunkFramer {
     pub fn framed_len(&self, payload_bytes: u64, chunk_bytes: u64) -> u64 {
         let (whole, rest) = (payload_bytes / chunk_bytes.max(1), payload_bytes % chunk_bytes.max(1));
         let signature = if self.chain.is_some() { SIGNATURE_BYTES } else { 0 };
+        // Each `+ 2` is a line end, `\r\n`.
         let line = |size: u64| hex_digits(size) + signature + 2;
         let rest_len = if rest > 0 { line(rest) + rest + 2 } else { 0 };
         whole * (line(chunk_bytes) + chunk_bytes + 2) + rest_len + line(0) + 2

@@ -67,9 +67,9 @@ impl Signer {
         self
     }
 
-    /// Adds date, payload mode, session token and `Authorization` to the headers, and signs all of them. `headers` must
-    /// already hold `host` and everything else that will be sent. For a streaming payload mode, use the returned chain
-    /// to sign the chunks.
+    /// Adds the date, the payload mode (how the body is signed) and the session token to `headers`. Then signs all
+    /// headers, and adds `Authorization`. `headers` must already hold `host` and everything else that will be sent. If
+    /// the body is sent in signed chunks, use the returned chain to sign them.
     ///
     /// # Errors
     ///

@@ -20,7 +20,7 @@ fn a_request_without_credentials_is_anonymous() {
 fn an_anonymous_body_may_have_unsigned_chunks_but_no_signed_ones() {
     let body = |mode| Request::new(Method::PUT, "/b/k", None).with("x-amz-content-sha256", mode).claim_at(NOW);
     assert!(body("STREAMING-UNSIGNED-PAYLOAD-TRAILER").is_ok());
-    let signed = body("STREAMING-AWS4-HMAC-SHA256-PAYLOAD").err().expect("no key to check them with");
+    let signed = body("STREAMING-AWS4-HMAC-SHA256-PAYLOAD").err().expect("no key to verify the chunks");
     assert_eq!(signed.code, S3ErrorCode::AccessDenied);
     assert_eq!(body("nonsense").err().expect("no mode").code, S3ErrorCode::InvalidArgument);
 }

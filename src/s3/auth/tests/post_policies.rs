@@ -53,7 +53,7 @@ fn a_form_without_the_fields_is_anonymous() {
     let claim = Claim::parse_post_policy(&PostPolicyFields::default(), &settings()).expect("no claim at all");
     assert!(claim.access_key().is_none());
     let token = PostPolicyFields { security_token: Some("t"), ..PostPolicyFields::default() };
-    let error = Claim::parse_post_policy(&token, &settings()).err().expect("a trace of credentials");
+    let error = Claim::parse_post_policy(&token, &settings()).err().expect("a token without a key");
     assert_eq!(error.code, S3ErrorCode::AccessDenied);
     let unsigned = PostPolicyFields { policy: Some(POLICY), ..PostPolicyFields::default() };
     let error = Claim::parse_post_policy(&unsigned, &settings()).err().expect("an unsigned policy");

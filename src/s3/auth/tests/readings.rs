@@ -68,7 +68,7 @@ enum Change {
     /// Encodes one letter that needs no encoding.
     EncodeInPath(prop::sample::Index),
     EncodeInQuery(prop::sample::Index),
-    /// Makes one replacement in the query: `+` by `%2B`, `%2B` by `%20`, or `%20` by `+`.
+    /// Makes one change in the query: `+` becomes `%2B`, `%2B` becomes `%20`, or `%20` becomes `+`.
     SwapSpace(prop::sample::Index),
     AddParameter(&'static str),
     RepeatParameter(prop::sample::Index),
@@ -197,7 +197,8 @@ fn check_meaning(
     (request, scheme, changes): (Request, Scheme, Vec<Change>),
     verifies: impl Fn(&Request) -> bool,
 ) -> Result<(), TestCaseError> {
-    // SigV4 lets the sender add a `Content-Type` header that was not signed. The test therefore skips this change.
+    // SigV4 does not require `Content-Type` to be signed. So adding this header may change the meaning of a request
+    // and keep its signature valid. The test skips this change.
     let is_v4 = matches!(scheme, Scheme::HeaderV4 | Scheme::QueryV4);
     let is_type_free = is_v4 && !request.headers.contains_key("content-type");
     let is_free = |change: &Change| matches!(change, Change::AddHeader("content-type", _)) && is_type_free;
@@ -221,9 +222,9 @@ proptest! {
     }
 }
 
-/// Shows that the test above finds bugs. The deliberately faulty check below recognises SigV2 by looking for
-/// `AWSAccessKeyId` or `AWS ` in the raw text, so it overlooks the encoded form `AWSAccess%4BeyId`. For such a request
-/// it leaves the bucket from the host out of the signed text, so a changed host goes unnoticed.
+/// Shows that the test above finds bugs, by running it with a deliberately faulty verifier. A SigV2 signature covers
+/// the bucket name in the host. The faulty verifier checks that name only if it finds `AWSAccessKeyId` or `AWS ` in the
+/// raw text. So an attacker who sends the encoded form `AWSAccess%4BeyId` can put another bucket in the host.
 #[test]
 fn a_reader_that_looks_for_credentials_in_the_raw_text_is_caught() {
     let verifies = |request: &Request| {

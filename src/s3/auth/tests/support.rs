@@ -56,6 +56,7 @@ impl Request {
         Self::new(Method::GET, "/test.txt", None)
     }
 
+    /// Appends a header, even if one with this name exists. `set` replaces it instead.
     pub(crate) fn with(mut self, name: &'static str, value: &str) -> Self {
         let value = HeaderValue::from_str(value).expect("a header value");
         self.headers.append(HeaderName::from_static(name), value);
@@ -129,6 +130,7 @@ impl Request {
         }
     }
 
+    /// Returns the code of the error with which the request is refused. Panics if the request is accepted.
     pub(crate) fn code(&self) -> S3ErrorCode {
         self.refusal().code
     }

@@ -31,7 +31,7 @@ fn a_url_is_valid_only_for_the_signed_method_and_query() {
     let mut request = presigned(Method::GET, None);
     request.method = Method::DELETE;
     assert_eq!(request.code(), S3ErrorCode::SignatureDoesNotMatch);
-    // Version 2 signs only some parameters. An unknown one may turn the request into another operation.
+    // Version 2 signs only some parameters. But any added parameter could change the operation.
     for added in ["acl", "versionId=1", "attributes", "renameObject", "annotation", "x-amz-acl=public-read"] {
         let mut request = presigned(Method::GET, None);
         request.query = request.query.map(|query| format!("{query}&{added}"));

@@ -10,8 +10,8 @@ pub(crate) enum WhenUnset {
     EmptyDocument(&'static str),
     /// 200 with the default of `?requestPayment`: the bucket's owner pays.
     BucketOwnerPays,
-    /// Used if a bucket can have several configurations of this kind, each with an id. 200 with an empty list, or an
-    /// error if the request names an id. The string is the name of the list's root element.
+    /// 200 with an empty list, or an error if the request names an id. Used if a bucket can have several configurations
+    /// of this kind, each with an id. The string is the name of the list's root element.
     EmptyList(&'static str),
 }
 
@@ -73,7 +73,8 @@ macro_rules! bucket_configurations {
     };
 }
 
-// Each kind has its sub-resource, the names of its operations in S3's API, and the response if it was never set.
+// Each entry gives the query parameter that selects the kind, the names of its operations in S3's API, and the response
+// if the configuration was never set.
 bucket_configurations! {
     Abac "abac" {
         get: "GetBucketAbac",
@@ -204,7 +205,8 @@ bucket_configurations! {
     }
 }
 
-/// Further names in S3's API for requests that read a configuration: two old names, and the lists.
+/// Operations that read a configuration but are not in the table above: two old names, and four that list all
+/// configurations of one kind.
 const OTHER_READ_NAMES: [&str; 6] = [
     "GetBucketLifecycle",
     "GetBucketNotification",
@@ -219,7 +221,7 @@ impl BucketConfiguration {
         Self::ALL.iter().copied().find(|known| known.parameter() == name)
     }
 
-    /// Returns whether `name` is the API name of a served operation on a configuration, such as `PutBucketCors`.
+    /// Returns whether `name` is a configuration operation, such as `PutBucketCors`, and Cairn implements it.
     pub(crate) fn is_served_operation(name: &str) -> bool {
         let names_of =
             |kind: &Self| [Some(kind.operation_name()), kind.put_operation_name(), kind.delete_operation_name()];

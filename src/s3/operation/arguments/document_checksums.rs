@@ -1,4 +1,4 @@
-//! Checksums that a client sends for the document in a request's body.
+//! Checksums that a client sends for a document: the XML or JSON body of a request.
 
 use super::RequestParameters;
 use crate::checksum::{BodyChecksum, ChecksumHasher, ContentMd5, Md5Digest};

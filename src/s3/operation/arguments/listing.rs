@@ -20,8 +20,8 @@ pub enum KeyEncoding {
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ListScope {
     pub prefix: String,
-    /// Keys that are equal up to the first delimiter after the prefix are listed as one entry, their common prefix. The
-    /// delimiter is never an empty string.
+    /// Groups keys like folders. With an empty `prefix` and the delimiter `/`, the keys `a/b` and `a/c` are listed as
+    /// the one entry `a/`, their *common prefix*. The delimiter is never an empty string.
     pub delimiter: Option<String>,
     pub encoding: KeyEncoding,
 }
@@ -52,8 +52,8 @@ impl ListScope {
     }
 }
 
-/// Seed for the hash that provides a token's check bytes. It is used for nothing else, so a digest computed for another
-/// purpose is not valid in a token.
+/// Seed of the short hash in a continuation token (the token that says where the next page begins). No other hash in
+/// Cairn uses this seed.
 const CHECK_SEED: u64 = 0x6c69_7374_746f_6b31;
 const VERSION: u8 = 1;
 const CHECK_BYTES: usize = 8;
@@ -68,8 +68,9 @@ pub enum PageStart {
 }
 
 impl PageStart {
-    /// Reads a marker. The page begins with the first entry greater than the marker, and a common prefix is an entry
-    /// too. For example, with the delimiter `/` the marker `a/b` skips all keys that begin with `a/`.
+    /// Reads a marker: the client wants the page to begin after this key. If the marker starts with a common prefix,
+    /// the page skips all keys with that prefix. For example, with the delimiter `/` the marker `a/b` skips all keys
+    /// that begin with `a/`. Returns `None` for an empty marker.
     pub fn from_marker(marker: &str, scope: &ListScope) -> Option<Self> {
         match scope.common_prefix(marker) {
             Some(prefix) => Some(Self::AfterPrefix(prefix.to_owned())),

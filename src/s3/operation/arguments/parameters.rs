@@ -42,14 +42,14 @@ impl RequestParameters<'_> {
         self.query.get("uploadId").and_then(UploadId::parse).unwrap_or(NONEXISTENT_UPLOAD)
     }
 
-    /// Reads `Range`. Returns `None` for a malformed range and for several ranges: S3 answers these with all bytes.
+    /// Reads `Range`. Returns `None` for a malformed range and for several ranges: S3 then sends the whole object.
     pub(crate) fn range(&self) -> Option<RequestRange> {
         let mut ranges = self.headers.all().get_all(http::header::RANGE).iter();
         let only = ranges.next().filter(|_| ranges.next().is_none())?;
         RequestRange::parse(only.to_str().ok()?)
     }
 
-    /// Returns the kind of bucket configuration that the sub-resource names.
+    /// Returns the kind of bucket configuration that is named in the query, such as CORS for `?cors`.
     pub(crate) fn configuration(&self) -> Result<BucketConfiguration, S3Error> {
         let kind = self.query.iter().find_map(|(name, _)| BucketConfiguration::from_name(name));
         kind.ok_or_else(S3Error::not_implemented_operation)
@@ -59,12 +59,12 @@ impl RequestParameters<'_> {
     pub(crate) fn refuse_copy_range(&self) -> Result<(), S3Error> {
         let name = "x-amz-copy-source-range";
         if self.headers.has(name) {
-            return Err(S3Error::invalid_argument(name, "", format!("{name} is only for copies into a part")));
+            return Err(S3Error::invalid_argument(name, "", format!("{name} is only valid for UploadPartCopy")));
         }
         Ok(())
     }
 
-    /// Reads a number of entries. Returns `max` if the parameter is absent, empty or larger than `max`.
+    /// Reads a page size, such as `max-keys`. Returns `max` if the parameter is absent, empty or larger than `max`.
     pub(crate) fn count(&self, name: &'static str, max: u32) -> Result<u32, S3Error> {
         let Some(text) = self.query.nonempty(name) else { return Ok(max) };
         parse_count(name, text).map(|count| count.min(max))

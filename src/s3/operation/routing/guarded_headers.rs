@@ -1,8 +1,8 @@
-//! Refuses a request if it has a header that is unsafe to ignore and that its operation does not read.
+//! Some headers are unsafe to ignore. This module refuses a request whose operation would ignore such a header.
 //!
-//! For example, `If-Match` with `UploadPart`: the client relies on the condition, but nothing evaluates it. The same
-//! holds for copy sources, locks and encryption. All other known headers are ignored where they have no meaning, as AWS
-//! does: `x-amz-acl` on a GET does nothing.
+//! For example, `If-Match` with `UploadPart`: the client relies on the condition, but nothing evaluates it. Headers for
+//! copy sources, object lock and encryption are unsafe to ignore too. We call all these headers *guarded*. All other
+//! known headers are ignored where they have no meaning, as in AWS: `x-amz-acl` on a GET does nothing.
 
 use crate::error::S3Error;
 use crate::header::RequestHeaders;
@@ -10,8 +10,8 @@ use crate::header::RequestHeaders;
 /// A group of headers that an operation must either read or refuse.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Guarded {
-    /// `If-Match`, `If-None-Match` and `If-Unmodified-Since`. Only writes refuse these. Caches may add conditions to
-    /// any read, and the full response is always correct.
+    /// `If-Match`, `If-None-Match` and `If-Unmodified-Since`. A read is never refused because of these headers. It can
+    /// ignore them safely: HTTP caches add conditions to any read, and accept a response that ignores the conditions.
     WriteConditions,
     /// `x-amz-if-match-size` and `x-amz-if-match-last-modified-time`.
     DeleteConditions,
@@ -31,7 +31,7 @@ pub(crate) enum Guarded {
 
 const WRITE_CONDITIONS: [&str; 3] = ["if-match", "if-none-match", "if-unmodified-since"];
 
-/// Prefixes of the headers that get `NotImplemented` from an operation that does not read their group.
+/// Header prefixes and their groups. If an operation does not read the group, such a header gets `NotImplemented`.
 const PREFIXES: [(&str, Guarded); 5] = [
     ("x-amz-if-match-last-modified-time", Guarded::DeleteConditions),
     ("x-amz-if-match-size", Guarded::DeleteConditions),
@@ -54,7 +54,8 @@ impl GuardedHeaders {
         Self { read: groups, refused_prefixes: &[] }
     }
 
-    /// Also refuses headers with these prefixes, which other operations ignore.
+    /// Makes the operation also refuse headers with these prefixes. Use it for headers that other operations may
+    /// ignore.
     pub(crate) const fn refuses(self, prefixes: &'static [&'static str]) -> Self {
         Self { refused_prefixes: prefixes, ..self }
     }

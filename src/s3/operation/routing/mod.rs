@@ -1,7 +1,7 @@
 //! Finds out which operation a request asks for.
 //!
 //! Three things select the operation: the path (service, bucket or object), the sub-resource (such as `?acl`) and the
-//! method. The router compares them with the route of each operation in the table.
+//! method. The router compares them with the route of each operation in the table `with_operations!`.
 
 mod guarded_headers;
 mod resource;
@@ -30,7 +30,8 @@ use crate::query::Query;
 #[derive(Clone, PartialEq, Debug)]
 pub struct S3Request {
     pub operation: Operation,
-    /// Namespace of the bucket's name. `None`: the request names no namespace, so the sender's own namespace applies.
+    /// An account can have its own namespace of bucket names. A request selects one by writing `namespace:bucket`.
+    /// `None`: the request has a plain bucket name, so the sender's own namespace applies.
     pub namespace: Option<Namespace>,
     /// `x-amz-expected-bucket-owner`: the request gets `AccessDenied` if another account owns the bucket.
     pub expected_bucket_owner: Option<AccountId>,
@@ -77,7 +78,10 @@ struct Routed {
     ignored_headers: Vec<String>,
 }
 
-/// Finds and parses the operation. Preflights and the control API have no sub-resources and no guarded headers.
+/// Finds and parses the operation.
+///
+/// Two kinds of request skip the checks of sub-resources and header names: CORS preflights (`OPTIONS`), and calls to
+/// the control API. The control API is a separate API of AWS, whose paths begin with `/v20180820/`.
 fn route(
     head: &RequestHead<'_>,
     addressing: &Addressing,
@@ -123,7 +127,7 @@ macro_rules! define_router {
             match operation { $(Operation::$operation(_) => super::$operation::HEADERS,)+ }
         }
 
-        /// Returns whether Cairn serves the operation with this name in S3's API.
+        /// Returns whether `name` is an operation of S3's API that Cairn implements.
         fn is_served(name: &str) -> bool {
             $(super::$operation::NAME.is_api_name(name) ||)+ BucketConfiguration::is_served_operation(name)
         }
@@ -137,13 +141,13 @@ fn parse_as<O: S3Operation>(request: RouteRequest<'_>, resource: O::Resource) ->
     O::parse(request.parameters, resource)
 }
 
-/// Returns the sub-resource that the query names: `acl` for `GET /b?acl`.
+/// Returns the query's sub-resource: `acl` for `GET /b?acl`.
 ///
 /// Unknown parameters are treated like this:
 ///
 /// - `GET /b/k?v=1`, `GET /b?v=1`: ignored, as AWS does. Caches and web pages add such parameters.
-/// - `GET /b?tomorrow`: refused. On a bucket or on `/`, a parameter without a value names a sub-resource. The
-///   client wants that sub-resource, so a listing would be a wrong response.
+/// - `GET /b?tomorrow` (a made-up future feature): refused. On a bucket or on `/`, a parameter without a value names a
+///   sub-resource. The client wants that sub-resource, so a listing would be a wrong response.
 /// - `DELETE /b/k?tomorrow`: refused, like every write with an unknown parameter. It must not delete `k`.
 fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> Result<Option<&'q str>, S3Error> {
     let is_read = matches!(*method, Method::GET | Method::HEAD);
@@ -171,7 +175,7 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
     Ok(found)
 }
 
-/// Refuses `PUT /b/k?partNumber=1`. The client means `UploadPart`, so the error names the missing `uploadId`.
+/// Refuses `PUT /b/k?partNumber=1`. The client means `UploadPart`, so the error says that `uploadId` is missing.
 fn refuse_part_without_upload(request: RouteRequest<'_>, resource: &Resource) -> Result<(), S3Error> {
     let is_object_put = *request.method == Method::PUT && matches!(resource, Resource::Object { .. });
     if is_object_put && request.sub_resource.is_none() && request.parameters.query.has("partNumber") {
@@ -181,8 +185,8 @@ fn refuse_part_without_upload(request: RouteRequest<'_>, resource: &Resource) ->
     Ok(())
 }
 
-/// Returns the error for a request that matches no route: `NotImplemented` if S3 could have such an operation, and
-/// otherwise `MethodNotAllowed`.
+/// Returns the error for a request that matches no route. On an S3 path, an unknown method gets `MethodNotAllowed`, and
+/// so does a request without a sub-resource. Other requests get `NotImplemented`.
 fn no_route(request: RouteRequest<'_>, path: &RequestPath) -> S3Error {
     let RequestPath::S3(resource) = path else { return S3Error::not_implemented_operation() };
     let method = request.method;
@@ -190,8 +194,7 @@ fn no_route(request: RouteRequest<'_>, path: &RequestPath) -> S3Error {
     if !is_s3_method || request.sub_resource.is_none() {
         return method_not_allowed(method, resource);
     }
-    // For a GET of an object with any sub-resource, the error for a malformed version id takes precedence over
-    // `NotImplemented`.
+    // If a GET of an object has a malformed version id, report that error instead of `NotImplemented`.
     let is_object_get = *method == Method::GET && matches!(resource, Resource::Object { .. });
     match request.parameters.version_id() {
         Err(malformed) if is_object_get => malformed,

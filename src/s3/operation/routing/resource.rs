@@ -11,7 +11,7 @@ pub enum RequestPath {
     Control(ControlPath),
 }
 
-/// One kind of path, as an operation's parser receives it.
+/// One kind of path, in the form that is passed to an operation's parser.
 pub trait RoutedResource: Sized {
     /// Converts the path to `Self` if it is of this kind. Otherwise returns the path as the error, so that the router
     /// can try the next route.
@@ -29,7 +29,7 @@ pub struct ObjectName {
 
 /// The decoded path after `/v20180820/`.
 ///
-/// Such paths belong to S3 Control, a separate API of AWS. Of this API, Cairn serves only the operations on bucket
+/// Such paths belong to S3 Control, a separate API of AWS. Of that API, Cairn implements only the operations for bucket
 /// tags, because Terraform uses them for every bucket.
 pub struct ControlPath {
     rest: String,
@@ -94,6 +94,7 @@ impl ControlPath {
     pub(crate) fn tagged_bucket(&self) -> Result<Option<BucketName>, S3Error> {
         let arn = self.rest.strip_prefix("tags/").ok_or_else(S3Error::not_implemented_operation)?;
         let invalid = || S3Error::with_message(S3ErrorCode::InvalidRequest, "The resource ARN is not valid");
+        // An ARN is `arn:partition:service:region:account:resource`, for example `arn:aws:s3:::photos`.
         let resource = arn.strip_prefix("arn:").and_then(|rest| rest.splitn(5, ':').nth(4)).ok_or_else(invalid)?;
         let is_bucket = !resource.is_empty() && !resource.contains(['/', ':']);
         is_bucket.then(|| parse_bucket(resource.as_bytes())).transpose()

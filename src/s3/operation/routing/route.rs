@@ -21,11 +21,12 @@ pub struct S3Route {
 enum SubResource {
     None,
     Named(&'static str),
-    /// The parameter of any kind of bucket configuration that the function accepts.
+    /// A parameter that names a kind of bucket configuration, such as `cors`. The function says which kinds match.
     Configuration(fn(BucketConfiguration) -> bool),
 }
 
-/// Tells an operation from another one with the same method and sub-resource.
+/// Distinguishes operations with the same method and sub-resource. For example, the header `x-amz-copy-source` makes a
+/// PUT a `CopyObject` instead of a `PutObject`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Marker {
     None,
@@ -107,8 +108,10 @@ impl S3Route {
 
     fn allows_parameter(&self, name: &str, sub_resource: Option<&str>) -> bool {
         match name {
+            // SDKs send the operation's name in `x-id`. `id` selects one of several configurations of the same kind.
             "x-id" => true,
             "id" if sub_resource.and_then(BucketConfiguration::from_name).is_some_and(|kind| kind.has_ids()) => true,
+            // A "hoisted" parameter is a header that a presigned URL carries in its query, such as `x-amz-acl`.
             _ => sub_resource == Some(name) || is_hoisted(name) || self.parameters.contains(&name),
         }
     }

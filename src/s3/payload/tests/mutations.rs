@@ -81,7 +81,7 @@ proptest! {
                 rest = others;
                 own.to_vec()
             }).collect();
-            // Puts the new payload into the framing of the old one.
+            // Forge a body with the changed data, but with the signatures and the checksum of the original.
             let forged = graft(&body, &chunks, &changed);
             let (_, summary) = decode_cut(framing.decoder(whole.len()), &forged, &[]);
             prop_assert!(summary.is_err());
@@ -105,6 +105,7 @@ proptest! {
     }
 }
 
+/// Replaces the data of the chunks `old` in `body` with `new`. Keeps the chunk headers, signatures and trailers.
 fn graft(body: &[u8], old: &[Vec<u8>], new: &[Vec<u8>]) -> Vec<u8> {
     let (mut out, mut rest) = (Vec::new(), body);
     for (old, new) in old.iter().zip(new) {

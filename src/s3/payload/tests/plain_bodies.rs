@@ -1,4 +1,4 @@
-//! Bodies without framing.
+//! Tests of plain request bodies, which are not cut into chunks.
 
 use bytes::Bytes;
 use cairn_types::s3::ChecksumAlgorithm;

@@ -1,4 +1,4 @@
-//! Chunks with signatures.
+//! Tests of `aws-chunked` request bodies. Most use signed chunks.
 
 use bytes::Bytes;
 
@@ -8,7 +8,8 @@ use crate::error::S3ErrorCode;
 
 const SIGNED: [ChunkFraming; 2] = [ChunkFraming::Signed, ChunkFraming::SignedTrailer];
 
-/// Three full chunks and a short one.
+/// Builds a body of three chunks of at least 8 KiB, and one short chunk. Returns the length of the payload and five
+/// pieces: the four chunks, and the end of the body.
 fn pieces(framing: ChunkFraming) -> (usize, Vec<Vec<u8>>) {
     let chunks: Vec<Vec<u8>> =
         [8_192, 8_192, 9_000, 10].iter().zip(b'a'..).map(|(len, byte)| vec![byte; *len]).collect();

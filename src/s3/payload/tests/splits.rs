@@ -1,4 +1,4 @@
-//! Checks that the result is the same however a body is split across `push` calls.
+//! Checks that the result does not depend on how a body is split across `push` calls.
 
 use bytes::Bytes;
 use proptest::prelude::{Just, Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
@@ -23,7 +23,8 @@ pub(super) fn chunks() -> impl Strategy<Value = Vec<Vec<u8>>> {
     })
 }
 
-/// Pushes `body` in pieces, split at the offsets in `cuts`. Returns the payload decoded so far even if decoding fails.
+/// Pushes `body` in pieces, split at the offsets in `cuts`. Even after an error, returns the payload that was decoded
+/// until then.
 pub(super) fn decode_cut(
     mut decoder: PayloadDecoder,
     body: &[u8],

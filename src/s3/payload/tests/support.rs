@@ -1,4 +1,4 @@
-//! Bodies framed by our own client.
+//! Helpers for the tests of `PayloadDecoder`. They build chunked bodies with Cairn's own request signer.
 
 use bytes::Bytes;
 use cairn_types::s3::ChecksumAlgorithm;
@@ -12,7 +12,8 @@ use crate::payload::{BodyProof, PayloadDecoder, PayloadMode, PayloadPlan, Payloa
 
 pub(super) const CHECKSUM: ChecksumAlgorithm = ChecksumAlgorithm::Crc32c;
 
-/// Returns the chunk signature chain of a fixed example request. Every call returns an identical chain.
+/// Returns the `ChunkChain` of a fixed example request. It computes the signature of each chunk from the previous
+/// signature. Every call returns an identical chain.
 pub(super) fn chain() -> ChunkChain {
     let signer = Signer::new("AK".to_owned(), SecretKey::new("secret".to_owned()), "us-east-1".to_owned());
     let mut headers = headers(&[("host", "h")]);
@@ -77,7 +78,8 @@ impl ChunkFraming {
         PayloadDecoder::new(plan)
     }
 
-    /// Frames a body. Returns one piece for each chunk, and one for the end.
+    /// Builds a chunked body from the data in `chunks`. Returns one piece for each chunk, with its header, and one
+    /// piece for the end of the body.
     pub(super) fn frame(self, chunks: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let value = ChecksumHasher::of(CHECKSUM, &chunks.concat()).to_base64();
         let mut framer = ChunkFramer::new(self.is_signed().then(chain));

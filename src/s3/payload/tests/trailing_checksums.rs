@@ -16,6 +16,7 @@ fn value() -> String {
     ChecksumHasher::of(CHECKSUM, &two_chunks().concat()).to_base64()
 }
 
+/// Replaces `from` with `to` in a valid body, and returns the code of the error that decoding gives.
 fn edited(framing: ChunkFraming, from: &str, to: &str) -> S3ErrorCode {
     let body = good(framing);
     assert!(body.contains(from), "{from}");

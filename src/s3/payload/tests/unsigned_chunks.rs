@@ -1,4 +1,4 @@
-//! Mistakes in the framing of unsigned chunks.
+//! Tests of `aws-chunked` request bodies with faulty chunk headers, line ends or chunk sizes. Most use unsigned chunks.
 
 use super::support::{CHUNK_FRAMINGS, ChunkFraming, two_chunks};
 use crate::error::S3ErrorCode;

@@ -18,6 +18,7 @@ class AwsCli(CommandFace):
     name = "awscli"
     command = "aws"
 
+    # Object keys that this client cannot handle, by their names in `harness.keys.AWKWARD_KEYS`, each with the reason.
     cannot_name = {
         "trailing slash": "`aws s3 cp` appends the file's name to a key that ends with a slash",
         "trailing slash below": "`aws s3 cp` appends the file's name to a key that ends with a slash",

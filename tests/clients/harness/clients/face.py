@@ -1,4 +1,5 @@
-"""The interface that all client adapters share."""
+"""The interface that all client adapters share. An adapter (a "face") wraps one real S3 client, such as boto3 or
+rclone, so that the same test can run with every client."""
 
 import os
 import shutil
@@ -19,14 +20,14 @@ class Face:
     Every adapter has these methods: `make_bucket`, `remove_bucket`, `buckets` (their names), `put` and `get` (from and
     to a file), `keys` (all of a bucket), `copy` (within a bucket) and `remove` (an object).
 
-    Adapters in WHOLE_CLIENTS also have these:
+    Adapters in `WHOLE_CLIENTS` (see __init__.py) also have these:
 
-    - `put_text` returns {"etag", "version"}, `get_text` returns the text. `ifMatch` and `ifNoneMatch` set conditions.
+    - `put_text` returns {"etag", "version"}. `get_text` returns the text. `ifMatch` and `ifNoneMatch` set conditions.
     - `remove` can delete a single version. It returns {"marker", "version"}: whether a delete marker was made or
       removed, and the version id.
     - `folders` returns the keys and the common prefixes below a prefix.
-    - `multipart` uploads a file in parts of `part_bytes`. It returns the ETag and the number of parts that the client
-      listed before it completed the upload.
+    - `multipart` uploads a file in parts of `part_bytes`. It calls ListParts before it completes the upload. It returns
+      the ETag and the number of listed parts.
     - `versions` lists versions and delete markers as {"key", "version", "latest", "marker"}.
     - `enable_versioning`, `set_tags` and `tags` do what their names say.
     - `presign` returns a URL for a GET or a PUT.

@@ -1,4 +1,4 @@
-"""aws-sdk-go-v2, in a driver that install.py builds from tests/clients/go."""
+"""Adapter for aws-sdk-go-v2. It calls a small Go program (the driver) that install.py builds from tests/clients/go."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The AWS SDK for Java 2.x, in a driver that install.py compiles from tests/clients/java."""
+"""Adapter for the AWS SDK for Java 2.x. It calls a small program that install.py compiles from tests/clients/java."""
 
 import shutil
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""@aws-sdk/client-s3 for JavaScript, in a Node process."""
+"""Adapter for the AWS SDK for JavaScript (@aws-sdk/client-s3). It calls tests/clients/js/driver.cjs in Node."""
 
 import shutil
 from pathlib import Path

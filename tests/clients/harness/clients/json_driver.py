@@ -1,4 +1,7 @@
-"""Clients in other languages. Each store gets one driver process, which takes one JSON line per call."""
+"""Runs S3 clients that are written in other languages than Python.
+
+A driver is a small program that uses such a client. It reads one JSON line for each call, and answers with one line.
+"""
 
 import json
 import subprocess
@@ -7,7 +10,7 @@ from .face import ClientFailed, Face
 
 
 class JsonDriver(Face):
-    """Base class of clients in other languages. A driver process performs each call; all drivers know the same
+    """Base class of clients in other languages. Each instance starts one driver process. All drivers know the same
     operations."""
 
     def __init__(self, store, directory):

@@ -25,6 +25,7 @@ def failing(method):
 class MinioPy(Face):
     name = "minio-py"
 
+    # Object keys that this client cannot handle, by their names in `harness.keys.AWKWARD_KEYS`, each with the reason.
     cannot_name = {
         "dot segments": "urllib3 removes dot segments from the URL that minio-py gives it",
         "single dot": "urllib3 removes dot segments from the URL that minio-py gives it",

@@ -5,6 +5,8 @@ class Rclone(CommandFace):
     name = "rclone"
     command = "rclone"
 
+    # Object keys that this client cannot handle, by their names in `harness.keys.AWKWARD_KEYS`, each with the reason.
+    # "Cleans paths" means that rclone removes extra slashes and resolves `.` and `..`.
     cannot_name = {
         "double slash": "rclone cleans paths",
         "dot segments": "rclone cleans paths",

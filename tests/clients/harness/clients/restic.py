@@ -2,7 +2,7 @@ from .face import CommandFace
 
 
 class Restic(CommandFace):
-    """restic. It works on a repository instead of single objects, so it has none of the methods for objects."""
+    """Adapter for the backup tool restic. It works on whole repositories, so it lacks methods like `put` and `get`."""
 
     name = "restic"
     command = "restic"

@@ -5,6 +5,7 @@ class S3cmd(CommandFace):
     name = "s3cmd"
     command = "s3cmd"
 
+    # Object keys that this client cannot handle, by their names in `harness.keys.AWKWARD_KEYS`, each with the reason.
     cannot_name = {
         "trailing slash": "s3cmd appends the file's name to a key that ends with a slash",
         "trailing slash below": "s3cmd appends the file's name to a key that ends with a slash",

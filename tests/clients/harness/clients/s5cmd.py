@@ -7,6 +7,7 @@ class S5cmd(CommandFace):
     name = "s5cmd"
     command = "s5cmd"
 
+    # Object keys that this client cannot handle, by their names in `harness.keys.AWKWARD_KEYS`, each with the reason.
     cannot_name = {
         "trailing slash": "s5cmd appends the file's name to a key that ends with a slash",
         "trailing slash below": "s5cmd appends the file's name to a key that ends with a slash",

@@ -1,4 +1,4 @@
-"""Renders the chart. `python -m harness.kubernetes.chart` writes the rendered files of deploy/kubernetes."""
+"""Renders the Helm chart. `python -m harness.kubernetes.chart` writes the rendered files of deploy/kubernetes."""
 
 import json
 import re

@@ -1,8 +1,8 @@
 """Runs a real Kubernetes on this machine. Each node has its own containerd, kubelet and /mnt.
 
 Everything runs in one network namespace and one process namespace, so the machine's own network stays untouched. The
-first process in the namespaces ends when its standard input closes, which also happens if the tests are killed. The
-kernel then ends all other processes in the namespaces.
+first process in the namespaces ends when its standard input closes. The kernel then ends all other processes in the
+namespaces. So no process is left behind, even if the tests are killed.
 """
 
 import ctypes
@@ -81,8 +81,8 @@ COREFILE = f""".:53 {{
 
 @contextmanager
 def running(directory, nodes):
-    """Runs Kubernetes during the `with` block. Meanwhile the calling thread is inside its network, and so are the
-    threads and processes that the thread starts."""
+    """Runs Kubernetes during the `with` block. In the block, the calling thread uses the network of Kubernetes.
+    New threads and processes inherit that network."""
     with ExitStack() as cleanup:
         lab = Lab(directory, cleanup)
         try:
@@ -93,6 +93,8 @@ def running(directory, nodes):
 
 
 class Lab:
+    """A running Kubernetes, with methods to query it and to add nodes. Use `running` to get one."""
+
     kind = "Kubernetes"
 
     def __init__(self, directory, cleanup):
@@ -199,10 +201,12 @@ class Lab:
     def _enter_namespaces(self):
         self._cleanup.callback(wait_until, remove_cgroups, "the cgroups are empty", WAIT_SECONDS)
         make_cgroup(self.cgroup)
+        # This process keeps the namespaces alive. `echo` reports that they exist; `cat` runs until its input closes.
         first = [*"unshare --net --pid --kill-child --mount-proc catatonit -- sh -c".split(), "echo; cat"]
         self._holder = subprocess.Popen(first, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
         self._cleanup.callback(self._stop)
         assert self._holder.stdout.readline(), "the namespaces could not be made"
+        # Remember the thread's current network, so that the cleanup can return to it.
         self._cleanup.callback(enter_network, self._cleanup.enter_context(open("/proc/thread-self/ns/net")))
         with open(f"/proc/{self._holder.pid}/ns/net") as network:
             enter_network(network)
@@ -254,13 +258,13 @@ def ready_names(items):
 
 
 def enter_network(namespace):
-    """Moves the calling thread into a network namespace. Python has `os.setns` only since 3.12."""
+    """Moves the calling thread into a network namespace. Python before 3.12 lacks `os.setns`."""
     if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), 0) != 0:
         raise OSError(ctypes.get_errno(), "cannot enter the network namespace")
 
 
 def hierarchies():
-    """Returns the root of cgroups version 2, or the root of each controller of version 1."""
+    """Returns the root directories of the cgroups. Version 2 has one root; version 1 has one for each controller."""
     if (CGROUPS / "cgroup.controllers").exists():
         return [CGROUPS]
     return sorted({file.parent.resolve() for file in CGROUPS.glob("*/cgroup.procs")})
@@ -284,7 +288,7 @@ def make_cgroup(name):
 
 
 def remove_cgroups():
-    """Removes the cgroups of this test process, and those that killed test processes have left behind."""
+    """Removes the cgroups of this test process, and the leftover cgroups of dead test processes."""
     for group in (group for root in hierarchies() for group in root.glob(f"{CGROUP_PREFIX}*")):
         owner = int(group.name.removeprefix(CGROUP_PREFIX))
         if owner == os.getpid() or not pid_alive(owner):

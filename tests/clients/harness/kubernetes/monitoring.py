@@ -33,7 +33,7 @@ def start_prometheus(lab):
     if program.exists():
         job["kubernetes_sd_configs"][0]["kubeconfig_file"] = lab.environment["KUBECONFIG"]
     else:
-        # Debian's Prometheus cannot ask Kubernetes, so kubectl lists the pods for it.
+        # Debian's Prometheus cannot discover pods through the Kubernetes API, so kubectl lists the pods for it.
         del job["kubernetes_sd_configs"]
         job["file_sd_configs"], program = [{"files": ["targets.yml"], "refresh_interval": "5s"}], "prometheus"
         lab.launch("targets", "sh", "-c", LIST_TARGETS, TARGET)

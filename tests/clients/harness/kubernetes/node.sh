@@ -21,6 +21,12 @@ done
 mount --make-rshared /
 
 containerd --config /run/lab/containerd.toml &
+containerd=$!
+# ctr waits for the socket to appear, but fails if containerd has created the socket and does not listen on it yet.
+until ctr --connect-timeout 2m version > /dev/null; do
+    kill -0 "$containerd"
+    sleep 0.1
+done
 for image in /run/lab/*.tar; do
     ctr --connect-timeout 2m --namespace k8s.io image import "$image"
 done

@@ -20,7 +20,8 @@ def main(nodes="3"):
     if obstacle := obstacle_to_containers():
         sys.exit(obstacle)
     try:
-        # This socket stays in the machine's network, so that a browser and Grafana reach Prometheus.
+        # Prometheus runs in the network namespace of Kubernetes. This socket is opened first, so it stays in the
+        # machine's own network. Its connections are forwarded, so that a browser and Grafana can reach Prometheus.
         listener = socket.create_server(PROMETHEUS)
     except OSError as error:
         sys.exit(f"Prometheus needs port {PORT}: {error}")

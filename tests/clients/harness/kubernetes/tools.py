@@ -1,7 +1,7 @@
 """Installs the programs of Kubernetes into ~/.cache/cairn/kubernetes: `python -m harness.kubernetes.tools`.
 
-With micromamba they come from conda-forge, in about a minute. Without it they are built from their Go modules, which
-takes about 8 minutes on two cores. A machine that cannot run pods gets only Helm.
+If micromamba is installed, it downloads the programs from conda-forge in about a minute. Otherwise Go builds them from
+source, which takes about 8 minutes on two cores. On a machine that cannot run pods, only Helm is installed.
 """
 
 import json

@@ -1,11 +1,11 @@
 //! Checks invariant E5: an acknowledged change of versioning applies to every later write. While versioning is on, a
-//! new version gets its own id. While versioning is suspended, the new version is the null version.
+//! new version gets its own id. While versioning is suspended, the new version gets the id `null`.
 
 use crate::workload::versions::{FAMILIES, Switch, VersionEntry, VersionName, VersionOutcome, Versioning};
 
 use super::created_version;
 
-/// Checks every version created in the bucket whose versioning is toggled during the run.
+/// One bucket has its versioning switched on and off during the run. Checks every version created in that bucket.
 pub(super) fn the_acknowledged_configuration_governs(
     entries: &[VersionEntry],
     switches: &[Switch],
@@ -22,9 +22,9 @@ pub(super) fn the_acknowledged_configuration_governs(
     Ok(())
 }
 
-/// Returns whether versioning may have been in the state `is_on` at some moment during the operation `entry`. The
-/// state may come from the last switch that was acknowledged before the operation, from a concurrent switch, or from an
-/// earlier switch whose outcome is unknown.
+/// Returns whether versioning could have been in the state `is_on` when the operation `entry` took effect. A
+/// switch is a request to enable or suspend versioning. Three kinds of switch could have set that state: the last one
+/// that was acknowledged before the operation, a concurrent one, or an earlier one whose outcome is unknown.
 fn may_be(switches: &[Switch], entry: &VersionEntry, is_on: bool) -> bool {
     let may_govern = |switch: &&Switch| {
         switch.outcome != VersionOutcome::Refused

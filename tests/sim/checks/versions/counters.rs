@@ -6,7 +6,7 @@ use crate::workload::versions::{ListedVersion, Seen};
 
 use super::super::counters::{bucket_id, usage};
 
-/// Compares the counters of a bucket with a listing of it. Nobody may write to the bucket meanwhile.
+/// Compares the counters of a bucket with a listing of it. Clients must not write to the bucket meanwhile.
 pub(crate) async fn counters_equal_the_versions(
     cluster: &SimCluster,
     bodies: &Bodies,

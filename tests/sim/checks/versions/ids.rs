@@ -7,7 +7,8 @@ use crate::workload::versions::{Seen, VersionAct, VersionEntry, VersionName};
 
 use super::created_version;
 
-/// Identifies a version: (index of the key family, index of the key in that family, version id).
+/// Identifies a version: (index of the key family, index of the key in that family, version id). A family is a group of
+/// keys that one operation, such as a rename, can change together.
 type Id<'a> = (usize, usize, &'a VersionName);
 
 /// Checks the ids of all versions that clients made or saw.

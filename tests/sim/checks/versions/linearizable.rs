@@ -1,10 +1,10 @@
 //! Checks invariant C1 for versioned buckets: the operations on each key family are linearizable. A family is a group
-//! of keys that one operation, such as a rename, may touch together. Some sequential order of the operations must agree
-//! with real time and explain every answer.
+//! of keys that one operation, such as a rename, can change together. Some sequential order of the operations must
+//! agree with real time and explain every answer.
 //!
-//! Linearizability implies several rules. The latest version never goes back to an older one. Conditions are evaluated
-//! against the current state. A delete marker stays until it is deleted. A renamed object exists under either the old
-//! key or the new key, never both. Listings show versions in the order in which they were made.
+//! Linearizability implies several rules. A version stays the latest until a client changes the key. Conditions are
+//! evaluated against the current state. A delete marker stays until it is deleted. A renamed object exists under either
+//! the old key or the new key, never both. Listings show versions in the order in which they were made.
 
 use crate::workload::versions::{FAMILIES, VersionAct, VersionEntry, VersionOutcome};
 

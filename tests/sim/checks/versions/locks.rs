@@ -7,7 +7,8 @@ use crate::workload::versions::{FAMILIES, LockChange, Seen, VersionAct, VersionE
 
 use super::{may_have_happened, place_of};
 
-/// A version, and an interval during which it is known to have been locked.
+/// A version, and an interval during which it is known to have been locked. `family` is an index into `FAMILIES`, the
+/// groups of keys that the clients use. `key` is an index into that group.
 struct Locked<'a> {
     family: usize,
     key: usize,
@@ -30,7 +31,9 @@ pub(super) fn locked_versions_stay(entries: &[VersionEntry]) -> Result<(), Strin
     Ok(())
 }
 
-/// If `entry` is an acknowledged lock operation, returns the interval during which the lock must have been in force.
+/// If `entry` is an acknowledged lock operation, returns the interval during which the lock must have been in force. A
+/// retention lasts for the rest of the simulation. A legal hold is certain only until the start of the first request
+/// that might have released it.
 fn certain_lock<'a>(entries: &[VersionEntry], entry: &'a VersionEntry) -> Option<Locked<'a>> {
     let VersionAct::Lock(name, change) = &entry.act else { return None };
     let release = VersionAct::Lock(name.clone(), LockChange::Release);
@@ -49,6 +52,7 @@ fn certain_lock<'a>(entries: &[VersionEntry], entry: &'a VersionEntry) -> Option
     Some(Locked { family: entry.family, key: entry.key, name, from: entry.ended, until })
 }
 
+/// Returns whether the operation `entry` deleted the locked version, or found it missing.
 fn is_gone(entry: &VersionEntry, locked: &Locked<'_>) -> bool {
     let is_of_key = entry.key == locked.key;
     match &entry.act {

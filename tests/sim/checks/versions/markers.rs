@@ -1,7 +1,7 @@
 //! Checks invariant C3: an acknowledged delete marker is in every later listing, until a client deletes it by its id.
 //!
-//! This check skips markers with the version id `null`, because the next null version replaces them. Such markers are
-//! covered by the linearizability check.
+//! This check skips markers with the version id `null`, because a later null version replaces such a marker. The
+//! linearizability check covers these markers.
 
 use crate::workload::versions::{FAMILIES, VersionAct, VersionEntry, VersionName};
 

@@ -1,4 +1,6 @@
-//! The checks that follow a simulated run with versioning, one file per invariant.
+//! The checks that follow a simulated run with versioning, one file per invariant. They examine the history: all
+//! operations of the clients, with their answers. The keys are grouped into families. One operation, such as a rename,
+//! can change several keys of a family.
 
 mod configuration;
 mod counters;
@@ -49,7 +51,7 @@ fn created_version(entry: &VersionEntry) -> Option<(usize, &VersionName)> {
     }
 }
 
-/// Returns the listings of a family, each with its history entry.
+/// Returns the listings of a family, each with its history entry. A listing has one list of versions for each key.
 fn listings(entries: &[VersionEntry], family: usize) -> impl Iterator<Item = (&VersionEntry, &Vec<Vec<Seen>>)> {
     entries.iter().filter(move |entry| entry.family == family).filter_map(|entry| match &entry.act {
         VersionAct::List(listings) => Some((entry, listings)),

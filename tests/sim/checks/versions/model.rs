@@ -1,5 +1,6 @@
-//! A model of S3 versioning for a family of keys: the versions of each key, newest first, and how operations change
-//! them. The linearizability check compares every answer with this model.
+//! A model of S3 versioning: the versions of each key, newest first, and how operations change them. The model covers
+//! one family, which is a group of keys that one operation, such as a rename, can change together. The linearizability
+//! check compares every answer with this model.
 
 use crate::workload::versions::{
     Condition, FAMILIES, LockChange, Seen, VersionAct, VersionEntry, VersionName, VersionOutcome, Versioning,
@@ -69,7 +70,8 @@ impl Versions {
         self.0[key].iter().position(|version| version.name == *name)
     }
 
-    /// Adds a version as the latest. A new null version replaces the old one; returns `None` if the old one is locked.
+    /// Adds a version as the latest. A key has at most one version with the id `null`, so a new null version replaces
+    /// the old one. Returns `None` if the old one is locked.
     fn with(&self, key: usize, version: Version) -> Option<Self> {
         let mut after = self.clone();
         let versions = &mut after.0[key];
@@ -220,6 +222,8 @@ fn done(entry: &VersionEntry, state: &Versions) -> Vec<Versions> {
     }
 }
 
+/// Returns the state after a delete by version id, or `None` if the answer contradicts `state`. Deleting a missing
+/// version succeeds and changes nothing. `was_marker` is checked only if the client got an answer.
 fn delete_version(
     entry: &VersionEntry,
     state: &Versions,
@@ -236,6 +240,7 @@ fn delete_version(
     }
 }
 
+/// Returns whether the operation must be refused in `state`, because its condition is false or its target is missing.
 fn is_refused(entry: &VersionEntry, state: &Versions) -> bool {
     match &entry.act {
         VersionAct::Write { condition, .. } | VersionAct::Delete { condition, .. } => {
@@ -250,6 +255,7 @@ fn is_refused(entry: &VersionEntry, state: &Versions) -> bool {
     }
 }
 
+/// Returns whether an object lock in `state` explains why the operation was refused.
 fn is_locked(entry: &VersionEntry, state: &Versions) -> bool {
     let key = entry.key;
     match &entry.act {

@@ -1,5 +1,5 @@
-//! Checks invariant E2 from the clients' point of view: the body of one write belongs to one version. No listing may
-//! show the body twice, for example under both keys after a rename.
+//! Checks invariant E2 from the clients' point of view: the body of one write belongs to one version. A listing must
+//! not show the body twice, for example under both keys after a rename.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::workload::versions::{FAMILIES, VersionEntry};
 
 use super::listings;
 
-/// Checks every listing. Clients of these runs send random bodies and make no copies, so every ETag is unique.
+/// Checks every listing. These simulated clients send random bodies and make no copies, so every ETag is unique.
 pub(super) fn bodies_have_one_holder(entries: &[VersionEntry]) -> Result<(), String> {
     for (place, family) in FAMILIES.iter().enumerate() {
         for (_, shown) in listings(entries, place) {

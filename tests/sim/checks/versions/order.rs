@@ -1,6 +1,5 @@
 //! Checks invariant C3: listings show the versions of a key in the order of their writes, newest first, even when
-//! clocks differ. If one write was acknowledged before another began, the earlier version must be listed after the
-//! later one.
+//! clocks differ. If write A was acknowledged before write B began, B's version must be listed above A's.
 
 use crate::workload::versions::{FAMILIES, Seen, VersionEntry, VersionName};
 

@@ -1,7 +1,7 @@
 //! Tries to delete every version by its id, and checks that exactly the versions under retention are left.
 //!
-//! Clients put only small versions under retention. Their bodies are inline, so the disks must still be empty
-//! afterwards (invariant D8).
+//! Clients put only small versions under retention. Small bodies are stored with the metadata. So although these
+//! versions remain, garbage collection must leave no fragment on the disks (invariant D8).
 
 use std::collections::BTreeSet;
 
@@ -67,8 +67,11 @@ fn retained(entries: &[VersionEntry], is_counted: fn(VersionOutcome) -> bool) ->
     names.collect()
 }
 
-/// Checks that `left` includes all versions known to be retained (`certain`), and only versions that may be retained
-/// (`possible`).
+/// Checks that `left` includes all of `certain`, and nothing outside of `possible`.
+///
+/// - `left`: the versions that could not be deleted.
+/// - `certain`: the versions whose retention was acknowledged.
+/// - `possible`: `certain`, plus the versions whose retention request had an unknown outcome.
 fn agree(left: &Names, certain: &Names, possible: &Names) -> Result<(), String> {
     if let Some(gone) = certain.difference(left).next() {
         return Err(format!("{gone:?} was under retention and was deleted"));

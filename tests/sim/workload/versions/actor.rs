@@ -1,4 +1,5 @@
-//! One client of a run with versioning: sends random operations, one after the other, and records the answers.
+//! One simulated S3 client that works with versions: sends random operations, one after the other, and records the
+//! answers.
 
 use std::time::Duration;
 
@@ -26,7 +27,8 @@ const RETAINED_MAX: usize = 4 * 1_024;
 /// A date after the end of every run.
 const AFTER_EVERY_RUN: &str = "2100-01-01T00:00:00Z";
 
-/// Identifies an object key: the index of its family in [`FAMILIES`], and the key's index in that family.
+/// Identifies an object key: the index of its family in [`FAMILIES`], and the key's index in that family. A family is a
+/// group of keys that one operation, such as a rename, can change together.
 type Place = (usize, usize);
 
 /// State that all clients of a run share.
@@ -241,7 +243,8 @@ impl VersionActor {
             LockChange::Release => self.s3.hold(gateway, bucket, version, false).await,
         };
         self.note(place, VersionAct::Lock(name.clone(), change), &answer, began);
-        // Record the version as recently seen, so that this client is likely to try deleting it soon.
+        // Clients pick versions to delete from those that they saw recently. Add this one, so that its lock is likely
+        // to be tested soon.
         self.seen.push((place, seen));
     }
 

@@ -7,7 +7,9 @@ use super::{Family, Versioning};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Choice {
     Put,
+    /// A PUT with `If-None-Match: *`.
     Create,
+    /// A PUT with `If-Match`.
     Replace,
     Multipart,
     Get,
@@ -43,7 +45,7 @@ const WEIGHTS: &[(Choice, u64)] = &[
 ];
 
 impl Choice {
-    /// Draws an operation that makes sense for the family.
+    /// Draws an operation that makes sense for `family`, a group of keys in one bucket.
     pub(super) fn draw(random: &mut Random, family: &Family) -> Self {
         let fits = |(choice, _): &&(Self, u64)| match choice {
             Self::Lock => family.versioning == Versioning::On,

@@ -13,7 +13,7 @@ pub(crate) enum Versioning {
     Switched,
 }
 
-/// Keys that one operation may touch together.
+/// Keys that one operation can change together.
 #[derive(Debug)]
 pub(crate) struct Family {
     pub(crate) bucket: &'static str,

@@ -11,7 +11,7 @@ use super::super::ETag;
 /// The version id by which clients know a version.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum VersionName {
-    /// The null version. Writes create it while versioning is off or suspended.
+    /// The version id `null`. Writes use it while versioning is off or suspended.
     Null,
     Id(String),
     /// The version has an id other than `null`, but no client has seen that id yet.
@@ -130,7 +130,7 @@ pub(crate) enum VersionOutcome {
 #[derive(Clone, Debug)]
 pub(crate) struct VersionEntry {
     pub(crate) client: usize,
-    /// Index in `FAMILIES`.
+    /// Index in `FAMILIES`. A family is a group of keys that one operation, such as a rename, can change together.
     pub(crate) family: usize,
     /// Index of the key in its family.
     pub(crate) key: usize,

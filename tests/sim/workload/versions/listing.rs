@@ -18,10 +18,11 @@ pub(crate) struct ListedVersion {
 /// only if it fits in a single page.
 const PAGE_MAX: usize = 1_000;
 
-/// Lists all versions of a bucket in one page, and records the result for each key family in the bucket.
+/// Lists all versions of a bucket in one page, and records the result in the history, once for each of the bucket's
+/// groups of keys (`FAMILIES`). Returns `None` if the request failed.
 ///
 /// # Panics
-/// If the page is out of order, or marks a version as latest that is not the first of its key.
+/// If the page is out of order, or if `IsLatest` is wrong. It must be true for exactly the first version of each key.
 pub(crate) async fn list_bucket(
     s3: &S3Client,
     history: &VersionHistory,

@@ -1,4 +1,12 @@
 //! A replicator during one epoch of the roster: finds the readers that have work, and wakes their jobs.
+//!
+//! A *member* is a replicator on the roster, the list of running replicators. A *route* is the set of enabled rules
+//! from one bucket to one destination.
+
+mod aside;
+mod follow;
+mod rounds;
+mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +25,6 @@ use super::assignment::Assignment;
 use super::jobs::{Jobs, Next};
 use super::meter::{Backlogs, Meter, RouteName};
 use super::peers::{PeerCluster, THIS_CLUSTER};
-use super::{aside, follow, peers, upkeep};
 use crate::Replication;
 use crate::homes::FollowHomes;
 use crate::limits::{
@@ -29,44 +36,48 @@ use crate::ship::Shipper;
 use crate::site::{LocalBucket, SiteError};
 
 pub(super) struct Member {
-    pub(super) replication: Replication,
-    pub(super) assignment: Assignment,
-    pub(super) meter: Meter,
-    pub(super) jobs: Jobs<Job>,
+    replication: Replication,
+    assignment: Assignment,
+    meter: Meter,
+    jobs: Jobs<Job>,
     /// The set-aside versions that are being shipped.
-    pub(super) transfers: Mutex<BTreeSet<(ShareReader, VersionName)>>,
-    /// This cluster's recovery mark at the last search for lost readers.
-    pub(super) checked_mark: Mutex<u64>,
+    transfers: Mutex<BTreeSet<(ShareReader, VersionName)>>,
+    /// This cluster's recovery mark at the last search for lost readers. The mark changes whenever the metadata is
+    /// recovered from an older copy.
+    checked_mark: Mutex<u64>,
     peers: Mutex<BTreeMap<ClusterId, Arc<PeerCluster>>>,
     loads: Semaphore,
 }
 
 /// Names a reader of a bucket's feed in one shard.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct ShareReader {
-    pub(super) shard: ShardId,
-    pub(super) route: RouteName,
+struct ShareReader {
+    shard: ShardId,
+    route: RouteName,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Job {
+enum Job {
     /// Asks a shard which buckets have readers with work to do (the shard's "news").
     News(ShardId),
+    /// Ships the changes in the feed.
     Follow(ShareReader),
+    /// Ships the changes that were set aside.
     Aside(ShareReader),
+    /// Compares the two buckets and repairs the destination, if that is due.
     Mend(RouteName),
     /// Removes a reader that no rule needs.
     Unused(RouteName),
-    /// Announces the backlog to a region, or asks for the region's recovery mark.
+    /// Asks a region for its recovery mark. The first member also tells the region how much is still to be sent.
     Announce(ClusterId),
     /// Searches for readers whose comparison is due.
     DueSearch,
 }
 
 /// All that a job needs to ship versions for one reader.
-pub(super) struct Work {
-    pub(super) shipper: Shipper,
-    pub(super) peer: Arc<PeerCluster>,
+struct Work {
+    shipper: Shipper,
+    peer: Arc<PeerCluster>,
 }
 
 impl Member {
@@ -84,7 +95,7 @@ impl Member {
     }
 
     pub(super) fn start(self: Arc<Self>, homes: Option<Arc<dyn FollowHomes>>, backlogs: Arc<Backlogs>) {
-        self.jobs.spawn("replication rounds", peers::run_rounds(Arc::clone(&self), backlogs));
+        self.jobs.spawn("replication rounds", rounds::run_rounds(Arc::clone(&self), backlogs));
         self.wake(Job::DueSearch);
         if self.assignment.is_coordinator() {
             self.jobs.spawn("replication janitor", upkeep::run_janitor_daily(Arc::clone(&self)));
@@ -95,25 +106,25 @@ impl Member {
     }
 
     /// Makes sure that `job` runs a round after this call.
-    pub(super) fn wake(self: &Arc<Self>, job: Job) {
+    fn wake(self: &Arc<Self>, job: Job) {
         let member = Arc::clone(self);
         self.jobs.wake(job, move |woken| Arc::clone(&member).round(job, woken));
     }
 
-    pub(super) fn metadata(&self) -> &MetadataClient {
+    fn metadata(&self) -> &MetadataClient {
         self.replication.metadata()
     }
 
-    pub(super) fn clock(&self) -> &Clock {
+    fn clock(&self) -> &Clock {
         &self.replication.context.clock
     }
 
-    pub(super) fn deadline(&self) -> Instant {
+    fn deadline(&self) -> Instant {
         self.clock().now() + REPLICATOR_WAIT_MAX
     }
 
-    /// Returns this member's state about a cluster that holds destinations, which may be this cluster.
-    pub(super) fn peer(&self, cluster: ClusterId) -> Arc<PeerCluster> {
+    /// Returns this member's state about a cluster that holds destinations. `cluster` may be the local cluster.
+    fn peer(&self, cluster: ClusterId) -> Arc<PeerCluster> {
         let name = || if cluster == self.replication.cluster { THIS_CLUSTER.to_owned() } else { cluster.to_string() };
         Arc::clone(
             self.peers
@@ -125,7 +136,7 @@ impl Member {
 
     /// Reads the present rules of a route. Returns `None` if nothing must be shipped: the bucket is gone, the route is
     /// paused, or no rule needs the reader.
-    pub(super) async fn load(self: &Arc<Self>, name: RouteName) -> Result<Option<Work>, SiteError> {
+    async fn load(self: &Arc<Self>, name: RouteName) -> Result<Option<Work>, SiteError> {
         let Some(source) = self.bucket(name.bucket).await? else { return Ok(None) };
         let Some(route) = source.routes.iter().find(|route| route.reader == name.reader).cloned() else {
             if self.assignment.looks_after(name.bucket) {
@@ -144,14 +155,14 @@ impl Member {
         Ok(Some(Work { shipper: Shipper { replication, source, route, epoch, throttle }, peer }))
     }
 
-    pub(super) async fn reader(&self, name: ShareReader) -> Result<Option<ListedReader>, MetadataError> {
+    async fn reader(&self, name: ShareReader) -> Result<Option<ListedReader>, MetadataError> {
         let _permit = self.loads.acquire().await;
         let readers = self.metadata().readers_in(name.shard, Some(name.route.bucket), self.deadline()).await?;
         Ok(readers.into_iter().find(|reader| reader.id == name.route.reader))
     }
 
-    /// Stores progress of a reader. `progress` need not name the bucket and the reader.
-    pub(super) async fn advance(&self, name: ShareReader, progress: AdvanceReader) -> Result<(), MetadataError> {
+    /// Stores progress of a reader. The bucket and the reader are taken from `name`, not from `progress`.
+    async fn advance(&self, name: ShareReader, progress: AdvanceReader) -> Result<(), MetadataError> {
         let command = AdvanceReader { bucket: name.route.bucket, reader: name.route.reader, ..progress };
         self.metadata().advance_reader(name.shard, command, self.deadline()).await
     }
@@ -170,7 +181,7 @@ impl Member {
                 Job::Aside(name) => Box::pin(aside::scan(&self, name)).await,
                 Job::Mend(name) => Box::pin(upkeep::mend(&self, name)).await,
                 Job::Unused(name) => Box::pin(self.remove_unused(name)).await,
-                Job::Announce(cluster) => Ok(Box::pin(peers::announce(&self, cluster)).await),
+                Job::Announce(cluster) => Ok(Box::pin(rounds::announce(&self, cluster)).await),
                 Job::DueSearch => Box::pin(upkeep::search_due(&self)).await,
             };
             result.unwrap_or_else(|error| self.after_failure(job, &error))
@@ -201,6 +212,7 @@ impl Member {
             }
             // Ignore errors: other tasks already log that a shard does not answer.
             if let Ok(mut news) = self.metadata().news(shard, self.deadline()).await {
+                // A sealed bucket is being deleted, and its feed cannot be read.
                 news.retain(|news| !news.sealed);
                 news.iter().for_each(|news| self.wake_jobs_of(shard, news, known.get(&news.bucket)));
                 known = news.into_iter().map(|news| (news.bucket, news)).collect();
@@ -231,10 +243,11 @@ impl Member {
         }
     }
 
-    /// Removes a reader that no rule needs. Such a reader is left if a gateway crashes while it changes the rules.
+    /// Removes a reader that no rule needs. Such a reader is left behind if a gateway crashes while it changes the
+    /// rules.
     async fn remove_unused(&self, name: RouteName) -> Result<Next, SiteError> {
         let Some(bucket) = self.bucket(name.bucket).await? else { return Ok(Next::Done) };
-        // Rules that this release cannot read may need the reader.
+        // If this release cannot decode the rules, keep the reader: one of them might need it.
         let Ok(rules) = Rules::of_documents(&bucket.documents) else { return Ok(Next::Done) };
         let readers = self.metadata().readers_of(name.bucket, self.deadline()).await?;
         let own = readers.iter().filter(|(_, reader)| reader.id == name.reader).map(|(_, reader)| &reader.row);
@@ -248,7 +261,8 @@ impl Member {
             self.metadata().remove_reader(remove, self.deadline()).await?;
             return Ok(Next::Done);
         }
-        // The rule may be just about to be stored. Raising the configuration version makes that attempt fail for good.
+        // A gateway may be about to store the reader's rule. So wait, and then raise the configuration version. That
+        // makes the gateway's attempt fail for good, and the next round can remove the reader.
         if self.clock().wall().0.saturating_sub(row.added.0) >= UNUSED_READER_WAIT.as_millis() as u64 {
             let raise = SetBucketDocument { bucket: name.bucket, expected: seen, ..SetBucketDocument::default() };
             set_bucket_document(self.replication.session(), raise, self.deadline()).await?;

@@ -16,20 +16,21 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use tokio::sync::Notify;
 
-use super::jobs::Next;
-use super::member::{Job, Member, ShareReader, Work};
-use super::schedule::{BatchId, Schedule, Shipment};
+use super::{Job, Member, ShareReader, Work};
 use crate::limits::{ADVANCE_PAUSE, FEED_PAGE_CHANGES, FEED_TURN, JOB_RETRY_PAUSE};
+use crate::replicator::jobs::Next;
+use crate::replicator::schedule::{BatchId, Schedule, Shipment};
 use crate::ship::ShipOutcome;
 use crate::site::SiteError;
 
-/// Ships the feed until everything is delivered, or until it is time to let waiting feeds be shipped. One such stretch
+/// Ships the feed until everything is delivered, or until this feed must give way to waiting feeds. One such stretch
 /// of work is a "turn".
 pub(super) async fn take_turn(member: &Arc<Member>, name: ShareReader, woken: &Notify) -> Result<Next, SiteError> {
     let Some(work) = member.load(name.route).await? else { return Ok(Next::Done) };
     let peer = Arc::clone(&work.peer);
     let _place = peer.feeds.acquire().await;
     let Some(reader) = member.reader(name).await? else { return Ok(Next::Done) };
+    // The reader does not know the destination bucket's id yet. The job `Mend` looks it up and stores it.
     if reader.row.findings.destination == Default::default() && member.assignment.looks_after(name.route.bucket) {
         member.wake(Job::Mend(name.route));
     }
@@ -64,7 +65,7 @@ struct Turn<'a> {
     calls: FuturesUnordered<BoxFuture<'a, Event>>,
     /// For each batch that is being sent, the handle that cancels it.
     sending: BTreeMap<BatchId, AbortHandle>,
-    /// Whether the feed may have changes that were not asked for yet.
+    /// Whether the feed might have changes that this turn has not requested yet.
     has_unread: bool,
     is_reading: bool,
     storing: Storing,
@@ -88,7 +89,7 @@ enum Ending {
     Abandon(Duration),
 }
 
-/// The end of a call.
+/// The result of one of `Turn::calls`.
 enum Event {
     Read(Result<FeedPage, MetadataError>),
     Shipped(BatchId, Result<Vec<ShipOutcome>, SiteError>),
@@ -242,7 +243,7 @@ impl Turn<'_> {
                 self.schedule.answered(id, outcomes, clock.wall());
             }
             Err(SiteError::SourceChanged) => self.abandon(ADVANCE_PAUSE),
-            // This member learns the new roster within a second.
+            // Another replicator has taken over. This one learns its new lanes within a second.
             Err(SiteError::Replaced) => self.abandon(JOB_RETRY_PAUSE),
             Err(error) => {
                 meter.failed(self.name.route, &error);

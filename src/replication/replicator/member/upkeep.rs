@@ -1,5 +1,9 @@
 //! Starts two background jobs when they are due: comparing and repairing a destination, and deleting old removal rows
 //! (the janitor). Both are in the module `compare`.
+//!
+//! A cluster's *recovery mark* is a number that changes whenever its metadata is recovered or restored. Each reader
+//! stores the marks of both clusters from its last comparison. If a mark has changed since then, versions may have been
+//! lost, and a comparison is due.
 
 use std::sync::Arc;
 
@@ -8,17 +12,16 @@ use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::{Findings, GapCause, ReaderRow, RecoveryMarks};
 use cairn_types::{BucketId, ConfigVersion, ShardId};
 
-use super::add_lost_readers;
-use super::jobs::Next;
-use super::member::{Job, Member};
-use super::meter::RouteName;
-use crate::Replication;
+use super::{Job, Member};
 use crate::compare::{is_due, mend_route, run_janitor};
-use crate::limits::{DUE_SEARCH_PAUSE, JANITOR_PERIOD, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE, REPLICATOR_WAIT_MAX};
+use crate::limits::{DUE_SEARCH_PAUSE, JANITOR_PERIOD, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE};
+use crate::replicator::jobs::Next;
+use crate::replicator::lost_readers::after_recovery;
+use crate::replicator::meter::RouteName;
 use crate::ship::Shipper;
 use crate::site::SiteError;
 
-/// Compares and repairs the destination of a route, if that is due.
+/// Compares and repairs the destination of a reader, if that is due.
 pub(super) async fn mend(member: &Arc<Member>, name: RouteName) -> Result<Next, SiteError> {
     let own_mark = member.metadata().recovery_mark(member.deadline()).await?;
     let mut readers = member.metadata().readers_of(name.bucket, member.deadline()).await?;
@@ -28,8 +31,8 @@ pub(super) async fn mend(member: &Arc<Member>, name: RouteName) -> Result<Next, 
         let noted = note_destination(member, &readers).await;
         return Ok(noted.map_or(Next::After(MEND_RETRY_PAUSE), |()| Next::Done));
     }
-    // The comparison may have to wait for hours, so open a gap now. The gap records that, until the comparison is done,
-    // any version may be missing at the destination.
+    // It can be hours until the comparison starts. So if there was a recovery, record it now, by opening a *gap* in the
+    // reader. The gap means: until the comparison is done, any version might be missing at the destination.
     let lacks_gap = |row: &ReaderRow| {
         row.marks != present_marks(member, row, own_mark) && row.gap.is_none_or(|gap| gap.cause < GapCause::Backfill)
     };
@@ -58,17 +61,7 @@ async fn note_destination(member: &Member, readers: &[(ShardId, ListedReader)]) 
     Ok(())
 }
 
-/// Returns this cluster's recovery mark. If the mark differs from `checked`, the metadata was recovered since the last
-/// check. In that case, first adds the lost readers again.
-pub(super) async fn after_recovery(replication: &Replication, checked: u64) -> Result<u64, SiteError> {
-    let mark = replication.metadata().recovery_mark(replication.context.clock.now() + REPLICATOR_WAIT_MAX).await?;
-    if mark != checked {
-        add_lost_readers(replication).await?;
-    }
-    Ok(mark)
-}
-
-/// Starts the comparisons that no change in a feed triggers: the daily ones, and those after a recovery of the source
+/// Starts the comparisons that are not triggered by a feed: the daily ones, and those after a recovery of the source
 /// or the destination.
 pub(super) async fn search_due(member: &Arc<Member>) -> Result<Next, SiteError> {
     let client = member.metadata();
@@ -97,8 +90,8 @@ fn present_marks(member: &Member, reader: &ReaderRow, own_mark: u64) -> Recovery
     let destination = match member.peer(cluster).recovery_mark() {
         _ if cluster == member.replication.cluster => own_mark,
         Some(mark) => mark,
-        // The region has not answered yet, so assume that its mark is unchanged. Its first answer runs `search_due`
-        // again.
+        // The region has not answered yet, so assume that its mark is unchanged. When it first answers, `search_due`
+        // runs again.
         None => reader.marks.destination,
     };
     RecoveryMarks { source: own_mark, destination }
@@ -113,7 +106,7 @@ pub(super) async fn run_janitor_daily(member: Arc<Member>) {
         pause = match run_janitor(&member.replication).await {
             Ok(()) => JANITOR_PERIOD,
             Err(error) => {
-                tracing::info!(%error, "old removal rows could not be cleaned up; trying again later");
+                tracing::info!(%error, "cannot clean up old records of deleted versions; trying again later");
                 DUE_SEARCH_PAUSE
             }
         };

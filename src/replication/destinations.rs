@@ -1,4 +1,5 @@
-//! Finds the buckets that the ARNs of an S3 configuration mean.
+//! Finds the destination buckets of an S3 replication configuration. A rule names its destination by an ARN (Amazon
+//! Resource Name) such as `arn:aws:s3:::photos`, which often does not say in which cluster the bucket is.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +9,10 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{CanonicalId, ClusterId};
 use futures::future::{join_all, try_join_all};
 
-use super::{ExtraOptions, Rule, Rules};
 use crate::Replication;
 use crate::limits::DESTINATION_WAIT_MAX;
 use crate::link::LinkError;
+use crate::rules::{ExtraOptions, Rule, Rules};
 use crate::site::{BucketDescription, SiteError};
 
 /// The bucket that gets a new configuration.
@@ -26,11 +27,11 @@ pub struct Source<'a> {
 
 /// Turns the document of a `PutBucketReplication` into rules. Paused destinations stay paused. A rule keeps its options
 /// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. A
-/// destination also keeps its expected owner.
+/// destination also keeps the owner that was recorded for it.
 ///
 /// # Errors
 /// `InvalidRequest` if a destination is missing, ambiguous, without versioning, or the source itself.
-/// `ServiceUnavailable` if a region that may have a destination does not answer.
+/// `ServiceUnavailable` if a destination might be in a region that does not answer.
 pub async fn resolve(
     replication: &Replication,
     source: Source<'_>,
@@ -58,7 +59,7 @@ struct Found {
     owner: Option<CanonicalId>,
 }
 
-/// The search for the bucket that one ARN means.
+/// The search for the bucket to which one ARN refers.
 struct Search<'a> {
     replication: &'a Replication,
     source: Source<'a>,
@@ -67,8 +68,9 @@ struct Search<'a> {
 
 impl Search<'_> {
     async fn run(self) -> Result<Found, S3Error> {
-        // An ARN keeps its meaning while its bucket exists. If the destination's region does not answer, keep the known
-        // address, so that the source's rules can still be edited.
+        // If an earlier rule has this ARN, use that rule's destination, provided that the bucket still exists. If
+        // the destination's region does not answer, keep the known address, so that the source's rules can still be
+        // edited.
         if let Some(known) = self.source.rules.rules.iter().find(|rule| rule.s3.destination.bucket == *self.arn) {
             match self.describe(&known.destination).await {
                 Ok(Some(bucket)) => return versioned(known.destination.clone(), &bucket),
@@ -91,9 +93,10 @@ impl Search<'_> {
         }))
     }
 
-    /// Returns the clusters that the ARN can mean, as groups in the order of preference. The local name of a linked
-    /// region means that region alone. An S3 region name can fit several clusters, and an ARN without a region fits
-    /// all. If several clusters fit, this cluster is preferred.
+    /// Returns the clusters that the ARN can mean, as lists to be searched in order. If the ARN's region is the name
+    /// that this cluster gave to a linked region, only that region fits. Otherwise all clusters with that S3 region
+    /// name fit, or all clusters if the ARN has no region. Of these, this cluster is searched first, then the linked
+    /// ones together.
     async fn clusters(&self) -> Result<Vec<Vec<ClusterId>>, S3Error> {
         let regions = self.replication.regions.all().await.map_err(|error| self.unavailable(&error.into()))?;
         if let Some(named) = regions.iter().find(|region| Some(&region.name) == self.arn.region.as_ref()) {
@@ -130,7 +133,8 @@ impl Search<'_> {
         answer.unwrap_or(Err(SiteError::Link(LinkError::TimedOut)))
     }
 
-    /// Logs the cause, which can name addresses that only administrators should see.
+    /// Returns the error for the client. The cause is only logged, because it can contain addresses that are meant for
+    /// administrators only.
     fn unavailable(&self, error: &SiteError) -> S3Error {
         tracing::warn!(%error, destination = %self.arn, "the destination of a replication rule cannot be looked up");
         let message = format!("A region that may have {} does not answer. Try again, or name the region.", self.arn);

@@ -10,13 +10,13 @@ use cairn_catalog::query::ListSetAside;
 use cairn_catalog::rows::{SetAsideReason, VersionName, lane_of};
 use cairn_types::UnixMillis;
 
-use super::jobs::Next;
-use super::member::{Member, ShareReader, Work};
-use super::{change_of, growing_pause};
+use super::{Member, ShareReader, Work};
 use crate::limits::{
     ASIDE_SCAN_PAUSE_MAX, ASIDE_SCAN_PAUSE_PER_ROW, BATCH_CHANGES_MAX, BATCHED_BODY_BYTES_MAX, BROKEN_RETRY_PAUSES,
     JOB_RETRY_PAUSE, REFUSED_RETRY_PAUSES,
 };
+use crate::replicator::jobs::Next;
+use crate::replicator::{change_of, growing_pause};
 use crate::ship::{ShipOutcome, Shipper};
 use crate::site::SiteError;
 
@@ -43,7 +43,8 @@ pub(super) async fn scan(member: &Arc<Member>, name: ShareReader) -> Result<Next
             Transfer::start(member, name, &work, changes).await;
         }
     }
-    // This pause also holds if the job is woken.
+    // Sleep here, so that a wake-up cannot shorten this pause. If the pause were returned as `Next::After`, a wake-up
+    // would end it.
     member.clock().sleep(ASIDE_SCAN_PAUSE_PER_ROW * rows).await;
     Ok(next_try.map_or(Next::Done, |next_try| {
         let pause = Duration::from_millis(next_try.0.saturating_sub(member.clock().wall().0));
@@ -51,7 +52,8 @@ pub(super) async fn scan(member: &Arc<Member>, name: ShareReader) -> Result<Next
     }))
 }
 
-/// Returns whether the pause of a change is over. A pause that is too long was computed with a wrong clock.
+/// Returns whether the pause of a change is over. A pause of more than twice the maximum also counts as over, because
+/// it must have been computed with a wrong clock.
 fn is_due(change: &SetAsideChange, wall: UnixMillis) -> bool {
     let pause = Duration::from_millis(change.row.next_try.0.saturating_sub(wall.0));
     pause.is_zero() || pause > 2 * REFUSED_RETRY_PAUSES.end

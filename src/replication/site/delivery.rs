@@ -10,32 +10,33 @@ use cairn_objects::{BucketView, Objects};
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, ShardId, UnixMillis};
 
+use super::SiteError;
 use crate::limits::COMPARED_VERSIONS_AT_ONCE;
-use crate::site::SiteError;
 
-/// What a reader has done with the last change of a version.
+/// The state of delivery of a version's last change, for one reader.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum LastChange {
     /// The reader has not reached the change, or is still sending it.
     InFlight,
     /// The destination has refused the change, and the reader tries again from time to time.
     Failed { reason: String, sequence: u64 },
-    /// The reader will not send the change any more. It has delivered the change, or lost it in a gap.
+    /// The reader will not send the change any more. It has delivered the change, or the feed dropped the change before
+    /// it was read.
     Passed,
 }
 
-/// The present state of a version in the bucket that a reader reads.
+/// The present state of a version in the reader's bucket, and the state of its delivery.
 pub(crate) struct Tracked {
     pub(crate) state: Exported,
     pub(crate) delivery: LastChange,
     /// When the reader was added.
     pub(crate) reader_added: UnixMillis,
-    /// A version that was written before this time may have been removed without a removal row.
+    /// If a version was written before this time, it is possible that its removal left no removal row.
     pub(crate) removal_rows_since: UnixMillis,
 }
 
-/// The cursors and set-aside rows that a reader had for some versions at one moment. If a cursor was past a change at
-/// that moment, every later read of the destination must show the change.
+/// A snapshot of a reader's cursors, and of its set-aside rows for some versions. If a cursor in the snapshot is past a
+/// change, every later read of the destination must show the change.
 pub(crate) struct Cursors<'a> {
     objects: &'a Objects,
     bucket: &'a BucketView,
@@ -62,7 +63,8 @@ impl<'a> Cursors<'a> {
             let shard = client.shard_of(Route::Key(bucket.id, name.key.as_bytes()), deadline).await?;
             cursors.names.push((shard, name.clone()));
         }
-        // These rows are read after the cursors, because one command moves a cursor and sets a change aside.
+        // Read the set-aside rows after the cursors. In the other order, a change could be set aside and passed by the
+        // cursor between the two reads, and would then look delivered.
         let shards: Vec<_> = cursors.rows.iter().filter(|(_, row)| row.set_aside > 0).map(|(id, _)| *id).collect();
         for shard in shards {
             cursors.read_set_aside(shard, deadline).await?;
@@ -93,7 +95,7 @@ impl<'a> Cursors<'a> {
         Ok(())
     }
 
-    /// Reads the present state of the versions, in their order.
+    /// Reads the present state of each version. The results have the same order as `names`.
     pub(crate) async fn export(self, deadline: Instant) -> Result<Vec<Tracked>, SiteError> {
         let names: Vec<_> = self.names.iter().map(|(_, name)| name.clone()).collect();
         let states = self.objects.export(self.bucket, &names, 0).await?;
@@ -126,8 +128,9 @@ impl<'a> Cursors<'a> {
     }
 }
 
-/// Returns one reader of a bucket in each shard. A bucket without that reader has lost its rule.
-pub(super) async fn readers(
+/// Returns the reader with this id from each shard of the bucket. Fails with `SourceChanged` if no shard has it,
+/// because the reader's rule is then gone.
+pub(crate) async fn readers(
     client: &MetadataClient,
     bucket: BucketId,
     reader: ReaderId,

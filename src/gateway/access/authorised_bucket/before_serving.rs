@@ -1,0 +1,246 @@
+//! The access check of most operations: all rights are decided before the operation is served.
+//!
+//! If a right depends on an object's ACL or tags, the check reads that object first. For example, a policy can forbid
+//! overwriting objects with the tag `keep=yes`. A PUT then reads the object that it would overwrite.
+//!
+//! The object can be replaced after that read. An update, an append and a rename notice this: they send the
+//! [`CheckedVersion`] to the shard. A PUT, a copy and a delete do not (see `docs/security.md`).
+
+use std::sync::Arc;
+
+use cairn_catalog::query::{BodyRange, LookupTarget};
+use cairn_objects::{ObjectError, OpenVersion, ReadRequest};
+use cairn_policy::{Action, BucketPolicy};
+use cairn_s3::lock::GovernanceBypass;
+use cairn_s3::tagging::TagSet;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::{ObjectKey, UploadId, VersionId, VersionOrder};
+
+use super::{AuthorisedBucket, ObjectCheck};
+use crate::access::right::{Right, RightTarget};
+use crate::access::ruling::{TargetState, decide_right};
+use crate::buckets::Bucket;
+use crate::request::CallFailure;
+
+/// The [`ObjectCheck`] that reads the objects itself, before the operation is served.
+#[derive(Clone, Default)]
+pub(crate) struct BeforeServing {
+    /// The objects and uploads that were read during the last access check.
+    read: Vec<(RightTarget, TargetState)>,
+}
+
+impl BeforeServing {
+    fn state_of(&self, target: &RightTarget) -> Option<&TargetState> {
+        self.read.iter().find(|(read_target, _)| read_target == target).map(|(_, state)| state)
+    }
+}
+
+impl ObjectCheck for BeforeServing {
+    async fn check_all_rights(bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
+        loop {
+            let undecided = bucket.check_bucket().await?;
+            match bucket.read_objects_and_check(undecided).await {
+                Err(CallFailure::BucketChanged(refusal)) => bucket.catch_up_with_shard(refusal).await?,
+                checked => return checked.map_err(S3Error::from),
+            }
+        }
+    }
+
+    fn skips_bucket_check(_: &AuthorisedBucket, _: &Right) -> bool {
+        false
+    }
+
+    /// Repeats the whole access check, which reads the object again and so sees the replacement.
+    async fn handle_replaced_object(bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
+        bucket.count_attempt()?;
+        Self::check_all_rights(bucket).await
+    }
+}
+
+/// The version of an object for which an access decision is valid.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum CheckedVersion {
+    /// The decision did not depend on the object.
+    Any,
+    /// The decision is valid only while the object is missing.
+    Missing,
+    Only(VersionOrder),
+}
+
+impl CheckedVersion {
+    pub(crate) fn covers(self, version: VersionOrder) -> bool {
+        self == Self::Any || self == Self::Only(version)
+    }
+
+    /// Returns the value for the field `decided` of a request to a shard: the only version that the shard may change.
+    /// `None` allows any version.
+    pub(crate) fn for_shard(self) -> Option<VersionOrder> {
+        match self {
+            Self::Any => None,
+            // No real version has the default value, so the shard refuses any version that it finds.
+            Self::Missing => Some(VersionOrder::default()),
+            Self::Only(version) => Some(version),
+        }
+    }
+}
+
+impl AuthorisedBucket<BeforeServing> {
+    /// Returns the version of an object for which the last access check is valid.
+    pub(crate) fn checked_version(&self, key: &ObjectKey, version_id: Option<VersionId>) -> CheckedVersion {
+        match self.object_check.state_of(&RightTarget::Object(key.clone(), version_id)) {
+            None => CheckedVersion::Any,
+            Some(state) => state.version().map_or(CheckedVersion::Missing, CheckedVersion::Only),
+        }
+    }
+
+    /// Reads the latest version of an object that the request is about to change.
+    ///
+    /// This can be a newer version than the one that the access check saw. Compare it with [`Self::checked_version`].
+    ///
+    /// # Errors
+    /// `NoSuchKey`
+    pub(crate) async fn latest_version(&mut self, key: &ObjectKey) -> Result<OpenVersion, S3Error> {
+        self.open_version(key, None, BodyRange::Nothing).await
+    }
+
+    /// Checks access again for a write, such as a copy, that takes its tags from a stored object. Returns a copy of
+    /// `self` whose policy conditions see `tags` as the request's tags. The conditions also ignore a header if its name
+    /// begins with one of `ignored_headers`.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn authorised_with_stored_tags(
+        &self,
+        tags: &[(String, String)],
+        ignored_headers: Vec<&'static str>,
+    ) -> Result<Self, S3Error> {
+        let mut copy = self.clone();
+        let overrides = &mut Arc::make_mut(&mut copy.exchange.facts).overrides;
+        overrides.tags = if tags.is_empty() { None } else { Some(TagSet::from_stored(tags.to_vec())) };
+        overrides.ignored_headers = ignored_headers;
+        overrides.ignored_headers.push("x-amz-tagging");
+        BeforeServing::check_all_rights(&mut copy).await?;
+        Ok(copy)
+    }
+
+    /// Checks `rights` as if the request had sent `tags` and `headers`.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn check_as_if_sent(
+        &self,
+        rights: Vec<Right>,
+        tags: &[(String, String)],
+        headers: Vec<(&'static str, String)>,
+    ) -> Result<(), S3Error> {
+        let mut imagined = Self { rights, ..self.clone() };
+        Arc::make_mut(&mut imagined.exchange.facts).overrides.stored_headers = headers;
+        imagined.authorised_with_stored_tags(tags, Vec::new()).await.map(drop)
+    }
+
+    /// Checks the rights for one object of a multi-object request, such as one key of `DeleteObjects`. Returns a copy
+    /// of `self` that is authorised for `rights` only.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn authorised_for(&self, rights: Vec<Right>) -> Result<Self, S3Error> {
+        let mut copy = Self { rights, ..self.clone() };
+        BeforeServing::check_all_rights(&mut copy).await?;
+        Ok(copy)
+    }
+
+    /// Checks the rights for writing one file of an uploaded archive to its own object key. Returns a copy of `self`
+    /// that is authorised for `rights` only.
+    ///
+    /// # Errors
+    /// `AccessDenied`; `ServiceUnavailable` if the files staged so far can no longer be published (see `pin`).
+    pub(crate) async fn authorised_for_archive_file(&self, rights: Vec<Right>) -> Result<Self, S3Error> {
+        let mut copy = Self { rights, is_pinned: true, ..self.clone() };
+        copy.exchange.renew_deadline();
+        BeforeServing::check_all_rights(&mut copy).await?;
+        Ok(copy)
+    }
+
+    /// Returns whether the caller has an optional right. A denial returns `false` instead of failing the request.
+    pub(crate) async fn may(&self, right: Right) -> Result<bool, S3Error> {
+        match self.authorised_for(vec![right]).await {
+            Ok(_) => Ok(true),
+            Err(error) if error.code == S3ErrorCode::AccessDenied => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns whether to bypass governance retention. The request must ask for it, and the caller must have the right.
+    ///
+    /// Call this inside the retry loop. The bypass is optional, so `prepare_retry` does not check it again.
+    pub(crate) async fn may_bypass(
+        &self,
+        bypass: GovernanceBypass,
+        key: &ObjectKey,
+        version_id: Option<VersionId>,
+    ) -> Result<bool, S3Error> {
+        match bypass {
+            GovernanceBypass::No => Ok(false),
+            GovernanceBypass::Requested => {
+                self.may(Right::on_object(Action::BypassGovernanceRetention, key, version_id)).await
+            }
+        }
+    }
+
+    /// Returns whether the caller may read the object that this request has written. A failed lookup counts as a
+    /// denial, because the write has succeeded and must be acknowledged.
+    pub(crate) async fn may_read_written(&self, key: &ObjectKey) -> bool {
+        self.may(Right::on_object(Action::GetObject, key, None)).await.unwrap_or(false)
+    }
+
+    /// Returns whether the caller would lose the right to change the bucket policy by setting `policy`.
+    pub(crate) fn locks_out(&self, policy: Arc<BucketPolicy>) -> bool {
+        let mut bucket = Bucket::clone(&self.bucket);
+        bucket.access.policy = Some(policy);
+        let right = Right::on_bucket(Action::PutBucketPolicy);
+        !decide_right(&self.exchange, &bucket, &right, &TargetState::Absent).is_allowed()
+    }
+
+    /// Checks `rights` against the objects and uploads that they apply to. Reads each of those only once.
+    async fn read_objects_and_check(&mut self, rights: Vec<Right>) -> Result<(), CallFailure> {
+        self.object_check.read.clear();
+        for right in rights {
+            if self.object_check.state_of(&right.target).is_none() {
+                let state = self.read_state(&right.target).await?;
+                self.object_check.read.push((right.target.clone(), state));
+            }
+            let state = self.object_check.state_of(&right.target).expect("the target was read above");
+            self.check_rights(&[right], state)?;
+        }
+        Ok(())
+    }
+
+    async fn read_state(&self, target: &RightTarget) -> Result<TargetState, CallFailure> {
+        match target {
+            RightTarget::Object(key, version) => self.object_state(key, *version).await,
+            RightTarget::Upload(key, Some(upload)) => self.upload_state(key, *upload).await,
+            RightTarget::Bucket
+            | RightTarget::Listing(_)
+            | RightTarget::NewObject(_)
+            | RightTarget::Upload(_, None) => Ok(TargetState::Absent),
+        }
+    }
+
+    async fn object_state(&self, key: &ObjectKey, version: Option<VersionId>) -> Result<TargetState, CallFailure> {
+        let body = BodyRange::Nothing;
+        let request = ReadRequest { key: key.clone(), target: LookupTarget::from(version), body };
+        match self.objects().open(&self.view(), request).await {
+            Ok(found) => Ok(TargetState::of(found.version())),
+            Err(ObjectError::NoSuchKey | ObjectError::NoSuchVersion) => Ok(TargetState::Absent),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn upload_state(&self, key: &ObjectKey, upload: UploadId) -> Result<TargetState, CallFailure> {
+        match self.objects().upload(&self.view(), key, upload).await {
+            Ok(row) => Ok(TargetState::Upload(row.initiator)),
+            Err(ObjectError::NoSuchUpload) => Ok(TargetState::Absent),
+            Err(error) => Err(error.into()),
+        }
+    }
+}

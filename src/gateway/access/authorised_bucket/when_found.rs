@@ -1,0 +1,195 @@
+//! The access check of operations that read an object, such as GetObject: the rights on the object are decided when
+//! the operation finds its version.
+//!
+//! This saves a second lookup, and the decision is about exactly the version that is served.
+
+use std::ops::Deref;
+
+use cairn_catalog::query::BodyRange;
+use cairn_catalog::rows::VersionRow;
+use cairn_encryption::SealingKey;
+use cairn_objects::{OpenVersion, ReadRequest};
+use cairn_policy::Action;
+use cairn_s3::operation::ObjectTarget;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::{ObjectKey, VersionId};
+
+use super::{AuthorisedBucket, ObjectCheck, retry_on_change};
+use crate::access::missing_object::reveals_absence;
+use crate::access::right::{Right, RightTarget};
+use crate::access::ruling::{TargetState, decide_right, is_always_denied};
+use crate::request::{Answer, CallFailure, Reply};
+
+/// The [`ObjectCheck`] that waits until the operation has found its version.
+#[derive(Clone, Default)]
+pub(crate) struct WhenFound {
+    /// The rights that the first stage of the access check left undecided.
+    object_rights: Vec<Right>,
+    /// The ACL and tags of the version that `find_object` returned; `None` before that. If the bucket is reloaded or a
+    /// right is added later, the rights are checked against this state.
+    checked_state: Option<TargetState>,
+}
+
+impl ObjectCheck for WhenFound {
+    async fn check_all_rights(bucket: &mut AuthorisedBucket<Self>) -> Result<(), S3Error> {
+        bucket.object_check.object_rights = bucket.check_bucket().await?;
+        match &bucket.object_check.checked_state {
+            Some(state) => bucket.check_object_rights(state),
+            // `find_object` will check the rights.
+            None => Ok(()),
+        }
+    }
+
+    /// For callers of the bucket owner's account, leaves all rights on objects to the second stage. Such callers are
+    /// rarely refused, so evaluating the policies in both stages would only cost time.
+    fn skips_bucket_check(bucket: &AuthorisedBucket<Self>, right: &Right) -> bool {
+        bucket.is_own() && matches!(right.target, RightTarget::Object(..))
+    }
+
+    /// Fails with `OperationAborted`, because only a new lookup can check the new version. PutObjectAcl catches this
+    /// error and starts again.
+    async fn handle_replaced_object(_: &mut AuthorisedBucket<Self>) -> Result<(), S3Error> {
+        Err(S3ErrorCode::OperationAborted.into())
+    }
+}
+
+/// A version that the caller has the rights for. Only the `find_` functions below make one.
+pub(crate) struct Admitted(OpenVersion);
+
+/// A reply about an [`Admitted`] version. Only [`Admitted::reply`] makes one.
+pub(crate) struct AdmittedReply<T>(Reply<T>);
+
+impl Admitted {
+    /// Allows a reply about this version to be sent.
+    #[allow(clippy::unused_self, reason = "`self` is the proof that access was decided")]
+    pub(crate) fn reply<T>(&self, reply: impl Into<Reply<T>>) -> AdmittedReply<T> {
+        AdmittedReply(reply.into())
+    }
+
+    /// Adds the data key of an encrypted version, so that its bytes and checksums can be read.
+    pub(crate) fn with_key(self, key: Option<SealingKey>) -> Result<Self, S3Error> {
+        Ok(Self(self.0.unlocked(key).map_err(CallFailure::from)?))
+    }
+}
+
+impl Deref for Admitted {
+    type Target = OpenVersion;
+
+    fn deref(&self) -> &OpenVersion {
+        &self.0
+    }
+}
+
+impl<T> From<AdmittedReply<T>> for Answer {
+    fn from(reply: AdmittedReply<T>) -> Self {
+        reply.0.into()
+    }
+}
+
+impl AuthorisedBucket<WhenFound> {
+    /// Finds a version that is not a delete marker, and checks the request's rights on that version.
+    ///
+    /// # Errors
+    /// - `AccessDenied` if the caller lacks a right.
+    /// - `NoSuchKey` or `NoSuchVersion`; `MethodNotAllowed` if `version_id` names a delete marker. A caller without the
+    ///   right to list the bucket gets `AccessDenied` instead.
+    pub(crate) async fn find_object(
+        &mut self,
+        key: &ObjectKey,
+        version_id: Option<VersionId>,
+        body: BodyRange,
+    ) -> Result<Admitted, S3Error> {
+        // A repeated lookup can find another version, so forget the earlier one.
+        self.object_check.checked_state = None;
+        match self.open_version(key, version_id, body).await {
+            Ok(found) => {
+                self.check_version(found.version())?;
+                Ok(Admitted(found))
+            }
+            Err(error) if reveals_absence(&error) => {
+                self.check_may_learn_absence(key)?;
+                Err(error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Finds a version like [`Self::find_object`], for an operation that does not read the version's bytes.
+    pub(crate) async fn find_version(&mut self, object: &ObjectTarget) -> Result<Admitted, S3Error> {
+        self.find_object(&object.key, object.version_id, BodyRange::Nothing).await
+    }
+
+    /// Finds a part of an upload, and checks the rights on that part.
+    ///
+    /// The rights depend on the upload. So `rights_on` is called after the lookup, and returns the rights to check. It
+    /// gets `None` if the upload is missing.
+    ///
+    /// # Errors
+    /// `AccessDenied` if the caller lacks a right; otherwise `NoSuchUpload` if the upload is missing.
+    pub(crate) async fn find_part(
+        &mut self,
+        request: ReadRequest,
+        rights_on: impl FnOnce(&Self, Option<&OpenVersion>) -> Vec<Right>,
+    ) -> Result<Admitted, S3Error> {
+        match retry_on_change!(self, |view| self.objects().open(&view, request.clone())) {
+            Ok(found) => {
+                self.check_rights(&rights_on(self, Some(&found)), &TargetState::of(found.version()))?;
+                Ok(Admitted(found))
+            }
+            Err(error) if error.code == S3ErrorCode::NoSuchUpload => {
+                self.check_rights(&rights_on(self, None), &TargetState::Absent)?;
+                Err(error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Refuses the request early if all `alternatives` are denied, whichever version a lookup would find. The caller
+    /// will need one of these rights, but only the lookup can tell which.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn refuse_if_always_denied(&mut self, alternatives: &[Right]) -> Result<(), S3Error> {
+        while alternatives.iter().all(|right| is_always_denied(&self.exchange, &self.bucket, right)) {
+            self.refuse_or_reload(S3ErrorCode::AccessDenied.into()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the caller has an optional right on `version`, such as the right to see its tags.
+    pub(crate) fn may_on_version(&self, right: &Right, version: &VersionRow) -> bool {
+        decide_right(&self.exchange, &self.bucket, right, &TargetState::of(version)).is_allowed()
+    }
+
+    /// Checks the request's rights on `version`, and remembers the version for later checks.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) fn check_version(&mut self, version: &VersionRow) -> Result<(), S3Error> {
+        let state = TargetState::of(version);
+        self.check_object_rights(&state)?;
+        self.object_check.checked_state = Some(state);
+        Ok(())
+    }
+
+    /// Checks that the caller is allowed to learn that the object `key` is missing. The caller needs the right to list
+    /// that key, because a listing would reveal the same fact.
+    fn check_may_learn_absence(&self, key: &ObjectKey) -> Result<(), S3Error> {
+        self.refuse_if_explicitly_denied()?;
+        let list = Right { action: Action::ListBucket, target: RightTarget::Listing(key.clone()) };
+        self.check_rights(&[list], &TargetState::Absent)
+    }
+
+    /// Refuses a request for a missing object only if a policy has a `Deny` for it.
+    fn refuse_if_explicitly_denied(&self) -> Result<(), S3Error> {
+        if self.check_object_rights(&TargetState::Absent).is_ok() {
+            return Ok(());
+        }
+        // The cause is a `Deny`, or that nothing allows the request. On a public object, only a `Deny` still refuses.
+        self.check_object_rights(&TargetState::open_to_all(&self.bucket.access.owner))
+    }
+
+    fn check_object_rights(&self, state: &TargetState) -> Result<(), S3Error> {
+        self.check_rights(&self.object_check.object_rights, state)
+    }
+}

@@ -1,0 +1,48 @@
+//! Deletes one key or version, for DeleteObject and DeleteObjects.
+
+use cairn_catalog::reply::Deleted;
+use cairn_objects::DeleteRequest;
+use cairn_s3::S3Error;
+use cairn_s3::lock::GovernanceBypass;
+use cairn_s3::operation::DeleteTarget;
+use cairn_types::VersionId;
+use cairn_types::s3::VersionSelector;
+
+use super::preconditions::delete_conditions;
+use crate::access::{AuthorisedBucket, retry_on_change};
+use crate::request::{CallFailure, Exchange};
+
+/// The delete of one key or version.
+pub(crate) struct Deletion {
+    /// The request without the governance bypass. [`Self::request`] decides about the bypass.
+    request: DeleteRequest,
+    version_id: Option<VersionId>,
+    bypass: GovernanceBypass,
+}
+
+impl Deletion {
+    pub(crate) fn new(exchange: &Exchange, target: DeleteTarget, bypass: GovernanceBypass) -> Result<Self, S3Error> {
+        let request = DeleteRequest {
+            key: target.key,
+            target: VersionSelector::from(target.version_id),
+            conditions: delete_conditions(target.conditions)?,
+            bypass_governance: false,
+            owner: exchange.writer(),
+        };
+        Ok(Self { request, version_id: target.version_id, bypass })
+    }
+
+    /// Returns the request to send to the shard. It is valid only for the current configuration of `bucket`.
+    pub(crate) async fn request(&self, bucket: &AuthorisedBucket) -> Result<DeleteRequest, S3Error> {
+        let bypass_governance = bucket.may_bypass(self.bypass, &self.request.key, self.version_id).await?;
+        Ok(DeleteRequest { bypass_governance, ..self.request.clone() })
+    }
+
+    /// Deletes the key or version with a call of its own.
+    pub(crate) async fn run(&self, bucket: &mut AuthorisedBucket) -> Result<Deleted, S3Error> {
+        retry_on_change!(bucket, |view| async {
+            let request = self.request(bucket).await?;
+            bucket.objects().delete(&view, request).await.map_err(CallFailure::from)
+        })
+    }
+}

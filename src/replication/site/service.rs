@@ -1,0 +1,145 @@
+//! Performs the calls that other buckets make to the buckets of this cluster, directly or over the link.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_catalog::rows::BucketAddress;
+use cairn_types::record::Record;
+use futures::{FutureExt, StreamExt};
+
+use super::admission::Visit;
+use super::calls::{BucketCall, BucketDescription, Request, SiteAnswer, SiteCall};
+use super::{LocalSite, Origin, SiteError, reason, slow};
+use crate::limits::PIECE_BYTES;
+use crate::link::{LinkBody, LinkError, LinkService, empty_body};
+use crate::regions::Region;
+
+impl LocalSite {
+    /// Performs a call. If the call fails, the returned answer describes the failure.
+    pub(super) async fn answer(&self, origin: Origin, call: SiteCall, body: &mut LinkBody) -> (SiteAnswer, LinkBody) {
+        // Boxed, so that the futures of callers do not reserve space for the largest kind of call.
+        Box::pin(self.perform(origin, call, body)).await.unwrap_or_else(|error| {
+            let answer = match error {
+                SiteError::Refused(failure) => SiteAnswer::Refused(failure),
+                SiteError::Replaced => SiteAnswer::Replaced,
+                SiteError::Protocol(text) => SiteAnswer::Malformed(text),
+                // Here `SourceChanged` means that the called bucket has changed. The next call reads that bucket again.
+                error @ (SiteError::Link(_) | SiteError::Unavailable(_) | SiteError::SourceChanged) => {
+                    SiteAnswer::Unavailable(format!("at the destination: {error}"))
+                }
+            };
+            (answer, empty_body())
+        })
+    }
+
+    async fn perform(
+        &self,
+        origin: Origin,
+        call: SiteCall,
+        body: &mut LinkBody,
+    ) -> Result<(SiteAnswer, LinkBody), SiteError> {
+        let answer = match call {
+            SiteCall::RecoveryMark => self.recovery_mark().await?,
+            SiteCall::Announce(backlog) => {
+                if let Origin::Cluster(from) = origin {
+                    self.store_announcement(from, backlog).await?;
+                }
+                self.recovery_mark().await?
+            }
+            SiteCall::Describe(address) => self.describe(&address).await?,
+            SiteCall::Bucket(call) => return self.visit(origin, *call, body).await,
+        };
+        Ok((answer, empty_body()))
+    }
+
+    async fn visit(
+        &self,
+        origin: Origin,
+        call: BucketCall,
+        body: &mut LinkBody,
+    ) -> Result<(SiteAnswer, LinkBody), SiteError> {
+        let Some(bucket) = self.bucket(&call.bucket).await? else {
+            let message = format!("the bucket '{}' does not exist", call.bucket.name);
+            return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
+        };
+        if call.expected_owner.is_some_and(|expected| expected != bucket.row.owner) {
+            let message = format!("the bucket '{}' was deleted, and another account has its name", call.bucket.name);
+            return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
+        }
+        let visit = Visit::begin(self, origin, call.caller, bucket).await?;
+        let answer = match call.request {
+            Request::Deliver(batch) => visit.deliver(batch, body).await?,
+            Request::BeginUpload(begin) => visit.begin_upload(begin).await?,
+            Request::DeliverPart(part) => visit.deliver_part(part, body).await?,
+            Request::Digests(ranges) => visit.digests(ranges).await?,
+            Request::List(range) => visit.list(range).await?,
+            Request::Export(names) => visit.export(&names.names.0).await?,
+            Request::Holds(names) => visit.holds(&names.names.0).await?,
+            Request::Returning(names) => visit.returning(&names.names.0).await?,
+            Request::BodyDigest(piece) => visit.body_digest(&piece).await?,
+            Request::Offer(name) => visit.offer(name).await?,
+            Request::Parts(from) => visit.parts(&from).await?,
+            Request::Fetch(piece) => return visit.fetch(&piece).await,
+        };
+        Ok((answer, empty_body()))
+    }
+
+    async fn recovery_mark(&self) -> Result<SiteAnswer, SiteError> {
+        Ok(SiteAnswer::RecoveryMark(self.objects.metadata().recovery_mark(self.deadline()).await?))
+    }
+
+    async fn describe(&self, address: &BucketAddress) -> Result<SiteAnswer, SiteError> {
+        let Some(bucket) = self.bucket(address).await? else { return Ok(SiteAnswer::NotFound) };
+        let (versioning, object_lock) = (bucket.view.versioning, bucket.view.object_lock);
+        let owner = bucket.row.owner.clone();
+        Ok(SiteAnswer::Bucket(BucketDescription {
+            versioning,
+            object_lock,
+            id: bucket.view.id,
+            owner,
+            ..BucketDescription::default()
+        }))
+    }
+}
+
+/// Answers the calls of linked regions.
+pub(super) struct SiteService(pub(super) Arc<LocalSite>);
+
+#[async_trait]
+impl LinkService for SiteService {
+    async fn serve(&self, from: &Region, head: Bytes, body: LinkBody) -> Result<(Bytes, LinkBody), LinkError> {
+        // Use `fuse`, because `skip_rest` may poll the body after it has ended.
+        let mut body = body.fuse().boxed();
+        let origin = Origin::Cluster(from.cluster);
+        let (answer, answer_body) = match SiteCall::decode(head) {
+            Ok(call) if may_be_slow(&call) => {
+                let site = Arc::clone(&self.0);
+                let work = async move { site.answer(origin, call, &mut empty_body()).await.0 };
+                slow::answer(self.0.context.clock.clone(), work.boxed()).await
+            }
+            Ok(call) => self.0.answer(origin, call, &mut body).await,
+            Err(error) => (SiteAnswer::Malformed(error.to_string()), empty_body()),
+        };
+        skip_rest(body).await;
+        Ok((answer.encode(), answer_body))
+    }
+}
+
+/// Returns whether a call may take very long. A listing might need to skip millions of versions that do not belong to
+/// the caller. It must not stop at such a version, because the returned cursor would reveal that version's key.
+fn may_be_slow(call: &SiteCall) -> bool {
+    matches!(call, SiteCall::Bucket(call) if matches!(call.request, Request::List(_)))
+}
+
+/// Reads the rest of a refused body. Otherwise the connection may close before the caller has read the refusal, and the
+/// caller would see an outage instead. Only short bodies need this: before a long body, the caller always makes a call
+/// without a body, and learns of the refusal there.
+async fn skip_rest(mut body: LinkBody) {
+    let mut skipped = 0;
+    while skipped <= PIECE_BYTES
+        && let Some(Ok(piece)) = body.next().await
+    {
+        skipped += piece.len() as u64;
+    }
+}
