@@ -2,6 +2,8 @@
 
 import time
 
+# The deadline of every wait. It only keeps a broken test from hanging, so a busy machine must never reach it.
+DEADLINE_SECONDS = 120
 POLL_SECONDS = 0.05
 POLL_SECONDS_MAX = 0.5  # long waits poll less often, because many checks start a process
 
@@ -10,13 +12,16 @@ class TooLate(AssertionError):
     """An event did not happen before its deadline."""
 
 
-def wait_until(event, description, seconds):
+def wait_until(event, description, seconds=DEADLINE_SECONDS):
     """Calls `event` until it returns a true value, and returns that value. Fails after `seconds`, with an error that
-    contains the description of the event. If `event` raises OSError, ValueError or KeyError, the wait goes on."""
+    contains the description of the event. If `event` raises OSError, ValueError or KeyError, the wait goes on.
+
+    Only a call that began after the deadline can fail the wait. So a slow call or a delayed test does no harm."""
     began = time.monotonic()
     end = began + seconds
     last_error = None
     while True:
+        is_last_call = time.monotonic() > end
         try:
             value = event()
             last_error = None
@@ -24,7 +29,7 @@ def wait_until(event, description, seconds):
             value, last_error = None, error
         if value:
             return value
-        if time.monotonic() > end:
+        if is_last_call:
             cause = f" (last error: {last_error!r})" if last_error else ""
             raise TooLate(f"not within {seconds} s: {description}{cause}")
         time.sleep(min(POLL_SECONDS_MAX, max(POLL_SECONDS, (time.monotonic() - began) / 10)))
