@@ -26,7 +26,7 @@ pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs the certificates of a cluster"),
 ]
 
-CHECKOUT = Path(__file__).resolve().parents[2]
+CHECKOUT = Path(__file__).resolve().parents[1]
 ROLES = ["metadata", "storage", "gateway", "operator"]
 # The calls in these tests must change nothing, even if they are allowed. So each call either has arguments (its "head")
 # that cannot be decoded, or names a shard that does not exist.

@@ -1,4 +1,5 @@
-"""Fixtures of the client suites. README.md says how to run the suites, and what they expect of the binary."""
+"""Fixtures and hooks of the client tests and of the fault tests in chaos/. README.md says how to run the tests, and
+what they expect of the binary."""
 
 import os
 import random
@@ -13,6 +14,8 @@ import pytest
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
 from harness.images import Podman, obstacle_to_containers
+from harness.parts import Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
+from harness.processes import Daemon
 from harness.regions import two_regions
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 
@@ -25,12 +28,15 @@ DEVICE_BYTES = 1536 * 1024 * 1024
 def pytest_addoption(parser):
     parser.addoption("--seed", type=int, default=None, help="seed of everything random in the suites")
     parser.addoption("--full-form", action="store_true", help="run the long form of the tests that have one")
+    parts = [part.value for part in Part]
+    parser.addoption("--part", action="append", choices=parts, help="run only this part; may be given several times")
 
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "heavy: takes minutes; runs after the fast tests")
     config.addinivalue_line("markers", "faults: kills its own processes and wipes their data; runs last")
-    config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; `make test` runs it alone")
+    config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; runs in one test process")
+    config.addinivalue_line("markers", "alone: a load test; runs while no other test runs")
     config.addinivalue_line("markers", "client(name): needs this client program or library")
     config.addinivalue_line("markers", "xdist_group(name): tests that must run in the same test process")
     SteadyLoad.must_keep_rate = config.getoption("--full-form")
@@ -57,6 +63,8 @@ class Distribution:
 
 SEED = pytest.StashKey()
 DEPLOYMENTS = pytest.StashKey()
+SHARED_STORE = pytest.StashKey()
+NEXT_TEST = pytest.StashKey()
 
 
 def pytest_report_header(config):
@@ -72,17 +80,43 @@ def pytest_terminal_summary(terminalreporter):
                 terminalreporter.write_line(line)
 
 
-@pytest.hookimpl(trylast=True)
+def pytest_itemcollected(item):
+    """Keeps the cluster tests of `core` in one test process, so that only one shared cluster starts."""
+    if kind_of(item) == "cluster" and part_of(item) is Part.CORE:
+        item.add_marker(pytest.mark.xdist_group("cluster"))
+
+
+@pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config, items):
-    """Sorts tests into stages: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by the
-    kind of store that they run against (a server or a cluster), so that each store starts only a few times.
-    Also marks the tests that are listed in skips.toml and open.toml."""
+    """Selects the parts, and marks the tests that are listed in skips.toml and open.toml.
+
+    Then sorts tests into stages: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by
+    the kind of store that they run against (a server or a cluster), so that each store starts only a few times."""
+    check_tables_of_parts(config, items)
+    select_parts(config, items)
     skips = tomllib.loads((HERE.parent / "skips.toml").read_text())
     still_open = tomllib.loads((HERE.parent / "open.toml").read_text()).get("open", [])
     for item in items:
         mark_skips(item, skips.get("client", {}))
         mark_open(item, still_open)
+    yield
     items.sort(key=order_of)
+
+
+def check_tables_of_parts(config, items):
+    """Fails if all tests were collected, and harness/parts.py names a test that does not exist."""
+    is_complete = has_every_file(items) and not any("::" in argument for argument in config.args)
+    if is_complete and (unmatched := unmatched_entries(items)):
+        message = f"these entries of harness/parts.py match no test; rename or remove them: {unmatched}"
+        # A failed collection reaches the report also from a worker of pytest-xdist. An exception would not.
+        config.hook.pytest_collectreport(report=pytest.CollectReport("harness/parts.py", "failed", message, []))
+
+
+def select_parts(config, items):
+    """Deselects the tests outside the parts that `--part` names."""
+    if parts := config.getoption("--part"):
+        config.hook.pytest_deselected(items=[item for item in items if part_of(item) not in parts])
+        items[:] = [item for item in items if part_of(item) in parts]
 
 
 def order_of(item):
@@ -94,18 +128,9 @@ def order_of(item):
     return stage, -place if stage else place
 
 
-def kind_of(item):
-    """Returns the kind of store that a test shares with others, or an empty string."""
-    return item.callspec.params.get("store", "") if hasattr(item, "callspec") else ""
-
-
 def mark_skips(item, skipped):
     """Skips a test if its client is listed in skips.toml, with the reason given there."""
-    marker = item.get_closest_marker("client")
-    names = list(marker.args) if marker else []
-    if hasattr(item, "callspec") and "client" in item.callspec.params:
-        names.append(getattr(item.callspec.params["client"], "name", str(item.callspec.params["client"])))
-    for name in names:
+    for name in clients_of(item):
         if name in skipped:
             item.add_marker(pytest.mark.skip(reason=skipped[name]["reason"]))
 
@@ -117,15 +142,33 @@ def mark_open(item, still_open):
             item.add_marker(pytest.mark.xfail(reason=entry["reason"], strict=False))
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item, nextitem):
+    """Notes which test this process runs next, and forgets the daemons that earlier tests have ended."""
+    item.stash[NEXT_TEST] = nextitem
+    Daemon.recent[:] = [daemon for daemon in Daemon.recent if daemon.running()]
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item, call):
-    """Attaches the logs of the running stores to a failure. The store that was started last comes first, because it
-    is usually the test's own, and long reports get cut off."""
+    """Attaches the logs of the test's processes to a failure."""
     report = yield
     if report.failed:
-        for deployment in reversed(item.config.stash[DEPLOYMENTS]):
-            report.sections.append((f"log of the {deployment.kind}", deployment.logs()))
+        report.sections[:0] = logs_of(item)
     return report
+
+
+def logs_of(item):
+    """Returns the logs of a test as pairs of title and text. Its own stores and daemons come first, because long
+    reports get cut off. The shared store comes last, and only if the test uses it."""
+    own, shared = item.config.stash[DEPLOYMENTS][::-1], item.config.stash.get(SHARED_STORE, None)
+    folders = [store.directory for store in (*own, shared) if hasattr(store, "directory")]
+    daemons = {daemon.log_path: daemon for daemon in reversed(Daemon.recent) if daemon.log_path.exists()}
+    logs = [(f"log of the test's {store.kind}", store.logs()) for store in own]
+    logs += [(f"log in {path}", daemon.log()) for path, daemon in daemons.items() if path.parent not in folders]
+    if shared and "store" in item.fixturenames:
+        logs.append((f"log of the shared {shared.kind}", shared.logs()))
+    return logs
 
 
 @pytest.fixture(scope="session")
@@ -141,9 +184,9 @@ def work_directory():
 def store(request, work_directory):
     """A running S3 store. A test with this fixture runs twice: against `cairn server` and against a cluster."""
     deployment = start_deployment(request.param, Path(tempfile.mkdtemp(prefix=f"{request.param}-", dir=work_directory)))
-    request.config.stash[DEPLOYMENTS].append(deployment)
+    request.config.stash[SHARED_STORE] = deployment
     yield deployment
-    request.config.stash[DEPLOYMENTS].remove(deployment)
+    del request.config.stash[SHARED_STORE]
     deployment.close()
 
 
@@ -191,7 +234,7 @@ def seed(request):
 
 @pytest.fixture(scope="session")
 def full_form(request):
-    """Whether `--full-form` was given. The tests that restart processes under load then run in their long form."""
+    """Whether `--full-form` was given. The tests that have a long form then run in that form."""
     return request.config.getoption("--full-form")
 
 

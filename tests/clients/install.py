@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Installs the clients that are not Python packages.
+"""Installs the tools that some parts of the tests need, apart from Python packages: `install.py PART...`.
 
-From Debian: s3cmd, rclone, restic, Chromium, Prometheus, HAProxy, nginx, podman, QEMU and systemd.
-From their own registries: the SDKs for JavaScript, Go and Java, and MinIO's mc.
+harness/parts.py describes the parts. Without arguments, the script installs the tools of all parts.
 Skips everything that is installed already.
 If the script cannot become root, it prints the `apt-get` command that root must run, and fails.
-Also builds the drivers: small programs through which the tests call the SDKs for Go and Java.
-Everything except Debian's packages goes to ~/.cache/cairn, so that nothing is written to the source tree.
+For `sdks`, it also builds the drivers: small programs through which the tests call the SDKs for Go and Java.
+Everything except Debian's packages goes to the cache directory, so that nothing is written to the source tree.
 """
 
 import filecmp
@@ -17,50 +16,78 @@ import subprocess
 import sys
 from pathlib import Path
 
+from harness.places import CACHE
+
 HERE = Path(__file__).resolve().parent
-CACHE = Path.home() / ".cache" / "cairn"
 NPM_DIRECTORY = CACHE / "npm"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
-DEBIAN_COMMANDS = {
-    "s3cmd": "s3cmd",
-    "rclone": "rclone",
-    "restic": "restic",
-    "chromium": "chromium",
-    "node": "nodejs",
-    "npm": "npm",
-    "go": "golang-go",
-    "javac": "default-jdk-headless",
-    "mvn": "maven",
-    "/usr/sbin/haproxy": "haproxy",
-    "/usr/sbin/nginx": "nginx",
-    "openssl": "openssl",
-    "promtool": "prometheus",
-    "podman": "podman",
+
+# Each of these tables maps a command to its Debian package.
+CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "openssl": "openssl"}
+CONTAINER_RUNTIME = {
     "/usr/sbin/runc": "runc",
     "/usr/lib/cni/bridge": "containernetworking-plugins",
-    "/usr/lib/cni/dnsname": "golang-github-containernetworking-plugin-dnsname",  # containers find each other by name
-    "/usr/sbin/dnsmasq": "dnsmasq-base",
     "/usr/sbin/iptables": "iptables",
     "ip": "iproute2",
     "curl": "curl",
     "busybox": "busybox-static",
-    "qemu-x86_64": "qemu-user",
-    "systemd-analyze": "systemd",
+    "openssl": "openssl",
+}
+COMMANDS_OF_PARTS = {
+    "core": CLIENTS,
+    "cluster": CLIENTS,
+    "regions": CLIENTS,
+    "floods": CLIENTS,
+    "faults": {**CLIENTS, "/usr/sbin/haproxy": "haproxy", "/usr/sbin/nginx": "nginx"},
+    "sdks": {
+        "chromium": "chromium",
+        "node": "nodejs",
+        "npm": "npm",
+        "go": "golang-go",
+        "javac": "default-jdk-headless",
+        "mvn": "maven",
+        "promtool": "prometheus",
+    },
+    "containers": {
+        **CONTAINER_RUNTIME,
+        "podman": "podman",
+        "/usr/lib/cni/dnsname": "golang-github-containernetworking-plugin-dnsname",  # resolves names of containers
+        "/usr/sbin/dnsmasq": "dnsmasq-base",
+        "qemu-x86_64": "qemu-user",
+        "systemd-analyze": "systemd",
+    },
+    "kubernetes": {**CONTAINER_RUNTIME, "go": "golang-go", "promtool": "prometheus"},
 }
 
 
-def main():
-    """Installs the missing clients. Returns exit status 0 if everything is there afterwards."""
-    failed = install_debian_packages(DEBIAN_COMMANDS)
-    failed += install_javascript() if shutil.which("npm") else []
-    failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
-    failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
-    failed += install_mc()
+def main(parts):
+    """Installs the missing tools of these parts. Returns exit status 0 if everything is there afterwards."""
+    if unknown := [part for part in parts if part not in COMMANDS_OF_PARTS]:
+        print(f"install: unknown part {unknown[0]}; choose from {', '.join(COMMANDS_OF_PARTS)}", file=sys.stderr)
+        return 2
+    commands = {command: package for part in parts for command, package in COMMANDS_OF_PARTS[part].items()}
+    failed = install_debian_packages(commands)
+    failed += install_sdks() if "sdks" in parts else []
+    failed += install_kubernetes() if "kubernetes" in parts else []
     for failure in failed:
         print(f"install: {failure}", file=sys.stderr)
     return 1 if failed else 0
+
+
+def install_sdks():
+    """Installs the SDKs for JavaScript, Go and Java, and MinIO's mc. Returns error texts."""
+    failed = install_javascript() if shutil.which("npm") else []
+    failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
+    failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
+    return failed + install_mc()
+
+
+def install_kubernetes():
+    """Installs Helm and, if this machine can run pods, Kubernetes. Returns error texts."""
+    installed = succeeds([sys.executable, "-m", "harness.kubernetes.tools"], HERE)
+    return [] if installed else ["the tools of Kubernetes could not be installed"]
 
 
 def install_debian_packages(commands):
@@ -169,4 +196,4 @@ def succeeds(command, directory):
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:] or list(COMMANDS_OF_PARTS)))

@@ -2,7 +2,6 @@
 versioning."""
 
 import json
-from pathlib import Path
 
 import pytest
 from minio import Minio, S3Error
@@ -12,12 +11,13 @@ from conftest import remove_bucket
 from harness.accounts import new_account
 from harness.errors import refused
 from harness.files import pattern
+from harness.places import CACHE
 from harness.processes import http_status, run
 from harness.raw_http import send
 from harness.signing import plain
 from harness.waiting import wait_until
 
-MC = Path.home() / ".cache/cairn/mc/bin/mc"
+MC = CACHE / "mc/bin/mc"
 
 
 class Mc:
@@ -28,10 +28,10 @@ class Mc:
         self("alias", "set", "c", store.endpoint, (keys or store).access_key, (keys or store).secret_key)
 
     def __call__(self, *words):
-        return run([*self.command, *words], seconds=60).stdout.decode()
+        return run([*self.command, *words]).stdout.decode()
 
     def refusal(self, *words):
-        done = run([*self.command, *words], seconds=60, check=False)
+        done = run([*self.command, *words], check=False)
         assert done.returncode == 1, done
         return done.stderr.decode()
 
@@ -117,11 +117,11 @@ def test_health_checks_and_a_bucket_named_minio_work_side_by_side(mc, store, s3)
 def test_a_stopping_server_is_live_but_not_ready(own_server):
     own_server.extra = ["--stop-delay", "1min"]
     server = own_server.start()
-    wait_until(lambda: http_status(f"{server.endpoint}/minio/health/cluster") == 200, "writes are possible", 30)
+    wait_until(lambda: http_status(f"{server.endpoint}/minio/health/cluster") == 200, "writes are possible")
     for maintenance in ("cluster?maintenance=true", "cluster?maintenance=1"):
         assert http_status(f"{server.endpoint}/minio/health/{maintenance}") == server.admin.health(maintenance)[0]
     server.daemon.process.terminate()
-    wait_until(lambda: http_status(f"{server.endpoint}/minio/health/ready") == 503, "the server is not ready", 30)
+    wait_until(lambda: http_status(f"{server.endpoint}/minio/health/ready") == 503, "the server is not ready")
     assert http_status(f"{server.endpoint}/minio/health/live") == 200
     server.kill()
 

@@ -9,12 +9,11 @@ import tempfile
 import tomllib
 from pathlib import Path
 
+from .places import CHECKOUT, XTASK
 from .processes import cairn_binary, clean_environment, run
 
-CHECKOUT = Path(__file__).resolve().parents[3]
 VERSION = tomllib.loads((CHECKOUT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine())
-XTASK = Path(os.environ.get("CARGO_TARGET_DIR") or Path.home() / ".cache/cairn/target") / "debug/xtask"
 
 CAIRN = f"localhost/cairn:{VERSION}"
 CAIRN_MINIO = f"localhost/cairn-minio:{VERSION}"

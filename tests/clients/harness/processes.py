@@ -10,6 +10,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from .places import TARGET
 from .waiting import wait_until
 
 STOP_SECONDS = 60
@@ -23,7 +24,7 @@ ROOT_SECRET_KEY = "tests/only+secret/With+Signs/0123456789abcd"
 
 def cairn_binary():
     """Returns the path of the binary under test."""
-    path = os.environ.get("CAIRN_BIN") or str(Path.home() / ".cache/cairn/target/debug/cairn")
+    path = os.environ.get("CAIRN_BIN") or str(TARGET / "debug/cairn")
     if not os.access(path, os.X_OK):
         raise FileNotFoundError(f"no cairn binary at {path}: build it, or set CAIRN_BIN")
     return path
@@ -122,6 +123,9 @@ def pid_alive(pid):
 class Daemon:
     """A process in the background, with its log file."""
 
+    recent = []
+    """The daemons that have run during the current test. A failure shows their logs."""
+
     def __init__(self, arguments, log_path, environment=None, cwd=None):
         self.arguments = [str(argument) for argument in arguments]
         self.log_path = Path(log_path)
@@ -135,6 +139,7 @@ class Daemon:
             cwd=cwd,
             start_new_session=True,
         )
+        Daemon.recent.append(self)
 
     @property
     def pid(self):

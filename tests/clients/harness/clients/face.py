@@ -5,9 +5,10 @@ import os
 import shutil
 from pathlib import Path
 
+from ..places import CACHE
 from ..processes import run
 
-VENV_BIN = Path.home() / ".cache" / "cairn" / "venv" / "bin"
+VENV_BIN = CACHE / "venv" / "bin"
 
 
 class ClientFailed(Exception):
@@ -61,7 +62,7 @@ class CommandFace(Face):
         found = str(beside) if os.access(beside, os.X_OK) else shutil.which(self.command)
         if not found:
             raise AssertionError(
-                f"{self.command} is not installed: run tests/clients/install.py, or list it in tests/skips.toml"
+                f"{self.command} is not installed: run tests/clients/install.py core, or list it in tests/skips.toml"
             )
         return found
 

@@ -3,10 +3,11 @@
 import shutil
 from pathlib import Path
 
+from ..places import CACHE
 from .json_driver import JsonDriver
 
 DRIVER = Path(__file__).resolve().parents[2] / "js" / "driver.cjs"
-PACKAGES = Path.home() / ".cache" / "cairn" / "npm"
+PACKAGES = CACHE / "npm"
 
 
 class JavaScript(JsonDriver):
@@ -15,6 +16,6 @@ class JavaScript(JsonDriver):
     def command(self):
         node = shutil.which("node")
         assert node and (PACKAGES / "node_modules").is_dir(), (
-            "the JavaScript SDK is not installed: run tests/clients/install.py"
+            "the JavaScript SDK is not installed: run tests/clients/install.py sdks"
         )
         return [node, str(DRIVER), str(PACKAGES), self.store.endpoint]

@@ -1,4 +1,4 @@
-"""Installs the programs of Kubernetes into ~/.cache/cairn/kubernetes: `python -m harness.kubernetes.tools`.
+"""Installs the programs of Kubernetes into the cache directory. `install.py kubernetes` calls this module.
 
 If micromamba is installed, it downloads the programs from conda-forge in about a minute. Otherwise Go builds them from
 source, which takes about 8 minutes on two cores. On a machine that cannot run pods, only Helm is installed.
@@ -12,9 +12,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-from install import CACHE, install_debian_packages
+from install import install_debian_packages
 
 from ..images import obstacle_to_containers
+from ..places import CACHE
 
 KUBERNETES, HELM = "1.34.3", "4.2.0"
 TOOLS = CACHE / "kubernetes" / f"{KUBERNETES}-helm-{HELM}"

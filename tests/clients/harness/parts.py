@@ -1,0 +1,133 @@
+"""Puts each test into exactly one part. `make test` runs the part `core`, and `make test-all` runs every part.
+
+A new test needs no entry here: `part_of` goes by its folder, marks, fixtures and parameters. The tables hold the
+exceptions. An entry is a file, or `file::function`. install.py knows which tools each part needs.
+"""
+
+from collections.abc import Iterable
+from enum import StrEnum
+
+import pytest
+
+from .places import CHECKOUT
+
+
+class Part(StrEnum):
+    CORE = "core"
+    CLUSTER = "cluster"
+    REGIONS = "regions"
+    SDKS = "sdks"
+    FLOODS = "floods"
+    FAULTS = "faults"
+    CONTAINERS = "containers"
+    KUBERNETES = "kubernetes"
+
+
+CHAOS = CHECKOUT / "chaos"
+FOLDERS = (CHECKOUT / "tests" / "clients", CHAOS)
+
+# Short scenarios that give `core` a proof of the features whose other tests are in other parts.
+CORE_SCENARIOS = {
+    "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
+    "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
+    "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole",
+    "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
+    "test_regions.py::test_the_five_commands_of_the_manual_link_two_fresh_servers",
+    "test_regions.py::test_a_version_arrives_with_everything_that_it_has",
+    "test_regions.py::test_later_changes_follow_in_both_directions",
+    "test_failover.py::test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_returns",
+}
+
+# The core of S3. These tests are in `core` with both kinds of store.
+CORE_ON_A_CLUSTER = {
+    "test_buckets.py",
+    "test_cached_buckets.py",
+    "test_copy_delete.py",
+    "test_listing.py",
+    "test_multipart.py",
+    "test_reads.py",
+    "test_versions.py",
+}
+
+NEED_IMAGES_OR_EMULATION = {
+    "test_image.py",
+    "test_processors.py",
+    "test_systemd.py::test_systemd_finds_the_unit_valid_and_hardened",
+}
+NEED_PROMETHEUS = {
+    "test_monitoring.py::test_every_alert_has_a_runbook_and_a_passing_test",
+    "test_monitoring.py::test_every_query_finds_data_and_a_lost_majority_raises_alerts",
+}
+ABOUT_REGIONS = {"test_failover.py", "test_region_link.py", "test_regions.py", "test_replication_admin.py"}
+
+CONTAINER_FIXTURES = {"podman"}
+# The clients that take long to install, and the fixtures that run such clients.
+COSTLY_CLIENTS = {"aws-sdk-go-v2", "aws-sdk-java", "aws-sdk-js", "chromium"}
+COSTLY_FIXTURES = {"mc"}
+NEED_MC = {"test_minio_tools.py::test_mc_admin_info_is_only_for_administrators"}
+
+TABLES = (
+    CORE_SCENARIOS,
+    CORE_ON_A_CLUSTER,
+    NEED_IMAGES_OR_EMULATION,
+    NEED_PROMETHEUS,
+    NEED_MC,
+    ABOUT_REGIONS,
+    CONTAINER_FIXTURES,
+    COSTLY_CLIENTS,
+    COSTLY_FIXTURES,
+)
+
+
+def part_of(test: pytest.Function) -> Part:
+    """Returns the part of a test. The first rule that applies decides."""
+    names, marks = names_of(test), {mark.name for mark in test.iter_markers()}
+    if "kubernetes" in marks:
+        return Part.KUBERNETES
+    if names & (NEED_IMAGES_OR_EMULATION | CONTAINER_FIXTURES):
+        return Part.CONTAINERS
+    if names & (COSTLY_CLIENTS | COSTLY_FIXTURES | NEED_MC | NEED_PROMETHEUS):
+        return Part.SDKS
+    if names & CORE_SCENARIOS:
+        return Part.CORE
+    if "faults" in marks or test.path.is_relative_to(CHAOS):
+        return Part.FAULTS
+    if marks & {"heavy", "alone"}:
+        return Part.FLOODS
+    if names & ABOUT_REGIONS:
+        return Part.REGIONS
+    if (kind_of(test) == "cluster" or "own_cluster" in names) and not names & CORE_ON_A_CLUSTER:
+        return Part.CLUSTER
+    return Part.CORE
+
+
+def names_of(test: pytest.Function) -> set[str]:
+    """Returns the names by which a table can refer to a test: its file, function, fixtures and clients."""
+    return {test.path.name, f"{test.path.name}::{test.originalname}", *test.fixturenames, *clients_of(test)}
+
+
+def kind_of(test: pytest.Function) -> str:
+    """Returns the kind of store that a test shares with others, or an empty string."""
+    return parameters_of(test).get("store", "")
+
+
+def clients_of(test: pytest.Function) -> list[str]:
+    """Returns the clients that a test names in its mark `client` or in its parameter `client`."""
+    names = [name for mark in test.iter_markers("client") for name in mark.args]
+    if client := parameters_of(test).get("client"):
+        names.append(getattr(client, "name", str(client)))
+    return names
+
+
+def parameters_of(test: pytest.Function) -> dict:
+    return test.callspec.params if hasattr(test, "callspec") else {}
+
+
+def has_every_file(tests: Iterable[pytest.Function]) -> bool:
+    """Returns whether these tests come from all test files."""
+    return {test.path for test in tests} >= {path for folder in FOLDERS for path in folder.glob("test_*.py")}
+
+
+def unmatched_entries(tests: Iterable[pytest.Function]) -> list[str]:
+    """Returns the entries of the tables that match none of these tests."""
+    return sorted(set().union(*TABLES).difference(*map(names_of, tests)))
