@@ -1,7 +1,10 @@
 """Every bad request gets its exact error, and nothing changes.
 
 The test cases are in the package `bad_inputs`. Each belongs to a "row", which is one numbered kind of bad input
-(see bad_inputs/table.py)."""
+(see bad_inputs/table.py).
+
+Reading an arena back takes 15 or more calls. On a single server, the test therefore reads once after each row. On a
+cluster, and with `--full-form`, it reads after each case."""
 
 from pathlib import Path
 
@@ -9,9 +12,10 @@ import pytest
 
 from bad_inputs import FILL, IN_OTHER_FILES, NO_CLIENT_TEST, ROWS, TABLE
 from bad_inputs.table import Arena, Raw
-from conftest import new_bucket_name, remove_bucket
+from conftest import NEXT_TEST, new_bucket_name, remove_bucket
 from harness.checksums import checksum
 from harness.fingerprint import bucket_fingerprint, buckets_of, whole_fingerprint
+from harness.parts import parameters_of
 from harness.raw_http import send, send_bytes
 
 MIB = 1024 * 1024
@@ -31,6 +35,7 @@ class WatchedArena:
         FILL[kind](self.s3, self.arena)
         self.fingerprint = bucket_fingerprint if kind == "plain" else whole_fingerprint
         self.last = self.contents()
+        self.suspects = []  # the cases that were sent since the last snapshot
 
     def contents(self):
         """Returns the current contents of the arena's buckets, and the names of all buckets of other tests."""
@@ -41,7 +46,8 @@ class WatchedArena:
     def assert_unchanged(self):
         """Fails if the contents differ from the last snapshot. Also takes a new snapshot for the next case."""
         before, self.last = self.last, self.contents()
-        assert self.last == before
+        suspects, self.suspects = self.suspects, []
+        assert self.last == before, f"one of these cases changed the contents (`--full-form` finds it): {suspects}"
 
 
 @pytest.fixture(scope="module")
@@ -69,8 +75,9 @@ def answer_to(request, arena):
 
 
 @pytest.mark.parametrize("bad", TABLE, ids=lambda bad: bad.id())
-def test_a_bad_request_gets_its_error_and_changes_nothing(arenas, bad):
+def test_a_bad_request_gets_its_error_and_changes_nothing(request, store, arenas, full_form, bad):
     watched = arenas(bad.arena)
+    watched.suspects.append(bad.id())
     response = answer_to(bad.request(watched.arena), watched.arena)
     if bad.head:
         assert (response.status, response.body) == (bad.status, b""), response
@@ -80,7 +87,21 @@ def test_a_bad_request_gets_its_error_and_changes_nothing(arenas, bad):
         assert_error_shape(response)
     if bad.check:
         bad.check(response, watched.arena)
-    watched.assert_unchanged()
+    if full_form or store.kind != "server" or is_last_of_its_row(request.node):
+        watched.assert_unchanged()
+
+
+def is_last_of_its_row(test):
+    """Returns whether the next test of this process is about another row, arena or store, or is no case at all."""
+    following = test.stash[NEXT_TEST]
+    if following is None or following.function is not test.function:
+        return True
+    return group_of(following) != group_of(test)
+
+
+def group_of(test):
+    parameters = parameters_of(test)
+    return parameters["store"], parameters["bad"].row, parameters["bad"].arena
 
 
 def assert_error_shape(response):
