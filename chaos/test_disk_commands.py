@@ -15,9 +15,9 @@ import pytest
 from harness.accounts import AdminCli
 from harness.deployment import Server
 from harness.load import Load, assert_all_read, put_all
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_faults import create_filled_bucket, disk_states, mount, unmount, wait_for_active_disks, wrong_or_missing
-from test_healing import HEAL_SECONDS, assert_survives_the_loss_of_two_disks, endangered_blobs, wait_until_healed
+from test_healing import assert_survives_the_loss_of_two_disks, endangered_blobs, wait_until_healed
 
 pytestmark = [
     pytest.mark.faults,
@@ -33,7 +33,7 @@ def disk_lines(store):
 
 def wait_until_filled(store, disk, load=None):
     """Waits until a new disk holds data, and all blobs have their full redundancy."""
-    wait_until(lambda: disk_lines(store)[disk]["used_bytes"] > 0, f"disk {disk} holds data", HEAL_SECONDS)
+    wait_until(lambda: disk_lines(store)[disk]["used_bytes"] > 0, f"disk {disk} holds data")
     wait_until_healed(store, load=load)
 
 
@@ -44,7 +44,7 @@ def wait_for_three_members(server, directories):
         mounted = sum((directory / "metadata" / "metadata.identity").exists() for directory in directories)
         return mounted == 3 and server.admin.heal_status()["fewest_voters"] == 3
 
-    wait_until(is_complete, "the metadata has three voters", 120)
+    wait_until(is_complete, "the metadata has three voters")
 
 
 def kill_and_start(server, load):
@@ -54,7 +54,7 @@ def kill_and_start(server, load):
     server.kill()
     server.start()
     started = time.monotonic()
-    wait_until(lambda: load.acknowledged_after(started), "a write is acknowledged", 60)
+    wait_until(lambda: load.acknowledged_after(started), "a write is acknowledged")
     load.refusals.clear()
 
 
@@ -115,15 +115,15 @@ def test_a_rebuild_on_a_storage_node_survives_random_kills(own_cluster, seeded_r
     def lines_of_directory():
         return [line for line in disk_lines(cluster).values() if line["directory"] == str(directory)]
 
-    (old,) = wait_until(lines_of_directory, "the disk is listed", 30)
+    (old,) = wait_until(lines_of_directory, "the disk is listed")
     assert "is in use and works" in cluster.admin.refusal("disk", "replace", str(old["disk"]))
     unmount([directory])
-    wait_until(lambda: endangered_blobs(cluster), "the blobs of the unmounted disk are in danger", 30)
+    wait_until(lambda: endangered_blobs(cluster), "the blobs of the unmounted disk are in danger")
     assert f"disk replace {old['disk']}" in cluster.admin.refusal("disk", "add", str(old["node"]), directory)
     replaced = cluster.admin.show("disk", "replace", str(old["disk"]))
     assert replaced["left_bytes"] > 0
     new = replaced["disk"]
-    wait_until(lambda: disk_lines(cluster)[new]["places"], "the new disk has places", 30)
+    wait_until(lambda: disk_lines(cluster)[new]["places"], "the new disk has places")
     for victim in [storage[0], *seeded_random.sample(storage[1:] + cluster.processes("metadata"), 2)]:
         cluster.kill_processes([victim])
         cluster.start_processes([victim])
@@ -135,28 +135,28 @@ def test_a_rebuild_on_a_storage_node_survives_random_kills(own_cluster, seeded_r
 def test_a_disk_that_is_mounted_late_brings_back_the_added_ones(own_cluster):
     own_cluster.storage_count = 1
     cluster = own_cluster.start()
-    (first,) = wait_until(lambda: list(disk_lines(cluster).values()), "the disk is listed", 30)
+    (first,) = wait_until(lambda: list(disk_lines(cluster).values()), "the disk is listed")
     (cluster.directory / "second").mkdir()
     cluster.admin.show("disk", "add", str(first["node"]), cluster.directory / "second")
     cluster.kill_processes(cluster.processes("storage"))
     aside = unmount([Path(first["directory"])])
     cluster.start_processes(cluster.processes("storage"))
     mount(aside)
-    wait_until(lambda: disk_states(cluster) == {"disk1": "active", "second": "active"}, "both disks are used", 30)
+    wait_until(lambda: disk_states(cluster) == {"disk1": "active", "second": "active"}, "both disks are used")
 
 
 def test_commands_change_nothing_if_the_node_cannot_store_the_name_of_an_added_directory(own_cluster):
     own_cluster.storage_count = own_cluster.gateway_count = 1
     cluster = own_cluster.start()
-    (first,) = wait_until(lambda: list(disk_lines(cluster).values()), "the disk is listed", 30)
+    (first,) = wait_until(lambda: list(disk_lines(cluster).values()), "the disk is listed")
     second = cluster.directory / "second"
     second.mkdir()
     add = ("disk", "add", str(first["node"]), second)
     number = cluster.admin.show(*add)["disk"]
-    wait_until(lambda: disk_lines(cluster)[number]["takes_writes"], "the second disk is in use", 30)
+    wait_until(lambda: disk_lines(cluster)[number]["takes_writes"], "the second disk is in use")
     cluster.admin.show("disk", "drain", str(number), "--narrower")
     unmount([Path(first["directory"])])
-    wait_until(lambda: disk_states(cluster)["disk1"] == "missing", "the only configured disk is missing", 30)
+    wait_until(lambda: disk_states(cluster)["disk1"] == "missing", "the only configured disk is missing")
     assert cluster.admin.show(*add)["disk"] == number, "a repeated command needs no configured disk"
     assert "Refused: no configured disk" in cluster.admin.refusal("disk", "admit", str(number))
     assert disk_states(cluster)["second"] == "draining"
@@ -173,7 +173,7 @@ def test_a_disk_that_lost_its_segment_files_is_filled_again(own_server):
     server.start()
     # This file exists while the server does not know yet which of the disk's fragments are lost.
     marker = server.disks()[3] / "fragments" / "unverified"
-    wait_until(marker.exists, "the disk notices the loss", 30)
+    wait_until(marker.exists, "the disk notices the loss")
     # Stop the server after it has rebuilt the disk's index, but before it knows which fragments are lost. The next
     # start must still fill the disk.
     assert server.stop() == 0
@@ -190,7 +190,7 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
     for directory in aside:
         directory.rmdir()
         directory.touch()  # put a file at the disk's path, so that the server cannot set up a new disk there
-    wait_until(lambda: server.admin.heal_status()["unreadable"], "blobs are unreadable", 30)
+    wait_until(lambda: server.admin.heal_status()["unreadable"], "blobs are unreadable")
     assert "there is no disk 44: see `cairn admin disk list`" in server.admin.refusal("disk", "drain", "44")
     for disk in ("4", "5", "6"):
         refusal = server.admin.refusal("disk", "remove", disk)
@@ -203,7 +203,7 @@ def test_disks_that_were_removed_by_mistake_are_admitted_again(own_server):
         link.symlink_to(elsewhere)
         link.replace(directory)
         server.admin.show("disk", "admit", str(number))
-    wait_until(lambda: not wrong_or_missing(server, bucket, expected), "everything reads again", 60)
+    wait_until(lambda: not wrong_or_missing(server, bucket, expected), "everything reads again")
     wait_until_healed(server)
 
 
@@ -295,7 +295,7 @@ def test_the_status_command_says_that_a_server_waits_for_its_metadata(own_server
     server = own_server.start()
     assert server.stop() == 0
     unmount(server.disks()[:2])
-    wait_until(server.launch().admin.live, "the waiting server is live", 30)
+    wait_until(server.launch().admin.live, "the waiting server is live")
     assert "waits for a majority" in server.admin.refusal("status") and not server.admin.ready()
 
 
@@ -310,7 +310,7 @@ def test_a_server_of_six_disks_shrinks_to_five_with_a_narrower_geometry(own_serv
         line = disk_lines(server)[6]
         return line["places"] == line["successors"] == 0
 
-    wait_until(is_drained, "disk 6 is drained", 2 * HEAL_SECONDS)
+    wait_until(is_drained, "disk 6 is drained", 2 * DEADLINE_SECONDS)
     server.admin.show("disk", "remove", "6")
     wait_until_healed(server)
     server.disk_count = 5
@@ -331,7 +331,7 @@ def test_a_directory_that_hangs_does_not_hold_up_the_start(own_server):
     assert_all_read(server, bucket, expected)
     with claim.open("w"):
         saved.replace(claim)
-    wait_until(lambda: disk_states(server)["disk5"] == "active", "the slow disk is used", 30)
+    wait_until(lambda: disk_states(server)["disk5"] == "active", "the slow disk is used")
 
 
 def test_a_disk_that_is_unmounted_and_mounted_under_load_is_used_again(own_server):
@@ -339,10 +339,10 @@ def test_a_disk_that_is_unmounted_and_mounted_under_load_is_used_again(own_serve
     bucket, expected = create_filled_bucket(server)
     with Load(server, bucket, writers=1, sizes=(20_000,), retries=4, pause=0.1) as load:
         aside = unmount(server.disks()[3:4])
-        wait_until(lambda: endangered_blobs(server), "the blobs of the unmounted disk are in danger", 30)
+        wait_until(lambda: endangered_blobs(server), "the blobs of the unmounted disk are in danger")
         assert not any(server.disks()[3].iterdir())
         mount(aside)
-        wait_until(lambda: disk_states(server)["disk4"] == "active", "the disk is used again", 30)
+        wait_until(lambda: disk_states(server)["disk4"] == "active", "the disk is used again")
     assert not load.refusals
     wait_until_healed(server)
     assert_survives_the_loss_of_two_disks(server, bucket, expected | load.acknowledged)
@@ -356,10 +356,10 @@ def test_the_only_disk_of_a_server_is_drained_onto_a_second_one(own_server):
     first, second = server.disks()[0], server.data / "second"
     second.mkdir()
     server.admin.show("disk", "add", str(disk_lines(server)[1]["node"]), second)
-    wait_until(lambda: disk_lines(server)[2]["takes_writes"], "the second disk is in use", 30)
+    wait_until(lambda: disk_lines(server)[2]["takes_writes"], "the second disk is in use")
     server.admin.show("disk", "drain", "1", "--narrower")
     remove = ("disk", "remove", "1")
-    wait_until(lambda: AdminCli(server).run(*remove).returncode == 0, "the first disk is removed", 2 * HEAL_SECONDS)
+    wait_until(lambda: AdminCli(server).run(*remove).returncode == 0, "the first disk is removed", 2 * DEADLINE_SECONDS)
     assert server.stop() == 0
     mount({first: second})
     server.start()

@@ -31,7 +31,7 @@ def wait_for_answer(admin, check, status, reason=""):
             raise ValueError(answer)
         return True
 
-    wait_until(is_expected, f"{admin.url}/health/{check} answers {status} {reason}", 60)
+    wait_until(is_expected, f"{admin.url}/health/{check} answers {status} {reason}")
 
 
 def test_a_machine_may_go_only_after_the_last_one_has_caught_up(own_cluster):
@@ -84,7 +84,7 @@ def test_a_node_with_a_dead_disk_is_unready_until_the_disk_is_rebuilt(own_cluste
         put_all(cluster, bucket, [(f"object/{sum(before)}", 100_000)])
         return [line["fragments"] - 1 for line in cluster.admin.status()["disks"]] == before
 
-    wait_until(has_written_to_all_disks, "a blob has a fragment on each disk", 60)
+    wait_until(has_written_to_all_disks, "a blob has a fragment on each disk")
     victim, other = (cluster.admin_of(process) for process in cluster.processes("storage")[:2])
     [directory] = cluster.process("storage-1")["data"]
     [disk] = [line["disk"] for line in cluster.admin.status()["disks"] if line["directory"] == directory]
@@ -113,7 +113,7 @@ def test_processes_that_wait_for_the_metadata_are_live_and_say_why(own_cluster):
     wait_for_answer(cluster.admin, "cluster", 200)
 
     cluster.start_processes([third], ready=False)
-    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well", 60)
+    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well")
     assert cluster.admin_of(third).health("ready") == (200, "")
 
 
@@ -135,7 +135,7 @@ def test_a_wiped_metadata_node_is_ready_only_after_it_has_replaced_its_old_self(
         cluster.admin.show(noun, "remove", "3")
     wait_for_answer(admin, "ready", 200)
     wait_for_answer(cluster.admin_of(cluster.process("metadata-1")), MAINTENANCE, 200)
-    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well", 60)
+    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well")
 
 
 def test_a_server_is_ready_without_a_disk_and_may_never_go(own_server):

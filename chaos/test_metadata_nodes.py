@@ -48,12 +48,12 @@ def wait_for_three_voters(store, without=None):
             return False
         return all(shard["leader"] for shard in shards) and store.admin.heal_status()["fewest_voters"] == 3
 
-    wait_until(is_complete, "every shard has three voters", 120)
+    wait_until(is_complete, "every shard has three voters")
 
 
 def wait_until_served(store, bucket, expected):
     """Waits until all objects can be read and a new one can be stored. Adds the new object to `expected`."""
-    wait_until(lambda: not wrong_or_missing(store, bucket, expected), "everything reads", 60)
+    wait_until(lambda: not wrong_or_missing(store, bucket, expected), "everything reads")
     expected |= put_when_possible(store, bucket, [(f"later/{len(expected)}", 300_000)], 60)
 
 
@@ -95,14 +95,14 @@ def test_a_server_without_a_majority_names_the_directories_and_serves_once_they_
     server.kill()
     first, second = (unmount([disk]) for disk in server.disks()[:2])
     server.launch()
-    notice = wait_until(lambda: re.search(f"{NO_MAJORITY}.*", server.logs()), "the server says why it waits", 60)[0]
+    notice = wait_until(lambda: re.search(f"{NO_MAJORITY}.*", server.logs()), "the server says why it waits")[0]
     assert [disk for disk in server.disks() if str(disk) in notice] == server.disks()[:2]
     assert server.stop() == 0
     server.launch()
-    wait_until(lambda: whole_log(server.daemon).count(NO_MAJORITY) == 2, "the server waits again", 60)
+    wait_until(lambda: whole_log(server.daemon).count(NO_MAJORITY) == 2, "the server waits again")
     assert not any(path for disk in server.disks()[:2] for path in disk.iterdir())
     mount(first)
-    wait_until(server.admin.ready, "the server serves", 30)
+    wait_until(server.admin.ready, "the server serves")
     assert_all_read(server, bucket, expected)
     mount(second)
     wait_for_three_voters(server)
@@ -114,8 +114,8 @@ def test_a_member_that_is_unmounted_under_load_runs_again_when_it_is_mounted(own
     bucket, expected = create_filled_bucket(server)
     with Load(server, bucket, writers=1, sizes=(100,), pause=0.05) as load:
         aside = unmount(server.disks()[:1])
-        wait_until(lambda: working_members(server) == [{2, 3}] * 9, "the member has stopped", 30)
-        wait_until(lambda: server.admin.heal_status()["awaits_voter"], "a voter is lacking", 30)
+        wait_until(lambda: working_members(server) == [{2, 3}] * 9, "the member has stopped")
+        wait_until(lambda: server.admin.heal_status()["awaits_voter"], "a voter is lacking")
         wait_until_served(server, bucket, expected)
         mount(aside)
         wait_for_three_voters(server)
@@ -138,7 +138,7 @@ def test_a_member_that_stays_away_is_replaced_and_its_directory_gets_a_new_membe
     aside = unmount([disk])
     wait_for_three_voters(server, without=2)
     mount(aside)
-    wait_until((disk / "metadata-of-member-2").exists, "the old member is set aside", 30)
+    wait_until((disk / "metadata-of-member-2").exists, "the old member is set aside")
     assert "use `cairn admin disk add`" in server.admin.refusal("metadata", "add", new_address())
     unmount(server.disks()[2:3])
     server.admin.show("metadata", "remove", "3")
@@ -156,11 +156,11 @@ def test_a_member_leaves_a_drained_disk_although_the_server_is_killed_meanwhile(
         server.admin.show("disk", "drain", "1")
         for _ in range(2):
             writes = load.count() + seeded_random.randrange(1, 80)
-            wait_until(lambda: load.count() >= writes, "more writes are acknowledged", 120)
+            wait_until(lambda: load.count() >= writes, "more writes are acknowledged")
             server.kill()
             server.start()
         wait_for_three_voters(server, without=1)
-    wait_until((server.disks()[0] / "metadata-of-member-1").exists, "the old member is set aside", 30)
+    wait_until((server.disks()[0] / "metadata-of-member-1").exists, "the old member is set aside")
     assert_all_read(server, bucket, load.acknowledged)
 
 
@@ -175,7 +175,7 @@ def test_a_server_starts_without_a_member_that_cannot_be_opened(own_server, dama
     current.unlink()
     damage(current)
     server.launch()
-    wait_until(server.admin.ready, "the server serves", 30)
+    wait_until(server.admin.ready, "the server serves")
     assert_all_read(server, bucket, expected)
     assert working_members(server) == [{2, 3}] * 9
 
@@ -188,7 +188,7 @@ def test_cluster_init_waits_for_nodes_and_can_be_repeated_after_a_failure(start,
     start(*nodes[1])
     for is_killed in (True, False):
         init = start(*init_arguments(authority, tmp_path, addresses))
-        wait_until(lambda: f"waiting for metadata node {addresses[2]}" in init.log(), "init waits", 30)
+        wait_until(lambda: f"waiting for metadata node {addresses[2]}" in init.log(), "init waits")
         if is_killed:
             init.kill()
     assert "the cache of the metadata takes up to 48 MiB" in whole_log(first)
@@ -212,13 +212,13 @@ def test_one_dns_name_leads_to_all_metadata_nodes(start, tmp_path):
     prefix = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, tmp_path / "hosts"]
     authority = Authority(tmp_path / "certificates").create()
     nodes = [start(*metadata_arguments(authority, tmp_path / one, one, [shared]), prefix=prefix) for one in addresses]
-    wait_until(lambda: all("frame: started" in node.log() for node in nodes), "all nodes listen", 30)
+    wait_until(lambda: all("frame: started" in node.log() for node in nodes), "all nodes listen")
     init = start(*init_arguments(authority, tmp_path, [shared]), prefix=prefix)
     assert init.wait() == 1 and "stands for several metadata nodes" in init.log()
     run([cairn_binary(), *init_arguments(authority, tmp_path, addresses)])
     for address in addresses:
         peers, others = tmp_path / address / "peers", set(addresses) - {address}
-        wait_until(lambda: set(peers.read_text().split()) == others, "the node has found both peers", 30)
+        wait_until(lambda: set(peers.read_text().split()) == others, "the node has found both peers")
 
 
 def test_cluster_up_finishes_a_first_start_that_was_killed(own_cluster):
@@ -227,7 +227,7 @@ def test_cluster_up_finishes_a_first_start_that_was_killed(own_cluster):
     # Kill `cairn cluster up` twice: first before it has initialised the cluster, then before it has added the disks.
     for role in ("metadata", "storage"):
         cluster.launch()
-        wait_until(lambda: cluster.reload() and cluster.processes(role)[0].get("pid"), f"{role} is starting", 120)
+        wait_until(lambda: cluster.reload() and cluster.processes(role)[0].get("pid"), f"{role} is starting")
         cluster.daemon.kill()
         cluster.reload()
         cluster.kill_processes([process for process in cluster.processes() if process.get("pid")])
@@ -242,13 +242,13 @@ def test_processes_follow_a_metadata_node_to_a_new_address_and_need_only_one_con
     bucket, expected = create_filled_bucket(cluster)
     first, _, moved = cluster.processes("metadata")
     peers = Path(moved["data"][0]) / "peers"
-    wait_until(lambda: len(peers.read_text().split()) == 2, "the node has noted its peers", 30)
+    wait_until(lambda: len(peers.read_text().split()) == 2, "the node has noted its peers")
     cluster.kill_processes([moved])
     address = new_address()
     configure(moved, "node-listen", f'"{address}"')
     configure(moved, "metadata", f'["{new_address()}"]')
     cluster.start_processes([moved])
-    wait_until(lambda: address in [node["address"] for node in cluster.admin.status()["nodes"]], "it registers", 30)
+    wait_until(lambda: address in [node["address"] for node in cluster.admin.status()["nodes"]], "it registers")
     wait_for_three_voters(cluster)
     # Give a gateway the address of only one metadata node: the moved one. That node has just started, so it does not
     # lead the root shard. The gateway must ask that node where the leader is.
@@ -279,7 +279,7 @@ def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_
     for noun in ("metadata", "metadata", "node"):
         cluster.admin.show(noun, "remove", "3")
     cluster.start_processes([third], ready=False)
-    wait_until(lambda: "to use this node again" in Path(third["log"]).read_text(), "the node is empty", 60)
+    wait_until(lambda: "to use this node again" in Path(third["log"]).read_text(), "the node is empty")
     assert (Path(third["data"][0]) / "rows-of-member-3").exists()
     assert "did not close its files" not in Path(third["log"]).read_text()
     added = cluster.admin.show("metadata", "add", third["address"])
@@ -301,18 +301,18 @@ def test_a_restarted_storage_node_avoids_the_members_that_a_recovery_gave_up(own
     shards = json.loads(done.stdout)["shards"]
     assert [(one["shard"], one["member"], one["lost_members"]) for one in shards] == [(n, 1, [2, 3]) for n in range(9)]
     cluster.start_processes([survivor])
-    wait_until((Path(storage["data"][0]) / "given-up").exists, "the storage node has noted the recovery", 30)
+    wait_until((Path(storage["data"][0]) / "given-up").exists, "the storage node has noted the recovery")
 
     cluster.kill_processes(cluster.processes())
     cluster.start_processes(old)  # the two old members elect a leader among themselves
     cluster.start_processes([storage], ready=False)
     admin = cluster.admin_of(storage)
-    wait_until(lambda: admin.serving() or "metadata does not answer" in admin.health("serving")[1], "a verdict", 30)
+    wait_until(lambda: admin.serving() or "metadata does not answer" in admin.health("serving")[1], "a verdict")
     assert not admin.serving() and admin.status()["cluster"] is None
     cluster.start_processes([survivor])
-    wait_until(admin.ready, "the storage node follows the survivor", 30)
+    wait_until(admin.ready, "the storage node follows the survivor")
     for process in old:
-        wait_until(lambda: "quarantined" in cluster.admin_of(process).health("ready")[1], "an old node stops", 30)
+        wait_until(lambda: "quarantined" in cluster.admin_of(process).health("ready")[1], "an old node stops")
 
 
 def test_three_nodes_read_and_write_with_one_down(own_cluster):
@@ -331,7 +331,7 @@ def test_two_nodes_with_one_disk_each_refuse_bodies_above_the_inline_limit_while
     machine = [cluster.process("metadata-1"), cluster.process("storage-1")]
     cluster.kill_processes(machine)
     expected |= put_when_possible(cluster, bucket, [("inline", 16_384)])
-    wait_until(lambda: not wrong_or_missing(cluster, bucket, expected), "everything reads", 30)
+    wait_until(lambda: not wrong_or_missing(cluster, bucket, expected), "everything reads")
     with pytest.raises(ClientError) as refused:
         put_all(cluster, bucket, [("one-copy", 16_385)])
     assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503

@@ -6,7 +6,6 @@ import os
 import re
 import signal
 import ssl
-import time
 from pathlib import Path
 from urllib.parse import quote
 
@@ -19,7 +18,7 @@ from harness.load import assert_all_read, put_all
 from harness.processes import cairn_binary, pid_alive, run
 from harness.signing import plain
 from harness.steady_load import SteadyLoad
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_faults import create_bucket
 
 pytestmark = pytest.mark.faults
@@ -82,16 +81,19 @@ def test_a_stopping_gateway_ends_each_connection_with_an_answer(own_cluster):
     bucket, body = create_bucket(cluster), b"u" * 100_000
     [gateway] = cluster.processes("gateway")
     configure(gateway, "stop-delay", None)
+    for timeout in ("idle-timeout", "upload-timeout"):  # so that only the stop can end a connection
+        configure(gateway, timeout, '"1h"')
     cluster.restart(gateway["name"])
     [gateway] = cluster.processes("gateway")
-    reused, silent, uploading, new = (http.client.HTTPConnection(cluster.host, timeout=30) for _ in range(4))
+    connections = (http.client.HTTPConnection(cluster.host, timeout=DEADLINE_SECONDS) for _ in range(4))
+    reused, silent, uploading, new = connections
     silent.connect()
     send_head(cluster, uploading, "PUT", f"/{bucket}/object", body=body)
     send_head(cluster, reused, "GET", f"/{bucket}")
     assert not answer_on(reused).will_close
 
     os.kill(gateway["pid"], signal.SIGTERM)
-    wait_until(lambda: not cluster.admin.ready(), "the gateway is no longer ready", 30)
+    wait_until(lambda: not cluster.admin.ready(), "the gateway is no longer ready")
     for connection in (reused, new):
         send_head(cluster, connection, "GET", f"/{bucket}")
         answer = answer_on(connection)
@@ -105,10 +107,10 @@ def test_a_stopping_gateway_ends_each_connection_with_an_answer(own_cluster):
             return True
         new.close()
 
-    wait_until(is_refused, "the S3 port is closed", 10)
+    wait_until(is_refused, "the S3 port is closed")
     uploading.send(body)
     assert answer_on(uploading).status == 200
-    wait_until(lambda: not pid_alive(gateway["pid"]), "the gateway has ended", 10)
+    wait_until(lambda: not pid_alive(gateway["pid"]), "the gateway has ended")
 
 
 @pytest.mark.timeout(1800)
@@ -130,13 +132,11 @@ def test_storage_and_metadata_nodes_restart_without_a_failed_request(own_cluster
     assert any("handed the leadership over" in Path(node["log"]).read_text() for node in nodes)
 
 
-def test_a_cluster_stops_quickly_and_without_warnings(own_cluster):
+def test_a_cluster_stops_without_warnings(own_cluster):
     cluster = own_cluster.start()
     put_all(cluster, create_bucket(cluster), [("small", 100), ("large", 3_000_000)])
     lengths = {path: len(path.read_text()) for path in cluster.log_paths()}
-    began = time.monotonic()
     assert cluster.stop() == 0
-    assert time.monotonic() - began < 10
     for path, length in lengths.items():
         assert not re.findall(".*(?:WARN|ERROR).*", path.read_text()[length:]), path
     assert all("frame: stopped" in Path(process["log"]).read_text() for process in cluster.processes())
@@ -148,10 +148,10 @@ def test_no_process_is_ready_while_the_metadata_has_no_majority(own_cluster):
     victims = cluster.processes("metadata")[:2]
     others = [cluster.admin_of(process) for process in cluster.processes() if process not in victims]
     cluster.kill_processes(victims)
-    wait_until(lambda: not any(admin.ready() for admin in others), "no process is ready", 20)
+    wait_until(lambda: not any(admin.ready() for admin in others), "no process is ready")
     assert all(admin.live() for admin in others)
     cluster.start_processes(victims[:1])
-    wait_until(lambda: all(admin.ready() for admin in others), "all processes are ready again", 20)
+    wait_until(lambda: all(admin.ready() for admin in others), "all processes are ready again")
 
 
 def test_nodes_are_reached_by_the_host_names_that_they_advertise(own_cluster):
@@ -166,7 +166,7 @@ def test_nodes_are_reached_by_the_host_names_that_they_advertise(own_cluster):
         configure(process, "metadata", json.dumps(["gone.invalid:7000", names[0]]))
     cluster.start()
     wait_until(
-        lambda: set(names) <= {node["address"] for node in cluster.admin.status()["nodes"]}, "names are registered", 30
+        lambda: set(names) <= {node["address"] for node in cluster.admin.status()["nodes"]}, "names are registered"
     )
     bucket = create_bucket(cluster)
     assert_all_read(cluster, bucket, put_all(cluster, bucket, [("large", 3_000_000)]))

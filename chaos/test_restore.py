@@ -48,7 +48,7 @@ def collect_all(store):
     def is_done():
         return store.admin.show("collect")["failures"] == 0 and store.admin.status()["garbage_rows"] == 0
 
-    wait_until(is_done, "all garbage is collected", 120)
+    wait_until(is_done, "all garbage is collected")
 
 
 def lose_metadata(directories):
@@ -117,7 +117,7 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     assert server.stop() == 0
     server.disk_count = 6
     server.start()
-    wait_until(lambda: not server.admin.show("heal", "verify")["can_lose"], "all blobs are encoded again", 120)
+    wait_until(lambda: not server.admin.show("heal", "verify")["can_lose"], "all blobs are encoded again")
     collect_all(server)
     server.kill()
     lose_metadata(server.disks())
@@ -127,12 +127,12 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     # After the backup, the blobs were encoded again for six disks, so the restored rows are out of date.
     # `finish-restore` writes such blobs once more, which needs all six disks. So it must fail while one disk is away.
     aside = unmount(server.disks()[-1:])
-    wait_until(lambda: server.admin.status()["disks"][-1]["state"] == "missing", "the disk is away", 30)
+    wait_until(lambda: server.admin.status()["disks"][-1]["state"] == "missing", "the disk is away")
     refused = server.admin.command("metadata", "finish-restore", "--lose", "99", "--json", check=False)
     assert refused.returncode == 1 and json.loads(refused.stdout)["lost"] == doomed
     assert {line["key"] for line in json.loads(refused.stdout)["not_stored"]} == expected.keys() - {"kept/0"}
     mount(aside)
-    wait_until(lambda: server.admin.status()["disks"][-1]["state"] == "active", "the disk is back", 60)
+    wait_until(lambda: server.admin.status()["disks"][-1]["state"] == "active", "the disk is back")
 
     report = server.admin.show("metadata", "check-restore")
     assert report["lost"] == doomed
@@ -141,7 +141,7 @@ def test_a_server_whose_data_was_encoded_again_is_restored_and_the_report_is_exa
     assert isinstance(read_all(server, BUCKET, ["renamed"])["renamed"], Exception)
     assert "--lose 4" in server.admin.refusal("metadata", "finish-restore", "--lose", "3")
     delete_all(server, doomed[:2])
-    wait_until(lambda: server.admin.heal_status()["unreadable"] == 2, "only the two other lost blobs count", 60)
+    wait_until(lambda: server.admin.heal_status()["unreadable"] == 2, "only the two other lost blobs count")
     assert "renamed" in runbook(server, "Check and finish a restore", "finish-restore")
     assert server.admin.status()["unfinished_restore"] is None
     print(f"{COUNTS_PREFIX}restore of a server: {len(expected)} objects read back, {len(doomed)} deleted ones reported")
@@ -208,7 +208,7 @@ def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_
     old = cluster.processes("metadata")[1:]
     cluster.start_processes(old, ready=False)
     for process in old:
-        wait_until(lambda p=process: "metadata add" in cluster.admin_of(p).health("ready")[1], "it is empty again", 60)
+        wait_until(lambda p=process: "metadata add" in cluster.admin_of(p).health("ready")[1], "it is empty again")
     addresses = {"10.0.0.2:7000": old[0]["address"], "10.0.0.3:7000": old[1]["address"]}
     runbook(cluster, "Restore a cluster", "metadata add", addresses)
     wait_for_three_voters(cluster)
@@ -230,17 +230,17 @@ def test_fragments_that_moved_to_disks_unknown_to_the_backup_are_found(own_clust
         (added := cluster.directory / f"added-{disk['disk']}").mkdir()
         cluster.admin.show("disk", "add", str(disk["node"]), added)
         drain = ("disk", "drain", str(disk["disk"]))
-        wait_until(lambda d=drain: not cluster.admin.command(*d, check=False).returncode, "the new disk counts", 60)
+        wait_until(lambda d=drain: not cluster.admin.command(*d, check=False).returncode, "the new disk counts")
 
     def are_old_disks_empty():
         return cluster.admin.show("collect") and not any(fragments_on(cluster)[disk["disk"]] for disk in old)
 
-    wait_until(are_old_disks_empty, "all fragments have moved", 120)
+    wait_until(are_old_disks_empty, "all fragments have moved")
     restore_cluster(cluster)
     storage = cluster.processes("storage")
-    wait_until(lambda: not any(pid_alive(process["pid"]) for process in storage), "nodes with unknown disks exit", 60)
+    wait_until(lambda: not any(pid_alive(process["pid"]) for process in storage), "nodes with unknown disks exit")
     cluster.start_processes(storage)
-    wait_until(Path(storage[0]["data"][0], "given-up-below").exists, "the node remembers the restore", 30)
+    wait_until(Path(storage[0]["data"][0], "given-up-below").exists, "the node remembers the restore")
     # `heal verify` records the moved fragments as missing, because the map is not corrected yet.
     assert cluster.admin.show("heal", "verify")["unreadable"] == 11
     assert cluster.admin.status()["degraded_versions"] == 11
@@ -262,7 +262,7 @@ def test_a_storage_node_that_replaced_another_after_the_backup_returns_under_its
     old = next(str(node["node"]) for node in cluster.admin.status()["nodes"] if node["name"] == "storage-2")
 
     def replace_node():
-        wait_until(lambda: not cluster.admin.command("node", "remove", old, check=False).returncode, "it is gone", 60)
+        wait_until(lambda: not cluster.admin.command("node", "remove", old, check=False).returncode, "it is gone")
         run([cairn_binary(), "cluster", "cert", "readmit", "storage", "storage-2", *cluster.operator_arguments()])
         cluster.start_processes([cluster.process("storage-2")])
         wait_until_healed(cluster)
@@ -290,7 +290,7 @@ def test_a_metadata_node_that_joined_after_the_backup_can_be_added_again(own_clu
 
     def start_and_add():
         cluster.start_processes([late], ready=False)
-        wait_until(lambda: "metadata add" in cluster.admin_of(late).health("ready")[1], "the node is empty", 30)
+        wait_until(lambda: "metadata add" in cluster.admin_of(late).health("ready")[1], "the node is empty")
         return cluster.admin.show("metadata", "add", late["address"])["node"]
 
     cluster.stop_processes([late])
@@ -316,8 +316,8 @@ def test_a_restore_under_a_wrong_name_is_reported_and_can_be_repeated(own_cluste
     assert b"with the certificate of metdata-1" in restore("metdata-1")
     cluster.start_processes([first], ready=False)
     remedy = "--name metadata-1 --replace"
-    wait_until(lambda: remedy in cluster.admin_of(first).health("ready")[1], "the node names the remedy", 30)
-    wait_until(lambda: removed.exists() and "metadata-1" in removed.read_text(), "its real name counts as removed", 30)
+    wait_until(lambda: remedy in cluster.admin_of(first).health("ready")[1], "the node names the remedy")
+    wait_until(lambda: removed.exists() and "metadata-1" in removed.read_text(), "its real name counts as removed")
 
     cluster.kill_processes([cluster.process("metadata-1")])
     restore("metadata-1")
@@ -335,7 +335,7 @@ def test_a_server_without_any_metadata_points_to_the_restore(own_server):
     recover = run([cairn_binary(), "admin", "metadata", "recover", "--data", server.disks()[0]], check=False)
     assert hint in recover.stderr.decode()
     server.launch()
-    wait_until(lambda: hint in server.daemon.log_path.read_text(), "the log names the command", 30)
+    wait_until(lambda: hint in server.daemon.log_path.read_text(), "the log names the command")
     assert hint in server.admin.health("ready")[1]
 
 
@@ -381,7 +381,7 @@ def test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated(own_serv
     with subprocess.Popen([*command, "--replace"], stdin=subprocess.PIPE, env=clean_environment()) as interrupted:
         interrupted.stdin.write(backup[:-1])
         interrupted.stdin.flush()
-        wait_until((server.disks()[0] / "restoring" / "rows").exists, "the restore has begun", 30)
+        wait_until((server.disks()[0] / "restoring" / "rows").exists, "the restore has begun")
         interrupted.kill()
     run([*command, "--replace"], input=backup)
     # Two old members return, as if their disks had been away during the restore.
@@ -408,7 +408,7 @@ def test_the_old_member_deletes_the_files_of_a_restore_only_after_the_restore_wa
     with subprocess.Popen(command, stdin=subprocess.PIPE, env=clean_environment()) as restore:
         restore.stdin.write(backup[:-1])
         restore.stdin.flush()
-        wait_until((staging / "rows").exists, "the restore has begun", 30)
+        wait_until((staging / "rows").exists, "the restore has begun")
         assert server.start().stop() == 0
         assert staging.exists()
         restore.kill()

@@ -18,7 +18,7 @@ from harness.load import assert_all_read
 from harness.peer_calls import connect
 from harness.processes import cairn_binary, run
 from harness.waiting import wait_until
-from test_certificates import FILES_SECONDS, OpenConnections, cert_command, servers
+from test_certificates import OpenConnections, cert_command, servers
 from test_faults import create_bucket, put_when_possible
 
 pytestmark = test_certificates.pytestmark
@@ -44,8 +44,8 @@ def recover(process):
     run([cairn_binary(), "admin", "metadata", "recover", "--data", process["data"][0]])
 
 
-def wait_for_line(process, text, seconds=30):
-    wait_until(lambda: text in Path(process["log"]).read_text(), f"{process['name']} logs {text!r}", seconds)
+def wait_for_line(process, text):
+    wait_until(lambda: text in Path(process["log"]).read_text(), f"{process['name']} logs {text!r}")
 
 
 @pytest.mark.parametrize("refusal", ["revoked", "removed"])
@@ -63,7 +63,7 @@ def test_a_starting_process_ignores_a_refused_metadata_node_that_lies(cluster, r
             cluster.admin.show(noun, "remove", "3")
         entry, remembering = thief["name"], [real[0]]
     for process in [real[1], *remembering]:
-        wait_until(lambda: entry in data_file(process, refusal).read_text(), "the refusal is stored", 10)
+        wait_until(lambda: entry in data_file(process, refusal).read_text(), "the refusal is stored")
 
     # The thief runs `metadata recover`, and so leads its own copy of all shards. It claims that the real nodes are
     # excluded from the shards, and that their certificates are revoked.
@@ -97,7 +97,7 @@ def test_a_deceived_metadata_node_does_not_turn_the_others_against_the_majority(
     revoke(cluster, "stolen")
     starting = [cluster.process("storage-1"), cluster.process("gateway-1")]
     cluster.kill_processes(starting)
-    cluster.start_processes(starting, seconds=30)
+    cluster.start_processes(starting)
     assert_all_read(cluster, bucket, expected)
 
 
@@ -112,7 +112,7 @@ def test_an_invented_recovery_is_undone_as_the_manual_says(cluster):
     cluster.start_processes([deceived], ready=False)
     for process in (kept, other):
         wait_for_line(process, "the metadata node is quarantined")
-    wait_until(data_file(storage, "given-up").exists, "the storage node has stored the claim", 30)
+    wait_until(data_file(storage, "given-up").exists, "the storage node has stored the claim")
 
     cluster.kill_processes(cluster.processes())
     for name in ("given-up", "given-up-below"):
@@ -215,15 +215,15 @@ def test_a_gateway_keeps_no_key_file_in_memory_and_leaves_a_server_that_expires(
     # new connections and sees the short-lived one.
     for name, lifetime in (("storage-1", "12s"), ("gateway-1", "1h")):
         cluster.authority.command("renew", name, "--valid-for", lifetime)
-        wait_for_line(cluster.process(name), "tls.crt is in use", FILES_SECONDS)
+        wait_for_line(cluster.process(name), "tls.crt is in use")
     assert is_up()
 
     pid, folder = cluster.process("gateway-1")["pid"], cluster.authority.directory / "gateway-1"
     certificate, key = ssl.PEM_cert_to_DER_cert((folder / "tls.crt").read_text()), (folder / "tls.key").read_bytes()
-    wait_until(lambda: memory_contains(pid, certificate), "the search finds the certificate", 10)
-    wait_until(lambda: not memory_contains(pid, key), "the key file is wiped", 10)
+    wait_until(lambda: memory_contains(pid, certificate), "the search finds the certificate")
+    wait_until(lambda: not memory_contains(pid, key), "the key file is wiped")
 
-    wait_until(lambda: not is_up(), "the gateway refuses the expired server", 15)
+    wait_until(lambda: not is_up(), "the gateway refuses the expired server")
 
 
 def test_a_storage_node_needs_the_disks_that_belong_to_its_name(cluster, tmp_path):
@@ -231,7 +231,7 @@ def test_a_storage_node_needs_the_disks_that_belong_to_its_name(cluster, tmp_pat
     cluster.kill_processes([storage])
 
     def refusal(*flags):
-        done = run([cairn_binary(), "storage", "--config", storage["config"], *flags], seconds=60, check=False)
+        done = run([cairn_binary(), "storage", "--config", storage["config"], *flags], check=False)
         assert done.returncode == 1
         return done.stdout + done.stderr
 

@@ -55,7 +55,7 @@ def shards_that_differ(cluster):
         indexes = [[member["index"] for member in shard["members"]] for shard in shards]
         return all(len(three) == 3 and len(set(three)) == 1 for three in indexes) and shards
 
-    shards = wait_until(settled, "three members of each shard have applied the same commands", 30)
+    shards = wait_until(settled, "three members of each shard have applied the same commands")
     return [shard for shard in shards if len({member["digest"] for member in shard["members"]}) > 1]
 
 
@@ -75,7 +75,7 @@ def assert_old_release_is_refused(cluster, process, new_name):
     cluster.stop_processes([process])
     before = file_states(process.get("data", []))
     with running(OLD):
-        done = run([cairn_binary(), process["role"], "--config", process["config"]], check=False, seconds=60)
+        done = run([cairn_binary(), process["role"], "--config", process["config"]], check=False)
     assert done.returncode == 1 and f"install release {new_name}" in (done.stdout + done.stderr).decode(), done
     assert file_states(process.get("data", [])) == before
 
@@ -110,12 +110,12 @@ def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_r
     assert (status["is_finished"], status["can_roll_back"], status["obstacles"]) == (True, False, [])
     assert {shard["format"] for shard in status["shards"]} == {old_format + 1}
     if NEW is STAND_IN:
-        wait_until(lambda: NEW_COMMAND_APPLIED in gateway_log.read_text(), "a gateway sends the new command", 30)
+        wait_until(lambda: NEW_COMMAND_APPLIED in gateway_log.read_text(), "a gateway sends the new command")
     quarantined = [path for path in cluster.log_paths() if "quarantined" in path.read_text()]
     print(f"{COUNTS_PREFIX}upgrade: {3 * len(names)} restarts, {len(quarantined)} quarantined")
     assert quarantined == [] and shards_that_differ(cluster) == []
 
-    wait_until(lambda: set(map(format_of, data_directories(cluster))) == {old_format + 1}, "all disks are marked", 30)
+    wait_until(lambda: set(map(format_of, data_directories(cluster))) == {old_format + 1}, "all disks are marked")
     for role in ("replicator", "gateway", "storage", "metadata"):
         assert_old_release_is_refused(cluster, cluster.processes(role)[0], status["processes"][0]["release"])
 
@@ -131,7 +131,7 @@ def test_the_comparison_of_members_notices_a_field_that_is_written_before_finish
     s3.put_object(Bucket="early", Key="key", Body=b"body")
     (differing,) = shards_that_differ(own_cluster)
     problem = f"the members of shard {differing['shard']} have different rows".encode()
-    wait_until(lambda: problem in own_cluster.admin.command("status").stdout, "the status names the shard", 10)
+    wait_until(lambda: problem in own_cluster.admin.command("status").stdout, "the status names the shard")
 
 
 def test_finish_waits_for_every_metadata_node_but_not_for_a_stopped_gateway(own_cluster):
@@ -172,7 +172,7 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     command = [cairn_binary(), "cluster", "upgrade", "finish", *cluster.operator_arguments()]
     finish = Daemon(command, cluster.directory / "finish.log")
     try:
-        wait_until(lambda: finish.require_running() and format_of(first) > old_format, "a node is marked", 30)
+        wait_until(lambda: finish.require_running() and format_of(first) > old_format, "a node is marked")
     finally:
         finish.kill()
     assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {old_format}
@@ -186,7 +186,7 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     cluster.stop_processes([unmarked])
     (third / "format.new").rmdir()
     with running(OLD):
-        done = run([cairn_binary(), "metadata", "--config", unmarked["config"]], check=False, seconds=60)
+        done = run([cairn_binary(), "metadata", "--config", unmarked["config"]], check=False)
     assert done.returncode == 1 and b"install release" in done.stdout + done.stderr
     with running(NEW):
         cluster.start_processes([unmarked])
@@ -194,7 +194,7 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     assert b"is finished" in upgrade_command(cluster, "finish").stdout
     assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {old_format + 1}
     assert cluster.admin.status()["upgrade"] is None
-    wait_until(lambda: not (first / "finishing").exists(), "the node admits the next release", 10)
+    wait_until(lambda: not (first / "finishing").exists(), "the node admits the next release")
 
 
 def start_server(server, release, awaited_line):
@@ -203,7 +203,7 @@ def start_server(server, release, awaited_line):
     log.unlink(missing_ok=True)
     with running(release):
         server.start()
-    wait_until(lambda: awaited_line in log.read_text(), f"the server logs {awaited_line!r}", 60)
+    wait_until(lambda: awaited_line in log.read_text(), f"the server logs {awaited_line!r}")
 
 
 def assert_old_server_is_refused(server):
@@ -243,5 +243,5 @@ def test_a_disk_with_a_damaged_format_file_is_used_and_marked_again(own_server):
     server.stop()
     (server.disks()[-1] / "format").write_text("garbage")
     server.start()
-    wait_until(lambda: format_of(server.disks()[-1]) == format_of(server.disks()[0]), "the disk is marked", 30)
-    wait_until(lambda: {disk["state"] for disk in server.admin.status()["disks"]} == {"active"}, "all disks work", 30)
+    wait_until(lambda: format_of(server.disks()[-1]) == format_of(server.disks()[0]), "the disk is marked")
+    wait_until(lambda: {disk["state"] for disk in server.admin.status()["disks"]} == {"active"}, "all disks work")

@@ -12,7 +12,7 @@ from harness import manual
 from harness.errors import refused
 from harness.raw_http import connect, send, send_bytes
 from harness.signing import plain
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_operating import metrics
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
@@ -91,7 +91,7 @@ def test_an_abandoned_download_counts_only_the_bytes_that_were_sent(own_server):
     def downloads():
         return [json.loads(line) for line in server.logs().splitlines() if '"operation":"GetObject"' in line]
 
-    [line] = wait_until(downloads, "the download is logged", 30)
+    [line] = wait_until(downloads, "the download is logged")
     assert not line["complete"] and 0 < line["sent_bytes"] < size / 2
     found = metrics(server)
     assert found['cairn_s3_sent_bytes_total{operation="GetObject"}'] == line["sent_bytes"]
@@ -102,11 +102,11 @@ def test_the_log_follows_a_rotation_and_outlives_a_full_disk(own_server, tmp_pat
     log = tmp_path / "access"
     server = logging_to(own_server, log)
     server.s3().list_buckets()
-    wait_until(lambda: lines_of(log), "the first line is written", 30)
+    wait_until(lambda: lines_of(log), "the first line is written")
     old = log.rename(tmp_path / "access.1")
     log.symlink_to("/dev/full")  # every write to this device fails as on a full disk
     server.s3().list_buckets()
-    wait_until(lambda: metrics(server)[LOST] == 1, "the lost line is counted", 30)
+    wait_until(lambda: metrics(server)[LOST] == 1, "the lost line is counted")
     log.unlink()
     server.s3().list_buckets()
     server.stop()
@@ -119,7 +119,7 @@ def test_a_stuck_log_delays_no_request_and_counts_every_lost_line(own_server, tm
     os.mkfifo(log)
     with open(os.open(log, os.O_RDONLY | os.O_NONBLOCK), "rb") as pipe:
         server = logging_to(own_server, log)
-        connection = http.client.HTTPConnection(server.host, timeout=10)
+        connection = http.client.HTTPConnection(server.host, timeout=DEADLINE_SECONDS)
         # Nobody reads the pipe yet. It fills up, and the server must drop log lines.
         for _ in range(requests):
             connection.request("GET", "/absent/" + "%01" * 1_000)  # escaped as JSON, this key takes 6 KB of the log

@@ -12,7 +12,9 @@ from harness.raw_http import send
 from harness.signing import Signer, flip_last, plain
 from harness.waiting import wait_until
 
-REVOKED_SECONDS = 5  # every gateway must refuse a revoked access key within this time (X6 in docs/architecture.md)
+# Every gateway must refuse a request that is sent this long after its access key was revoked (X6 in
+# docs/architecture.md). This time is the lifetime of a cache entry. The answer itself may take any time.
+REVOKED_SECONDS = 5
 
 
 @pytest.fixture
@@ -177,7 +179,7 @@ def test_a_revoked_key_is_refused_by_every_gateway_within_five_seconds(store, ad
     wait_until(lambda: all_refused(clients), f"every gateway refuses after {way}", REVOKED_SECONDS)
     if verb == "disable":
         admin.call(noun, "enable", account.account_id if noun == "account" else keys.access_key)
-        wait_until(lambda: [refusal_of(c) for c in clients] == [None] * len(clients), "the keys are accepted again", 5)
+        wait_until(lambda: [refusal_of(c) for c in clients] == [None] * len(clients), "the keys are accepted again")
 
 
 def test_disabling_an_account_disables_its_users(store, admin):

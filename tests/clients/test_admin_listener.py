@@ -21,7 +21,7 @@ from harness.raw_http import connect, read_response, send
 from harness.signing import plain
 from harness.waiting import wait_until
 from test_faults import create_filled_bucket, empty
-from test_healing import HEAL_SECONDS, disks_without_metadata
+from test_healing import disks_without_metadata
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs a server of its own")
 
@@ -65,7 +65,7 @@ def wait_for_log_line(server, *words):
     def is_logged():
         return any(all(word in line for word in words) for line in server.daemon.log_path.read_text().splitlines())
 
-    wait_until(is_logged, f"a line of the log has {words}", 10)
+    wait_until(is_logged, f"a line of the log has {words}")
 
 
 def admin_of_each_role(cluster):
@@ -119,12 +119,12 @@ def test_only_a_valid_certificate_of_an_operator_replaces_the_signature(own_clus
     run([cairn_binary(), "admin", "user", "create", "bob", "--endpoint", cluster.admin.url, "--certificates", ann])
     assert b"bob" in Admin(cluster.admin.url).command("user", "list").stdout, "the user belongs to the root account"
     log = Path(cluster.processes("gateway")[0]["log"])
-    wait_until(lambda: re.search("user/create.*certificate of .*ann", log.read_text()), "the log names Ann", 10)
+    wait_until(lambda: re.search("user/create.*certificate of .*ann", log.read_text()), "the log names Ann")
 
     opened_earlier = [connect_with_certificate(admin, ann) for admin in admins]
     cluster.authority.command("revoke", "ann", *cluster.operator_arguments())
     for admin, connection in zip(admins, opened_earlier):
-        wait_until(lambda a=admin: status_code(connect_with_certificate(a, ann)) == 403, "Ann is refused", 5)
+        wait_until(lambda a=admin: status_code(connect_with_certificate(a, ann)) == 403, "Ann is refused")
         assert status_code(connection) == 403
 
 
@@ -138,7 +138,8 @@ def test_stalled_connections_are_bounded_and_do_not_block_health_checks(own_serv
             connection.sendall(beginning)
             closed.register(connection, select.POLLIN)
         assert server.admin.ready()
-        wait_until(lambda: len(closed.poll(0)) >= 300 - 256, "at most 256 connections are open", 5)
+        wait_until(lambda: len(closed.poll(0)) >= 300 - 256, "at most 256 connections are open")
+        assert len(closed.poll(0)) < 300, "the connections were closed only by their timeout"
 
 
 def test_waiting_status_requests_share_a_page_and_later_ones_get_a_new_page(own_server):
@@ -184,12 +185,12 @@ def test_only_administrators_see_the_names_of_objects_that_cannot_be_rebuilt(own
     for disk in lost:
         empty(disk)
     server.start()
-    wait_until(lambda: server.admin.show("heal", "status")["unreadable"], "blobs are unreadable", 60)
+    wait_until(lambda: server.admin.show("heal", "status")["unreadable"], "blobs are unreadable")
     for line in server.admin.show("disk", "list"):
         if line["directory"] in map(str, lost):
             server.admin.show("disk", "replace", str(line["disk"]), "--lose", "100000")
     # A blob is "stuck" if it cannot be rebuilt.
-    stuck = wait_until(lambda: server.admin.show("heal", "status")["stuck"], "blobs are stuck", HEAL_SECONDS)
+    stuck = wait_until(lambda: server.admin.show("heal", "status")["stuck"], "blobs are stuck")
     assert all(line["bucket"] == bucket and line["key"] in expected for line in stuck), stuck
     unsigned = page(server, "/admin/v1/heal")
     assert bucket not in unsigned and "AccessDenied" in unsigned

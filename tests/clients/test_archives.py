@@ -201,7 +201,7 @@ def test_the_access_log_names_archives_and_admin_calls_with_their_account(own_se
     unpack(server.s3(), "logged", entry("file"))
     info = plain("GET", "/minio/admin/v3/info", server.host, headers=[("User-Agent", "madmin-go/3")])
     send(server.address, server.signer().sign(info))
-    wait_until(lambda: log.read_text().count("\n") == 3, "all requests are logged", 30)
+    wait_until(lambda: log.read_text().count("\n") == 3, "all requests are logged")
     logged = {line["operation"]: line["account"] for line in map(json.loads, log.read_text().splitlines())}
     account = server.client("sts").get_caller_identity()["Account"]
     assert logged == dict.fromkeys(["CreateBucket", "UnpackArchive", "MinioAdmin"], account)

@@ -14,7 +14,7 @@ from conftest import KINDS
 from harness.files import pattern
 from harness.raw_http import Request, connect, send
 from harness.signing import plain
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 CONNECTIONS = 16  # the smallest limit that a server accepts
 DOCUMENT_BYTES = 2 * 1024 * 1024  # the longest DeleteObjects document
@@ -62,7 +62,8 @@ def test_idle_connections_are_closed_to_admit_new_ones(own_server):
 
 
 def test_stalled_anonymous_requests_do_not_block_new_connections(own_server):
-    own_server.extra = ["--connections-max", str(CONNECTIONS)]
+    # The stalled requests never time out, so the server must close their connections to admit new ones.
+    own_server.extra = ["--connections-max", str(CONNECTIONS), "--upload-timeout", "1h", "--idle-timeout", "1h"]
     server = own_server.start()
     server.s3().create_bucket(Bucket="photos")
     length = [("Host", server.host), ("Content-Length", "1")]
@@ -78,12 +79,9 @@ def test_stalled_anonymous_requests_do_not_block_new_connections(own_server):
     for number, connection in enumerate(strangers):
         connection.sendall(heads[number % len(heads)].head_bytes())
     try:
-        began = time.monotonic()
         for number in range(2 * CONNECTIONS):
             answer = send(server.address, server.signer().sign(plain("GET", "/", server.host)))
             assert answer.status == 200, (number, answer)
-        # The server waits 30 seconds for a missing body. The requests above must not have waited for that timeout.
-        assert time.monotonic() - began < 15
     finally:
         for connection in strangers:
             connection.close()
@@ -99,7 +97,7 @@ def test_a_refused_request_is_logged_on_one_line_without_its_signature(own_serve
     answer = send(server.address, Request("GET", target, headers=[("Host", server.host)]))
     assert answer.status == 403
     request_id = answer.header("x-amz-request-id")
-    wait_until(lambda: request_id in server.logs(), "the refusal is logged", 10)
+    wait_until(lambda: request_id in server.logs(), "the refusal is logged")
     (line,) = [line for line in server.logs().splitlines() if request_id in line]
     for part in ("SignatureDoesNotMatch", "GET", "photos", "a b", server.access_key, "127.0.0.1"):
         assert part in line, line
@@ -110,7 +108,7 @@ def begin_download(store, target):
     """Starts a download and reads one byte of the body. The receive buffer is small, so the server soon has to wait."""
     connection = socket.socket()
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 * 1024)
-    connection.settimeout(120)
+    connection.settimeout(DEADLINE_SECONDS)
     connection.connect(store.address)
     connection.sendall(Request("GET", target, headers=[("Host", store.host)]).head_bytes())
     response = http.client.HTTPResponse(connection, method="GET")

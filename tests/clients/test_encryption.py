@@ -349,10 +349,10 @@ def test_a_kms_key_works_only_for_its_owner_and_accounts_it_is_shared_with(store
     assert own == f"arn:aws:kms:{store.region}:{other.account_id}:key/default"
 
     assert admin.call("kms", "share", name, "--with", other.account_id)["shared_with"] == [other.account_id]
-    wait_until(lambda: put_error_code(s3, {**write, "SSEKMSKeyId": arn}) is None, "the key is known to be shared", 10)
+    wait_until(lambda: put_error_code(s3, {**write, "SSEKMSKeyId": arn}) is None, "the key is known to be shared")
     assert s3.get_object(Bucket=theirs, Key="key")["Body"].read() == b"x"
     assert admin.call("kms", "unshare", name, "--with", other.account_id)["shared_with"] == []
-    wait_until(lambda: get_error_code(s3, theirs) == "AccessDenied", "the key is known to be no longer shared", 10)
+    wait_until(lambda: get_error_code(s3, theirs) == "AccessDenied", "the key is known to be no longer shared")
 
 
 def test_another_account_needs_the_kms_key_besides_the_bucket_policy(store, s3, bucket, named_key):
@@ -375,7 +375,7 @@ def test_another_account_needs_the_kms_key_besides_the_bucket_policy(store, s3, 
     with refused(403, "AccessDenied"):
         theirs.put_object(Bucket=bucket, Key="other", Body=b"y")
     admin.call("kms", "share", key["key_name"], "--with", other.account_id)
-    wait_until(lambda: get_error_code(theirs, bucket) is None, "the key is known to be shared", 10)
+    wait_until(lambda: get_error_code(theirs, bucket) is None, "the key is known to be shared")
     # The bucket's default encryption uses a key of the bucket's owner, even when another account writes.
     assert theirs.put_object(Bucket=bucket, Key="other", Body=b"y")["SSEKMSKeyId"] == key["arn"]
     assert theirs.get_object(Bucket=bucket, Key="other")["Body"].read() == b"y"
@@ -387,12 +387,12 @@ def test_a_disabled_kms_key_is_unusable_until_it_is_enabled(s3, bucket, named_ke
     write = {"Bucket": bucket, "Key": "key", "ServerSideEncryption": "aws:kms", "SSEKMSKeyId": name}
     s3.put_object(**write, Body=b"readable as long as there is the key")
     assert admin.call("kms", "disable", name)["state"] == "disabled"
-    wait_until(lambda: get_error_code(s3, bucket) == "KMS.DisabledException", "the key is known to be disabled", 10)
+    wait_until(lambda: get_error_code(s3, bucket) == "KMS.DisabledException", "the key is known to be disabled")
     with refused(400, "KMS.DisabledException"):
         s3.put_object(**write, Body=b"x")
     assert s3.head_object(Bucket=bucket, Key="key")["SSEKMSKeyId"] == key["arn"]
     admin.call("kms", "enable", name)
-    wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be enabled", 10)
+    wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be enabled")
 
 
 def test_the_deletion_of_a_key_waits_and_can_be_cancelled(s3, bucket, named_key):
@@ -404,12 +404,12 @@ def test_the_deletion_of_a_key_waits_and_can_be_cancelled(s3, bucket, named_key)
     assert admin.call("kms", "show", name) == pending
     assert pending in admin.call("kms", "list")["keys"]
     pending_code = "KMS.KMSInvalidStateException"
-    wait_until(lambda: get_error_code(s3, bucket) == pending_code, "the key is known to be pending deletion", 10)
+    wait_until(lambda: get_error_code(s3, bucket) == pending_code, "the key is known to be pending deletion")
     for change in ("enable", "rotate"):
         with pytest.raises(CommandRefused, match="cancel-deletion"):
             admin.call("kms", change, name)
     assert admin.call("kms", "cancel-deletion", name)["state"] == "active"
-    wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be active again", 10)
+    wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be active again")
 
 
 def test_immediate_deletion_of_a_kms_key_must_be_confirmed_with_its_name(s3, bucket, named_key):
@@ -420,7 +420,7 @@ def test_immediate_deletion_of_a_kms_key_must_be_confirmed_with_its_name(s3, buc
         admin.call("kms", "delete", name, "--now", "another")
     assert get_error_code(s3, bucket) is None
     assert admin.call("kms", "delete", name, "--now", name)["state"] == "deleted"
-    wait_until(lambda: get_error_code(s3, bucket) == "KMS.NotFoundException", "the key is known to be deleted", 10)
+    wait_until(lambda: get_error_code(s3, bucket) == "KMS.NotFoundException", "the key is known to be deleted")
     admin.call("kms", "create", name)
     with refused(400, "KMS.NotFoundException"):
         s3.get_object(Bucket=bucket, Key="key")

@@ -11,7 +11,7 @@ import itertools
 import json
 import subprocess
 import threading
-import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
@@ -21,7 +21,7 @@ from harness.accounts import Refused, admin_cli
 from harness.errors import refused
 from harness.processes import cairn_binary
 from harness.regions import admin_environment, administer, versions_of, wait_for_object
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 PHOTOS = {"Bucket": "photos"}
 ALLOW_ALL = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
@@ -33,7 +33,7 @@ PUBLIC_READ = {
 
 def follow(store, heading, words=""):
     """Finds the code block with `words` under `heading` in docs/operations.md. Runs it and returns the output."""
-    return manual.run(heading, words, environment=admin_environment(store), seconds=120)
+    return manual.run(heading, words, environment=admin_environment(store), seconds=DEADLINE_SECONDS)
 
 
 def prepare(regions):
@@ -97,13 +97,13 @@ def test_a_carried_account_works_in_both_regions_and_changes_only_at_home(own_re
 
     at_home.call("kms", "disable", "pictures", *of)
     at_home.call("key", "delete", ann.access_key)
-    wait_until(lambda: status_of(ann.client(west).list_buckets) == 403, "west refuses the revoked key", 10)
-    wait_until(lambda: abroad.call("kms", "show", "pictures", *of)["state"] == "disabled", "the KMS key follows", 10)
+    wait_until(lambda: status_of(ann.client(west).list_buckets) == 403, "west refuses the revoked key")
+    wait_until(lambda: abroad.call("kms", "show", "pictures", *of)["state"] == "disabled", "the KMS key follows")
     assert ann.secret_key not in east.logs() + west.logs()
 
     at_home.call("user", "delete", "ann", *of)
     at_home.call("account", "delete", "shop")
-    wait_until(lambda: abroad.run("account", "show", "shop").returncode, "west deletes the account", 10)
+    wait_until(lambda: abroad.run("account", "show", "shop").returncode, "west deletes the account")
 
     with pytest.raises(Refused, match="administrator"):
         at_home.call("region", "carry", "west", "--accounts", "root")
@@ -120,7 +120,7 @@ def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_re
     east, west = shop.client(own_regions.east), shop.client(own_regions.west)
     shop.admin.call("kms", "create", "pictures", "--account", "shop")
     east.put_bucket_policy(**PHOTOS, Policy=json.dumps(PUBLIC_READ))
-    wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 200, "the policy is copied", 10)
+    wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 200, "the policy is copied")
     with refused(403, "AccessDenied"):
         west.delete_bucket_policy(**PHOTOS)
 
@@ -143,14 +143,14 @@ def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_re
     assert west.list_object_versions(**PHOTOS)["Versions"] == before
 
     east.delete_bucket_policy(**PHOTOS)
-    wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 404, "the removal is copied", 10)
+    wait_until(lambda: status_of(west.get_bucket_policy, **PHOTOS) == 404, "the removal is copied")
 
     # `kms delete --now` deletes the key only in east, which manages the account. West keeps its copy until an
     # administrator deletes that copy too.
     shred = ["kms", "delete", "pictures", "--now", "pictures", "--account", "shop"]
     shop.admin.call(*shred)
     assert any("KMS key 'pictures'" in line for line in own_regions.verify("photos")["identities"])
-    wait_until(lambda: admin_cli(own_regions.west).run(*shred).returncode == 0, "west lets the key be deleted", 10)
+    wait_until(lambda: admin_cli(own_regions.west).run(*shred).returncode == 0, "west lets the key be deleted")
     assert own_regions.verify("photos")["identities"] == []
 
     administer(own_regions.east, "replication", "disable", "photos")
@@ -185,12 +185,12 @@ def test_a_handover_under_load_and_the_failback_lose_no_write(own_regions):
     writers = [threading.Thread(target=write_until_refused, args=(writer,), daemon=True) for writer in range(3)]
     for writer in writers:
         writer.start()
-    wait_until(lambda: len(acknowledged) > 30, "the writers have begun", 30)
+    wait_until(lambda: len(acknowledged) > 30, "the writers have begun")
     late = shop.user("late")
     said = follow(own_regions.east, "Hand over", "handover west\n")
     arrived = [key for page in west.get_paginator("list_objects_v2").paginate(**PHOTOS) for key in page["Contents"]]
     for writer in writers:
-        writer.join(30)
+        writer.join(DEADLINE_SECONDS)
     assert "Nothing was lost" in said and last_answers == [503] * 3
     assert sorted(entry["Key"] for entry in arrived) == sorted(acknowledged)
 
@@ -228,7 +228,7 @@ def test_a_handover_that_fails_or_is_killed_moves_nothing(own_regions):
 
     command = [cairn_binary(), "admin", "region", "handover", "west"]
     with subprocess.Popen(command, env=admin_environment(own_regions.east), stderr=subprocess.DEVNULL):
-        wait_until(lambda: status_of(east.put_object, **PHOTOS, Key="k", Body=b"x") == 503, "east freezes", 30)
+        wait_until(lambda: status_of(east.put_object, **PHOTOS, Key="k", Body=b"x") == 503, "east freezes")
         own_regions.east.kill()
     own_regions.east.start()
     assert_refuses_writes(east)
@@ -255,7 +255,6 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     wait_until(
         lambda: status_of(ann.client(own_regions.west).head_object, **PHOTOS, Key="delivered") == 200,
         "the delivered object in west",
-        30,
     )
 
     # While replication is paused, east delivers nothing, but still tells west how many versions are waiting.
@@ -265,7 +264,7 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     def is_announced():
         return (administer(own_regions.west, "region", "homes", "east")["undelivered"] or {}).get("versions") == 2
 
-    wait_until(is_announced, "east announces its backlog", 30)
+    wait_until(is_announced, "east announces its backlog")
     own_regions.cut()
     administer(own_regions.east, "replication", "resume", "photos")
     own_regions.east.kill()
@@ -285,7 +284,7 @@ def test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_
     own_regions.east.start()
     assert_refuses_writes(east)
     own_regions.set_round_trip(0)
-    wait_until(lambda: status_of(ann.client(own_regions.east).list_buckets) == 403, "east refuses the revoked key", 10)
+    wait_until(lambda: status_of(ann.client(own_regions.east).list_buckets) == 403, "east refuses the revoked key")
     assert_same_versions(own_regions, shop)
     assert shop.admin.call("kms", "show", "new-in-west", "--account", "shop")["state"] == "active"
 
@@ -309,11 +308,11 @@ def test_a_region_that_is_cut_off_writes_until_it_hears_of_the_takeover(own_regi
         wire.freeze()
 
     # Before the first write, east asks west whether there was a takeover, and waits a few seconds for the answer.
-    # Later writes must not wait again.
+    # Later writes must not wait again. If they did, these writes would need several times the deadline.
     east.put_object(Bucket="one-way", Key="first", Body=b"waits for the question to west")
-    began = time.monotonic()
-    east.put_object(Bucket="one-way", Key="second", Body=b"does not wait")
-    assert time.monotonic() - began < 2
+    with ThreadPoolExecutor(1) as pool:
+        keys = [f"later-{number}" for number in range(100)]
+        list(pool.map(lambda key: east.put_object(Bucket="one-way", Key=key), keys, timeout=DEADLINE_SECONDS))
 
     regions.cut()
     assert administer(regions.west, "region", "takeover", "east")["buckets"] == ["one-way"]
@@ -322,7 +321,7 @@ def test_a_region_that_is_cut_off_writes_until_it_hears_of_the_takeover(own_regi
     east.put_object(Bucket="one-way", Key="k", Body=b"east")
 
     regions.restore()
-    wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="late") == 503, "east freezes", 15)
+    wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="late") == 503, "east freezes")
     wait_for_object(east, Bucket="one-way", Key="mistake")
     west.delete_object(Bucket="one-way", Key="mistake", VersionId=mistake)
     regions.assert_equal("one-way")
@@ -331,7 +330,7 @@ def test_a_region_that_is_cut_off_writes_until_it_hears_of_the_takeover(own_regi
         s3.put_object(Bucket="two-way", Key="k", Body=b"needs no failover")
 
     administer(regions.east, "region", "remove", "west")
-    wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="alone") == 200, "east is on its own", 15)
+    wait_until(lambda: status_of(east.put_object, Bucket="one-way", Key="alone") == 200, "east is on its own")
 
 
 def test_a_one_way_destination_removes_an_original_only_after_the_source_has_agreed(own_regions):
@@ -345,12 +344,12 @@ def test_a_one_way_destination_removes_an_original_only_after_the_source_has_agr
     administer(regions.west, "region", "takeover", "east")
     west.delete_object(**first)
     failures = wait_until(
-        lambda: administer(regions.west, "replication", "failures", "photos")["failures"], "a failed delivery", 30
+        lambda: administer(regions.west, "replication", "failures", "photos")["failures"], "a failed delivery"
     )
     assert failures[0]["reason"].startswith("DstDelObjNotPermitted")
     assert status_of(east.head_object, **first) == 200
     administer(regions.east, "replication", "accept", "photos", "--from", "west")
-    wait_until(lambda: status_of(east.head_object, **first) == 404, "the delete arrives", 60)
+    wait_until(lambda: status_of(east.head_object, **first) == 404, "the delete arrives")
     assert "Nothing was lost" in follow(regions.west, "Fail back")
 
     regions.replicate("handed", "--deletes")
@@ -358,7 +357,7 @@ def test_a_one_way_destination_removes_an_original_only_after_the_source_has_agr
     handed["VersionId"] = east.put_object(**handed, Body=b"x")["VersionId"]
     administer(regions.east, "region", "handover", "west")
     west.delete_object(**handed)
-    wait_until(lambda: status_of(east.head_object, **handed) == 404, "the delete arrives in east", 30)
+    wait_until(lambda: status_of(east.head_object, **handed) == 404, "the delete arrives in east")
 
 
 def test_a_stranded_version_survives_although_the_new_home_lacks_its_kms_key(own_regions):
@@ -370,10 +369,10 @@ def test_a_stranded_version_survives_although_the_new_home_lacks_its_kms_key(own
     east.put_object(**secret, Body=b"stranded", ServerSideEncryption="aws:kms", SSEKMSKeyId="last-moment")
     administer(own_regions.west, "region", "takeover", "east")
     own_regions.restore()
-    wait_until(lambda: shop.admin.call("kms", "show", *key)["state"] == "disabled", "east disables the key", 15)
+    wait_until(lambda: shop.admin.call("kms", "show", *key)["state"] == "disabled", "east disables the key")
 
     admin_cli(own_regions.west).call("kms", "create", *key)
-    wait_for_object(west, 90, **secret)
+    wait_for_object(west, DEADLINE_SECONDS, **secret)
     assert [s3.get_object(**secret)["Body"].read() for s3 in (east, west)] == [b"stranded"] * 2
 
 
@@ -395,7 +394,7 @@ def test_linking_again_does_not_bring_back_a_key_that_was_revoked_meanwhile(own_
     def carried():
         return [line["name"] for line in at_home.call("region", "homes", "west")["accounts"]]
 
-    wait_until(lambda: carried() == ["untouched"], "east learns that shop is no longer carried", 10)
+    wait_until(lambda: carried() == ["untouched"], "east learns that shop is no longer carried")
     assert at_home.call("region", "homes", "west")["detached"] == ["shop"]
     assert abroad.call("region", "homes", "east")["detached"] == ["shop"]
     assert "no longer carried" in at_home.text("region", "homes", "west")
@@ -458,7 +457,7 @@ def test_a_move_does_not_bring_back_a_rule_that_the_source_has_deleted(own_regio
     assert administer(own_regions.west, "region", "takeover", "east")["buckets"] == ["photos"]
     east.call("region", "takeover", "west")
     assert east.call("replication", "status", "photos")["routes"] == []
-    wait_until(lambda: status_of(s3.put_object, **PHOTOS, Key="private", Body=b"x") == 200, "east takes writes", 15)
+    wait_until(lambda: status_of(s3.put_object, **PHOTOS, Key="private", Body=b"x") == 200, "east takes writes")
 
 
 def test_a_bucket_that_moves_back_without_a_rule_is_named_and_stays_paired(own_regions):
@@ -562,4 +561,4 @@ def test_the_commands_name_what_is_not_replicated_and_what_to_do(own_regions):
         assert "bucket norepl: all of it" in said and "bucket logs: any versions from before the rule" in said, said
 
     assert "replication disable" in admin_cli(own_regions.west).text("region", "remove", "east")
-    wait_until(lambda: own_regions.route("logs")["state"] == "unreachable", "the idle route shows the refusal", 15)
+    wait_until(lambda: own_regions.route("logs")["state"] == "unreachable", "the idle route shows the refusal")

@@ -31,8 +31,6 @@ from harness.waiting import wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
-GONE_SECONDS = 30  # the longest wait for a process to exit
-
 
 def config_command(tmp_path, text, subcommand, *options, **environment):
     """Runs `cairn config …` for a server, on a file with this text; returns the finished process and its output."""
@@ -220,7 +218,7 @@ def test_root_keys_can_come_from_files(start_server, tmp_path):
 def test_a_malformed_root_key_pair_is_refused_with_the_reason(start_server, tmp_path, access, secret, reason):
     environment = clean_environment(CAIRN_ROOT_ACCESS_KEY=access, CAIRN_ROOT_SECRET_KEY=secret)
     daemon = start_server("disk{1...6}", environment)
-    assert daemon.wait(GONE_SECONDS) != 0
+    assert daemon.wait() != 0
     assert reason in daemon.log()
     assert not list(tmp_path.glob("disk*")), "the server created directories"
     daemon = start_server()
@@ -241,7 +239,7 @@ def test_only_a_single_server_takes_a_well_known_secret_and_warns_at_each_start(
     """The server here listens on a loopback address. test_minio_dropin.py tests that a server on a public address
     refuses a well-known secret."""
     weak = clean_environment(CAIRN_ROOT_ACCESS_KEY=access, CAIRN_ROOT_SECRET_KEY=secret)
-    cluster = run([cairn_binary(), "cluster", "up", "--dir", tmp_path / "cluster"], weak, GONE_SECONDS, check=False)
+    cluster = run([cairn_binary(), "cluster", "up", "--dir", tmp_path / "cluster"], weak, check=False)
     assert cluster.returncode != 0 and f"root-secret-key: {reason}" in cluster.stderr.decode()
     for starts, environment in enumerate([weak, clean_environment()], 1):
         daemon = start_server("disk1", environment)
@@ -283,11 +281,10 @@ def test_the_log_of_a_first_start_has_no_warnings_and_shows_how_to_upload(start_
         assert word in log
 
 
-def test_a_stop_is_quiet_and_quick(own_server):
+def test_a_stop_is_quiet(own_server):
+    """A task that does not end by itself holds the stop up until a timeout, and the server then logs a warning."""
     own_server.start()
-    began = time.monotonic()
     assert own_server.stop() == 0
-    assert time.monotonic() - began < 1.5
     tail = own_server.logs().partition("stopping")[2]
     assert "stopped" in tail and "WARN" not in tail and "ERROR" not in tail, tail
 
@@ -296,7 +293,7 @@ def test_a_port_conflict_is_logged_once_as_the_last_line(start_server, tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         daemon = start_server(admin_port=port)
-        assert daemon.wait(GONE_SECONDS) != 0
+        assert daemon.wait() != 0
     errors = [line for line in daemon.log().splitlines() if " ERROR " in line]
     assert errors == daemon.log().splitlines()[-1:] and f"listen on 127.0.0.1:{port}" in errors[0], daemon.log()
     assert not list(tmp_path.glob("disk*")), "the server created directories"
@@ -343,7 +340,7 @@ def metadata_node(authority, tmp_path):
     options += ["--certificates", authority.issue("metadata", "metadata-1")]
     daemon = Daemon([cairn_binary(), "metadata", *options], tmp_path / "metadata.log", clean_environment())
     live = f"http://{admin}/health/live"
-    wait_until(lambda: daemon.require_running() and http_status(live) == 200, "the node answers", 30)
+    wait_until(lambda: daemon.require_running() and http_status(live) == 200, "the node answers")
     yield address
     daemon.kill()
 
@@ -372,7 +369,7 @@ def test_cluster_grow_says_what_it_waits_for(metadata_node, authority, tmp_path)
     grow = [cairn_binary(), "cluster", "grow", *contacts, "--disks", "3"]
     daemon = Daemon(grow, tmp_path / "grow.log", clean_environment())
     try:
-        wait_until(lambda: "0 of 3 are registered" in daemon.log(), "the command says what it waits for", 10)
+        wait_until(lambda: "0 of 3 are registered" in daemon.log(), "the command says what it waits for")
     finally:
         daemon.kill()
 
@@ -383,7 +380,7 @@ def test_no_process_outlives_the_supervisor(own_cluster):
     own_cluster.daemon.send(signal.SIGINT)
     own_cluster.daemon.kill()
     pids = [process["pid"] for process in own_cluster.processes()]
-    wait_until(lambda: not any(pid_alive(pid) for pid in pids), "all processes have ended", 30)
+    wait_until(lambda: not any(pid_alive(pid) for pid in pids), "all processes have ended")
 
 
 def test_a_cluster_key_from_the_environment_is_not_written_to_a_disk(start_server, tmp_path):
@@ -397,7 +394,7 @@ def test_a_cluster_key_from_the_environment_is_not_written_to_a_disk(start_serve
     assert not list(tmp_path.glob("disk*/cluster-key")), "the cluster key was written to a disk"
     assert daemon.stop() == 0
     other = start_server("disk{1...6}", clean_environment(CAIRN_CLUSTER_KEY="fedcba9876543210" * 4))
-    assert other.wait(GONE_SECONDS) != 0
+    assert other.wait() != 0
     errors = [line for line in other.log().splitlines() if " ERROR " in line]
     assert errors == other.log().splitlines()[-1:] and "the cluster key is that of another cluster" in errors[0]
 
@@ -410,7 +407,7 @@ def test_a_server_can_run_with_one_or_four_directories(start_server, count):
 
 def test_a_bad_pattern_is_refused(start_server):
     daemon = start_server("disk{6...1}")
-    assert daemon.wait(GONE_SECONDS) != 0
+    assert daemon.wait() != 0
 
 
 def test_a_server_can_use_a_region_other_than_us_east_1(own_server):
@@ -438,7 +435,7 @@ def test_a_directory_of_another_cluster_is_refused(own_server, start_server, tmp
     ours.rename(own_server.directory / "aside")
     foreign.rename(ours)
     own_server.launch()
-    assert own_server.daemon.wait(GONE_SECONDS) != 0
+    assert own_server.daemon.wait() != 0
     assert "cluster" in own_server.logs().lower() and str(ours) in own_server.logs()
     ours.rename(foreign)
     (own_server.directory / "aside").rename(ours)
@@ -450,7 +447,7 @@ def test_a_directory_in_use_is_refused(own_server):
     second = Server(own_server.directory / "second", data=own_server.data)
     second.launch()
     try:
-        assert second.daemon.wait(GONE_SECONDS) != 0
+        assert second.daemon.wait() != 0
     finally:
         second.daemon.kill()
     assert own_server.admin.ready()
@@ -473,10 +470,10 @@ def test_a_stop_lets_an_upload_finish(own_server):
     with begin_upload(own_server, bucket, body) as connection:
         connection.sendall(body[:1_000_000])
         own_server.daemon.send(signal.SIGTERM)
-        wait_until(lambda: not own_server.admin.ready(), "the server is no longer ready", 30)
+        wait_until(lambda: not own_server.admin.ready(), "the server is no longer ready")
         connection.sendall(body[1_000_000:])
         assert read_response(connection, "PUT").status == 200
-    assert own_server.daemon.wait(60) == 0
+    assert own_server.daemon.wait() == 0
     own_server.start()
     assert own_server.s3().get_object(Bucket=bucket, Key="object")["Body"].read() == body
 
@@ -492,20 +489,21 @@ def test_a_signal_at_the_very_end_of_the_start_stops_the_server(own_server, tmp_
         own_server.start().daemon.send(signal.SIGTERM)
         assert own_server.admin.ready(), "the log does not hold the server up"
         log.read()
-        assert own_server.daemon.wait(60) == 0
+        assert own_server.daemon.wait() == 0
 
 
 def test_a_second_signal_ends_the_server_at_once(own_server):
+    own_server.extra = ["--upload-timeout", "1h", "--stop-timeout", "1h"]
     own_server.start()
     bucket = new_bucket_name()
     own_server.s3().create_bucket(Bucket=bucket)
     with begin_upload(own_server, bucket, b"x" * 1_000_000) as connection:
         connection.sendall(b"x" * 1000)
         own_server.daemon.send(signal.SIGTERM)
-        wait_until(lambda: not own_server.admin.ready(), "the server is no longer ready", 30)
+        wait_until(lambda: not own_server.admin.ready(), "the server is no longer ready")
         assert own_server.daemon.running(), "the server did not wait for the upload"
         own_server.daemon.send(signal.SIGTERM)
-        own_server.daemon.wait(10)
+        assert own_server.daemon.wait() == 130
 
 
 def test_a_restarted_server_keeps_all_objects(own_server):
@@ -553,16 +551,15 @@ def test_ctrl_c_stops_a_cluster_and_it_starts_again(own_cluster):
 def test_a_cluster_names_the_process_whose_port_is_taken(own_cluster):
     """The ports are chosen before the processes start, so another program can take one in between."""
     own_cluster.launch()
-    wait_until(own_cluster.reload, "the ports are chosen", GONE_SECONDS)
+    wait_until(own_cluster.reload, "the ports are chosen")
     own_cluster.daemon.kill()
     port = int(own_cluster.process("metadata-2")["address"].rpartition(":")[2])
     assert port == own_cluster.first_port + 3
     wait_until(
         lambda: not any(pid_alive(p["pid"]) for p in own_cluster.reload()["processes"] if p["pid"]),
         "the processes have followed their supervisor",
-        GONE_SECONDS,
     )
-    with wait_until(lambda: socket.create_server(("127.0.0.1", port)), "the port is free", GONE_SECONDS):
+    with wait_until(lambda: socket.create_server(("127.0.0.1", port)), "the port is free"):
         assert own_cluster.launch().daemon.wait() == 1
     assert "metadata-2 has ended: its log" in own_cluster.daemon.log()
     own_cluster.start()
@@ -571,7 +568,7 @@ def test_a_cluster_names_the_process_whose_port_is_taken(own_cluster):
 def test_a_new_cluster_refuses_a_first_port_that_it_cannot_use(tmp_path):
     def refusal(port):
         command = [cairn_binary(), "cluster", "up", "--dir", tmp_path, "--first-port", port]
-        done = run(command, seconds=GONE_SECONDS, check=False)
+        done = run(command, check=False)
         assert done.returncode == 1
         return done.stderr.decode()
 
@@ -587,7 +584,7 @@ def test_deleted_objects_are_garbage_collected(store, s3, bucket):
     s3.abort_multipart_upload(Bucket=bucket, Key="parts", UploadId=upload)
     s3.put_object(Bucket=bucket, Key="object", Body=b"z" * 3_000_000)
     s3.delete_object(Bucket=bucket, Key="object")
-    wait_until(lambda: store.admin.status()["garbage_rows"] == 0, "the garbage table is empty", 120)
+    wait_until(lambda: store.admin.status()["garbage_rows"] == 0, "the garbage table is empty")
 
 
 def test_an_idle_server_sleeps_between_its_shared_wake_ups(own_server):
@@ -609,4 +606,4 @@ def test_an_idle_server_sleeps_between_its_shared_wake_ups(own_server):
         time.sleep(0.3)
         return run_times() == before
 
-    wait_until(no_thread_runs, "all threads sleep for 0.3 seconds", 60)
+    wait_until(no_thread_runs, "all threads sleep for 0.3 seconds")

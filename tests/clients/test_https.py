@@ -199,7 +199,7 @@ def test_a_changed_certificate_is_used_once_its_key_has_changed_too(secure, fold
     wait_for_log_line(secure, "changing.key", "does not belong")
     assert names() == {"changing"}
     (folder / "renewed.key").replace(folder / "changing.key")
-    wait_until(lambda: names() == {"renewed"}, "both ports show the new certificate", 10)
+    wait_until(lambda: names() == {"renewed"}, "both ports show the new certificate")
     assert "secure" in facts(opened_earlier)
 
 
@@ -230,7 +230,7 @@ def test_the_admin_command_verifies_the_certificate_of_the_server(secure):
 )
 def test_wrong_settings_are_refused_before_a_disk_is_touched(folder, tmp_path, flags, message):
     command = [cairn_binary(), "server", "--data", tmp_path, *flags.split()]
-    done = run(command, root_environment(), seconds=30, check=False, cwd=folder)
+    done = run(command, root_environment(), check=False, cwd=folder)
     assert done.returncode != 0 and message in (done.stdout + done.stderr).decode(), done
     assert not any(tmp_path.iterdir())
 

@@ -29,7 +29,7 @@ class Container(Deployment):
         self.endpoints = [f"http://127.0.0.1:{port}"]
 
     def wait(self):
-        wait_until(lambda: http_status(self.endpoint) == 403, "the container serves S3", 90)
+        wait_until(lambda: http_status(self.endpoint) == 403, "the container serves S3")
         return self
 
     def store(self):

@@ -12,9 +12,6 @@ from harness.waiting import wait_until
 pytestmark = pytest.mark.faults
 
 FORMATS = sorted(int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir())
-# The processes that wrote the archives were killed, so the metadata still lists their sessions. Each session looks like
-# a process that runs the old release. An upgrade must wait until these sessions expire, about 30 s after the start.
-OLD_SESSIONS_SECONDS = 90
 
 
 def assert_everything_works(s3, expected):
@@ -39,7 +36,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     with running(release):
         own_server.start()
     newest = FORMATS[-1] + (release is STAND_IN)
-    wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}", OLD_SESSIONS_SECONDS)
+    wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}")
     assert_everything_works(own_server.s3(), expected)
 
 
@@ -54,7 +51,9 @@ def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):
     def old_processes():
         return [process for process in upgrade_status(own_cluster)["processes"] if process["format"] <= number]
 
-    wait_until(lambda: not old_processes(), "the old gateway's session has expired", OLD_SESSIONS_SECONDS)
+    # The processes that wrote the archive were killed, so the metadata still lists their sessions. Each session looks
+    # like a process that runs the old release. An upgrade must wait until they expire, about 30 s after the start.
+    wait_until(lambda: not old_processes(), "the old gateway's session has expired")
     upgrade_command(own_cluster, "finish")
     assert upgrade_status(own_cluster)["format"] == number + 1
     assert_everything_works(own_cluster.s3(), expected)

@@ -1,6 +1,7 @@
 """Configured limits take effect. The setting `memory` is divided into the parts that docs/operations.md lists."""
 
 import re
+import select
 from pathlib import Path
 
 from harness.files import pattern
@@ -38,18 +39,22 @@ def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
     server = own_server.start()
     server.s3().create_bucket(Bucket="slow")
     server.s3(retries=3).put_object(Bucket="slow", Key="large", Body=pattern(MIB, 1) * 32)
-    with connect(server.address) as idle, connect(server.address) as upload, connect(server.address) as download:
+    # The server gives up on half a request head after 30 seconds, and no default timeout is shorter. So the settings
+    # work if the later connections are cut off before this one.
+    witness = connect(server.address)
+    witness.sendall(b"GET / HTTP/1.1\r\n")
+    server.s3().head_bucket(Bucket="slow")
+    idle, upload, download = (connect(server.address) for _ in range(3))
+    with witness, idle, upload, download:
         upload.sendall(server.signer().sign(plain("PUT", "/slow/k", server.host, body=b"late")).head_bytes())
         download.sendall(server.signer().sign(plain("GET", "/slow/large", server.host)).to_bytes())
-        # All default timeouts are 30 seconds or more. So a cut-off within 20 seconds shows that the settings work.
-        idle.settimeout(20)
-        upload.settimeout(20)
         assert idle.recv(1) == b""
         assert read_response(upload, "PUT").error_code() == "RequestTimeout"
         # The test must not read from `download`, because the download would then continue. So it watches the server's
         # end of the connection in /proc/net/tcp. There, 0100007F is 127.0.0.1 and the state 01 means "established".
         established = f":{server.port:04X} 0100007F:{download.getsockname()[1]:04X} 01 "
-        wait_until(lambda: established not in Path("/proc/net/tcp").read_text(), "the download is cut off", 20)
+        wait_until(lambda: established not in Path("/proc/net/tcp").read_text(), "the download is cut off")
+        assert not select.select([witness], [], [], 0)[0], "the server has used its default timeouts"
 
 
 def test_a_stalled_upload_delays_a_stop_only_until_the_stop_timeout(own_server):

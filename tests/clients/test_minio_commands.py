@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 
 from harness import manual
 from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_archives import entry as tar_entry
 from test_minio_dropin import buckets, change_times, client
 
@@ -49,7 +49,7 @@ def minio(links, data, **variables):
     environment = clean_environment(HOME=str(links), **{"CAIRN_ADMIN_LISTEN": "127.0.0.1:0", **variables})
     daemon = Daemon(command, links / f"{data}.log", environment)
     try:
-        wait_until(lambda: daemon.require_running() and http_status(f"http://{address}"), "the server answers", 90)
+        wait_until(lambda: daemon.require_running() and http_status(f"http://{address}"), "the server answers")
         yield f"http://{address}"
     finally:
         daemon.kill()
@@ -141,7 +141,8 @@ def test_a_restart_does_not_enable_a_disabled_root_key(links, sh):
         key = json.loads(sh(command % "create", CAIRN_ROOT_ACCESS_KEY=USER, CAIRN_ROOT_SECRET_KEY=PASSWORD))
         user, password = key["access_key"], key["secret_key"]
         sh(command % f"disable {USER}", CAIRN_ROOT_ACCESS_KEY=user, CAIRN_ROOT_SECRET_KEY=password)
-    start = f"timeout 20 minio server {links}/disabled --address 127.0.0.1:0 --console-address 127.0.0.1:0"
+    addresses = "--address 127.0.0.1:0 --console-address 127.0.0.1:0"
+    start = f"timeout {DEADLINE_SECONDS} minio server {links}/disabled {addresses}"
     assert "root key pair was disabled" in sh(start, 1, CAIRN_ADMIN_LISTEN="127.0.0.1:0", **ROOT)
     with minio(links, "disabled") as url:
         assert buckets(client(url, user, password)) == []

@@ -23,7 +23,6 @@ pytestmark = [
 ]
 
 CAIRN_UID, DEVELOPER_UID = 65532, 1234
-START_SECONDS = 90
 WARNING = "INSECURE: THE ROOT SECRET IS EASY TO GUESS"
 FILES = {
     "site/index.html": "<p>hello</p>",
@@ -61,7 +60,7 @@ class Project:
         return (done.stdout + done.stderr).decode()
 
     def exit_status(self, service):
-        return int(self.podman("wait", self.container(service), seconds=START_SECONDS).stdout)
+        return int(self.podman("wait", self.container(service)).stdout)
 
     def shell(self, service, script, **options):
         return self.podman("exec", self.container(service), "sh", "-ec", script, **options)
@@ -74,7 +73,7 @@ class Project:
                 return True
             assert self.inspect(service)["State"]["Running"], self.log(service)
 
-        wait_until(check, f"{service} is healthy", START_SECONDS)
+        wait_until(check, f"{service} is healthy")
         (network,) = self.inspect(service)["NetworkSettings"]["Networks"].values()
         return f"http://{network['IPAddress']}"
 
@@ -208,7 +207,7 @@ def test_a_stored_well_known_secret_is_refused_when_its_volume_moves_to_a_public
     container = project.container("folders")
     project.podman("stop", "--time=0", container)
     options = ["--rm", f"--network={project.name}_public", f"--volumes-from={container}"]
-    moved = project.podman("run", *options, CAIRN, check=False, seconds=START_SECONDS)
+    moved = project.podman("run", *options, CAIRN, check=False)
     project.podman("start", container)
     assert moved.returncode == 1 and b"the public address 203.0.113." in moved.stderr
     assert buckets(client(f"{project.healthy('folders')}:9000")) == ["metadata", "uploads"]

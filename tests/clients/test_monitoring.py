@@ -17,7 +17,7 @@ from harness.errors import refused
 from harness.manual import CHECKOUT, OPERATIONS
 from harness.processes import Daemon, cairn_binary, free_port, run
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
@@ -61,7 +61,7 @@ def test_every_alert_has_a_runbook_and_a_passing_test():
 
 
 def fetch(url):
-    with urllib.request.urlopen(url, timeout=30) as response:
+    with urllib.request.urlopen(url, timeout=DEADLINE_SECONDS) as response:
         return response.read()
 
 
@@ -154,14 +154,14 @@ def test_every_query_finds_data_and_a_lost_majority_raises_alerts(own_cluster, t
             cluster.s3().get_object(Bucket=BUCKET, Key="absent")
         with SteadyLoad(cluster, BUCKET, "monitoring") as load:
             for query in queries:
-                wait_until(lambda q=query: prometheus.numbers(q), f"{query} finds data", 60)
+                wait_until(lambda q=query: prometheus.numbers(q), f"{query} finds data")
         check_pages(cluster)
         writes = 'sum(cairn_s3_requests_total{operation="PutObject",status="2xx"})'
-        wait_until(lambda: prometheus.numbers(writes) == [len(load.digests)], "every write is counted once", 30)
-        wait_until(lambda: not prometheus.alerts(), "a healthy cluster has no alert", 60)
+        wait_until(lambda: prometheus.numbers(writes) == [len(load.digests)], "every write is counted once")
+        wait_until(lambda: not prometheus.alerts(), "a healthy cluster has no alert")
 
         cluster.kill_processes(cluster.processes("metadata")[1:])
         expected = {"CairnProcessDown", "CairnShardWithoutLeader", "CairnStatusUnknown"}
-        wait_until(lambda: expected <= prometheus.alerts(), f"the conditions of {expected} hold", 60)
+        wait_until(lambda: expected <= prometheus.alerts(), f"the conditions of {expected} hold")
     cluster.kill_everything()
     print(f"{COUNTS_PREFIX}monitoring: {len(queries)} queries found data, {len(RULES)} of them from alerts")

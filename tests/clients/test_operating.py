@@ -5,7 +5,7 @@ import urllib.request
 
 import pytest
 
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
@@ -15,7 +15,7 @@ FULL_DISK = "disk6"  # holds only fragments: the metadata lies on the first thre
 
 def metrics(deployment):
     """Returns the metrics of the first gateway as {name with labels: value}."""
-    with urllib.request.urlopen(f"{deployment.admin.url}/metrics", timeout=10) as response:
+    with urllib.request.urlopen(f"{deployment.admin.url}/metrics", timeout=DEADLINE_SECONDS) as response:
         lines = response.read().decode().splitlines()
     samples = (line.rpartition(" ") for line in lines if line and not line.startswith("#"))
     return {name: float(value) for name, _, value in samples}
@@ -42,12 +42,11 @@ def test_the_status_check_fails_while_a_node_is_down(own_cluster):
     cluster = own_cluster.start()
     victim = cluster.processes("storage")[0]
     cluster.kill_processes([victim])
-    wait_until(lambda: status_check(cluster).returncode == 1, "the check notices a missing node", 60)
+    wait_until(lambda: status_check(cluster).returncode == 1, "the check notices a missing node")
     assert victim["name"] in status_check(cluster).stdout.decode()
     down = wait_until(
         lambda: [name for name, value in metrics(cluster).items() if name.startswith("cairn_node_up") and value == 0],
         "a metric reports the node as down",
-        60,
     )
     assert len(down) == 1 and victim["name"] in down[0]
 
@@ -58,7 +57,7 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
     server.s3().create_bucket(Bucket="photos")
     server.s3().put_object(Bucket="photos", Key="before", Body=b"b" * MIB)
     # The last fragment may become durable a moment after the answer.
-    wait_until(lambda: status_check(server).returncode == 0, "the status check passes", 30)
+    wait_until(lambda: status_check(server).returncode == 0, "the status check passes")
 
     filler = small_device / "filler"
     free = os.statvfs(small_device)
@@ -70,12 +69,12 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
         disks = server.admin.status()["disks"]
         return {disk["directory"].rpartition("/")[2]: disk["missing_bytes"] for disk in disks if disk["missing_bytes"]}
 
-    missing = wait_until(missing_bytes, "the status calls the disk full", 30)
+    missing = wait_until(missing_bytes, "the status calls the disk full")
     assert list(missing) == [FULL_DISK] and 100 * MIB < missing[FULL_DISK] < 1024 * MIB, missing
     assert "the disk is full" in server.logs()
     done = status_check(server)
     assert done.returncode == 1 and "is full: it takes no new data until" in done.stdout.decode(), done
-    wait_until(lambda: metrics(server)['cairn_problems{kind="disk_full"}'] == 1, "a metric reports the full disk", 30)
+    wait_until(lambda: metrics(server)['cairn_problems{kind="disk_full"}'] == 1, "a metric reports the full disk")
 
     # Writes do not wait for the full disk, and old objects stay readable.
     for number in range(5):
@@ -83,7 +82,7 @@ def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, 
     assert server.s3().get_object(Bucket="photos", Key="before")["Body"].read() == b"b" * MIB
 
     filler.unlink()
-    wait_until(lambda: not missing_bytes(), "the disk has space again", 30)
+    wait_until(lambda: not missing_bytes(), "the disk has space again")
 
 
 def allocated_bytes(directory):

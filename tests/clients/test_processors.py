@@ -32,7 +32,7 @@ def test_a_processor_without_avx_aes_and_pclmul_reads_and_writes_the_same_bytes(
             bodies[key] = seeded_random.randbytes(300_001)
             options = {"ChecksumAlgorithm": checksum, "ServerSideEncryption": "AES256"}
             server.s3().put_object(Bucket="photos", Key=key, Body=bodies[key], **options)
-        wait_until(lambda: server.admin.status()["degraded_versions"] == 0, "all fragments are stored", 60)
+        wait_until(lambda: server.admin.status()["degraded_versions"] == 0, "all fragments are stored")
         assert server.stop() == 0
 
     def read_back():

@@ -172,7 +172,7 @@ def test_a_token_works_once_and_for_a_limited_time(own_regions, third):
 
     region(east, "join", token, "--name", "west")
     assert "used already or has expired" in refusal(third, "join", token, "--name", "west")
-    wait_until(lambda: time.monotonic() > expired, "the short token expires", 5)
+    wait_until(lambda: time.monotonic() > expired, "the short token expires")
     assert "used already or has expired" in refusal(third, "join", short, "--name", "west")
     assert "1 to 3600 seconds" in refusal(west, "invite", "--valid-for", "3601")
     assert "is called 'west' already" in refusal(east, "join", region(third, "invite")["token"], "--name", "west")
@@ -211,7 +211,7 @@ def test_replication_goes_on_after_the_link_key_is_replaced(own_regions):
     region(west, "remove", "east")
     for store, key in ((east, "from-east"), (west, "from-west")):
         store.s3().put_object(Bucket=bucket, Key=key, Body=os.urandom(3 << 20))
-    wait_until(lambda: "link key" in (own_regions.route(bucket)["reason"] or ""), "status names the revoked key", 20)
+    wait_until(lambda: "link key" in (own_regions.route(bucket)["reason"] or ""), "status names the revoked key")
     assert len(versions_of(east, bucket)) == len(versions_of(west, bucket)) == 1
     region(east, "remove", "west")
     own_regions.link().assert_equal(bucket)
@@ -288,4 +288,5 @@ def test_a_revoked_key_is_refused_on_an_open_connection(balanced):
     with closing(link_connection(balanced.west)) as connection:
         assert status_of(connection, balanced.hello) == 200
         region(balanced.west, "remove", "east")
-        wait_until(lambda: status_of(connection, balanced.hello) == 401, "the key is refused", 5)
+        # A call that is sent five seconds after the removal must be refused: the cached key has expired by then.
+        wait_until(lambda: status_of(connection, balanced.hello) == 401, "the key is refused", seconds=5)

@@ -1,7 +1,6 @@
 """Two linked regions, seen by S3 clients: which changes are replicated, and what happens when the network fails."""
 
 import hashlib
-import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
@@ -14,7 +13,7 @@ from harness.accounts import admin_cli
 from harness.files import pattern
 from harness.load import put_all
 from harness.regions import admin_environment, administer, two_regions, versions_of, wait_for_object
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 KIB, MIB = 1024, 1024 * 1024
 # The fields of an answer to HEAD that differ between a version and its replica.
@@ -125,7 +124,7 @@ def test_a_version_arrives_with_everything_that_it_has(east, west, one_way, size
     assert head["ReplicationStatus"] == "REPLICA" and head["ResponseMetadata"]["HTTPHeaders"]["x-cairn-replicated-at"]
     assert shown(west, **version) == shown(east, **version)
     assert west.get_object(**version)["Body"].read() == body and tags_of(west, version) == {"pet": "cat"}
-    wait_until(lambda: east.head_object(**version)["ReplicationStatus"] == "COMPLETED", "east knows", 30)
+    wait_until(lambda: east.head_object(**version)["ReplicationStatus"] == "COMPLETED", "east knows")
 
 
 @pytest.mark.parametrize("encryption", [{}, {"ServerSideEncryption": "AES256"}], ids=["plain", "encrypted"])
@@ -152,9 +151,9 @@ def test_later_changes_follow_in_both_directions(regions, east, west, two_way):
     version = put(east, two_way, "key")
     wait_for_object(west, **version)
     set_tags(east, version, by="east")
-    wait_until(lambda: tags_of(west, version) == {"by": "east"}, "the tags of east arrive", 30)
+    wait_until(lambda: tags_of(west, version) == {"by": "east"}, "the tags of east arrive")
     set_tags(west, version, by="west")
-    wait_until(lambda: tags_of(east, version) == {"by": "west"}, "the tags of west arrive", 30)
+    wait_until(lambda: tags_of(east, version) == {"by": "west"}, "the tags of west arrive")
     east.delete_object(Bucket=two_way, Key="key")
     regions.assert_equal(two_way)
     assert west.list_objects_v2(Bucket=two_way)["KeyCount"] == 0
@@ -189,7 +188,7 @@ def test_a_repair_brings_back_no_version_that_was_deleted_by_id(regions, east, w
     regions.verify(two_way, "--repair")
     administer(regions.east, "replication", "resync", two_way)
     # East still has a version whose replica is gone, and the status must say so.
-    wait_until(lambda: regions.route(two_way)["state"] == "differs", "the comparison has ended", 60)
+    wait_until(lambda: regions.route(two_way)["state"] == "differs", "the comparison has ended")
     assert [entry[0] for entry in versions_of(regions.east, two_way)] == ["deleted in west"]
     assert [entry[0] for entry in versions_of(regions.west, two_way)] == ["deleted in east"]
 
@@ -216,7 +215,7 @@ def test_regions_that_both_write_during_a_cut_agree_afterwards(regions, east, we
     set_tags(west, shared, by="west")
     set_tags(east, shared, by="east again")
     assert west.head_object(**last)["ReplicationStatus"] == "PENDING"
-    wait_until(lambda: regions.route(two_way)["reason"], "the status says what is wrong", 30)
+    wait_until(lambda: regions.route(two_way)["reason"], "the status says what is wrong")
     route = regions.route(two_way)
     assert route["state"] != "in-step" and route["lag_versions"] == 4, route
     regions.restore()
@@ -245,7 +244,7 @@ def test_a_slow_object_delays_only_its_own_key(regions, east, west, one_way):
     large = put_in_parts(east, one_way, "large", [pattern(20 * MIB, number) for number in range(3)])
     for number in range(16):
         put(east, one_way, f"small {number}")
-    wait_until(lambda: len(versions_of(regions.west, one_way)) >= 16, "the small objects arrive", 60)
+    wait_until(lambda: len(versions_of(regions.west, one_way)) >= 16, "the small objects arrive")
     assert east.head_object(**large)["ReplicationStatus"] == "PENDING"
     regions.to_west.bytes_per_second = None
     regions.assert_equal(one_way)
@@ -256,11 +255,11 @@ def test_a_large_object_resumes_after_a_cut(regions, east, west, one_way):
     size, wire = 120 * MIB, regions.to_west
     wire.bytes_per_second, before = 20 * MIB, wire.forwarded
     version = put_in_parts(east, one_way, "large", parts)
-    wait_until(lambda: wire.forwarded - before > 0.75 * size, "most of the object has travelled", 90)
+    wait_until(lambda: wire.forwarded - before > 0.75 * size, "most of the object has travelled")
     regions.cut()
     wire.bytes_per_second = None
     regions.restore()
-    wait_for_object(west, 90, **version)
+    wait_for_object(west, DEADLINE_SECONDS, **version)
     assert wire.forwarded - before < 1.6 * size, "the object travelled again from its beginning"
     assert hashlib.md5(west.get_object(**version)["Body"].read()).digest() == hashlib.md5(b"".join(parts)).digest()
 
@@ -271,10 +270,16 @@ def test_versions_of_one_key_travel_together(regions, east, one_way):
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda number: put(east, one_way, "hot", str(number).encode()), range(count)))
     regions.set_round_trip(round_trip)
-    began = time.monotonic()
     administer(regions.east, "replication", "resume", one_way)
-    regions.wait_in_step(one_way, count * round_trip)
-    assert time.monotonic() - began < count * round_trip / 5, "fewer than five versions shared a round trip"
+    # The backlog shrinks by one step in each round trip. On a slow machine, this test only sees fewer of the steps.
+    backlogs = set()
+
+    def is_delivered():
+        backlogs.add(regions.route(one_way)["lag_versions"])
+        return 0 in backlogs
+
+    wait_until(is_delivered, "all versions arrive")
+    assert len(backlogs) < count / 5, "fewer than five versions shared a round trip"
     regions.set_round_trip(0)
     regions.assert_equal(one_way)
 
@@ -282,7 +287,7 @@ def test_versions_of_one_key_travel_together(regions, east, one_way):
 def test_refused_versions_are_listed_and_arrive_when_the_cause_is_gone(regions, east, west, one_way):
     west.put_bucket_versioning(Bucket=one_way, VersioningConfiguration={"Status": "Suspended"})
     version = put(east, one_way, "key")
-    wait_until(lambda: east.head_object(**version)["ReplicationStatus"] == "FAILED", "the version fails", 30)
+    wait_until(lambda: east.head_object(**version)["ReplicationStatus"] == "FAILED", "the version fails")
     (failure,) = administer(regions.east, "replication", "failures", one_way)["failures"]
     assert (failure["key"], failure["reason"]) == ("key", "DstBucketUnversioned")
     assert regions.route(one_way)["set_aside"] == 1 and not regions.verify(one_way)["equal"]

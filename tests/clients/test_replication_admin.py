@@ -49,7 +49,7 @@ class Source:
         return route
 
     def wait_for(self, state="in-step"):
-        wait_until(lambda: self.route()["state"] == state, f"{self.name} is {state}", 60)
+        wait_until(lambda: self.route()["state"] == state, f"{self.name} is {state}")
 
     def verify(self, *options):
         """Returns the result of `verify`, after checking that the exit status agrees with it."""
@@ -174,7 +174,7 @@ def test_failures_lists_what_the_destination_refuses(source):
     assert source.call("failures")["failures"] == []
     source.s3.delete_bucket(Bucket=source.copy)
     version = source.put("refused")
-    (failure,) = wait_until(lambda: source.call("failures")["failures"], "the version is set aside", 30)
+    (failure,) = wait_until(lambda: source.call("failures")["failures"], "the version is set aside")
     assert (failure["key"], failure["version_id"], failure["reason"]) == ("refused", version, "DstBucketNotFound")
     assert "DstBucketNotFound" in source.text("failures")
     source.enable()
@@ -210,7 +210,7 @@ def test_verify_finds_no_difference_while_both_sides_write(source):
     with ThreadPoolExecutor() as pool:
         writers = [pool.submit(write, source.name, source.copy), pool.submit(write, source.copy, source.name)]
         try:
-            wait_until(verified_often, "verify has seen undelivered changes twelve times", 120)
+            wait_until(verified_often, "verify has seen undelivered changes twelve times")
         finally:
             stop.set()
         for writer in writers:
@@ -236,7 +236,7 @@ def test_an_existing_bucket_of_another_region_needs_its_administrators_consent(r
 
     west.call("accept", "--from", "east", "--revoke")
     east.put("late")
-    (failure,) = wait_until(lambda: east.call("failures")["failures"], "the version is refused", 30)
+    (failure,) = wait_until(lambda: east.call("failures")["failures"], "the version is refused")
     assert failure["reason"] == "DstPutObjectNotPermitted"
 
 
@@ -297,5 +297,5 @@ def test_a_region_creates_a_limited_number_of_buckets_for_root(own_regions):
     west.s3().delete_bucket(Bucket="made-0")
     admin_cli(west).call("replication", "accept", east.name, "--from", "east")
     assert create(255)
-    wait_until(lambda: create(256), "the deleted bucket no longer counts", 90)
+    wait_until(lambda: create(256), "the deleted bucket no longer counts")
     assert not create(257)

@@ -45,7 +45,7 @@ class Pair:
         def keys():
             return [version["Key"] for version in self.replicas().get("Versions", [])]
 
-        wait_until(lambda: key in keys(), f"{key} arrives", 60)
+        wait_until(lambda: key in keys(), f"{key} arrives")
 
     def replicas(self):
         return self.destination_s3.list_object_versions(Bucket=self.destination)
@@ -68,7 +68,7 @@ def wait_for_failures(store, bucket, **expected):
         failures = administer(store, "replication", "failures", bucket)["failures"]
         return {failure["key"]: failure["reason"] for failure in failures}
 
-    wait_until(lambda: reasons() == expected, f"the failures are {expected}", 60)
+    wait_until(lambda: reasons() == expected, f"the failures are {expected}")
 
 
 def new_kms_key(store):
@@ -113,11 +113,11 @@ def test_a_user_sets_rules_only_to_buckets_that_the_user_may_replicate_into(stor
     user.client(store).head_bucket(Bucket=scratch)
     assert not may_set()
     allow("s3:ReplicateObject", f"{prod}/*")
-    wait_until(may_set, "the user may set the rule", 10)
+    wait_until(may_set, "the user may set the rule")
     assert not may_set(DeleteMarkerReplication=ON)
     deny = {"Effect": "Deny", "Action": "s3:*", "Resource": f"arn:aws:s3:::{prod}/release/*"}
     account.policy({"Version": "2012-10-17", "Statement": [deny]}, user)
-    wait_until(lambda: not may_set(), "a Deny for some keys refuses the rule", 10)
+    wait_until(lambda: not may_set(), "a Deny for some keys refuses the rule")
     s3.delete_bucket_replication(Bucket=scratch)
 
 
@@ -152,7 +152,7 @@ def test_a_deny_that_is_meant_for_clients_does_not_stop_a_trusted_source(store):
     set_rules(s3, source, rule(destination))
     for key in ("named", "other"):
         s3.put_object(Bucket=source, Key=key, Body=b"x")
-    wait_until(lambda: s3.list_objects_v2(Bucket=destination)["KeyCount"] == 1, "one object arrives", 60)
+    wait_until(lambda: s3.list_objects_v2(Bucket=destination)["KeyCount"] == 1, "one object arrives")
     wait_for_failures(store, source, named="DstPutObjectNotPermitted")
     assert "has a Deny" in json.dumps(administer(store, "replication", "failures", source))
     s3.delete_bucket_replication(Bucket=source)

@@ -11,7 +11,7 @@ from conftest import new_bucket_name, remove_bucket
 from harness.accounts import new_account
 from harness.errors import refused
 from harness.regions import versions_of, wait_for_object
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 ROLE = "arn:aws:iam::123456789012:role/replication"
 ON, OFF = {"Status": "Enabled"}, {"Status": "Disabled"}
@@ -67,7 +67,7 @@ def status_of(s3, bucket, key):
 
 
 def wait_for_status(s3, bucket, key, status):
-    wait_until(lambda: status_of(s3, bucket, key) == status, f"{key} is {status}", 30)
+    wait_until(lambda: status_of(s3, bucket, key) == status, f"{key} is {status}")
 
 
 def keys_of(store, bucket):
@@ -113,7 +113,9 @@ def test_awscli_sets_reads_and_deletes_rules(store, s3, versioned):
 
     def aws(operation, *arguments):
         command = ["aws", "--endpoint-url", store.endpoint, "s3api", operation, "--bucket", source, *arguments]
-        found = subprocess.run(command, env=store.environment(), capture_output=True, text=True, check=True, timeout=60)
+        found = subprocess.run(
+            command, env=store.environment(), capture_output=True, text=True, check=True, timeout=DEADLINE_SECONDS
+        )
         return json.loads(found.stdout or "{}")
 
     configuration = {"Role": ROLE, "Rules": [rule(destination, Filter={"Prefix": "a/"})]}
@@ -241,7 +243,7 @@ def test_the_first_schema_replicates_delete_markers(store, s3, versioned):
     assert rules_of(s3, source) == [{"ID": "rule-1", **first_schema}]
     s3.put_object(Bucket=source, Key="object", Body=b"1")
     s3.delete_object(Bucket=source, Key="object")
-    wait_until(lambda: versions_of(store, destination) == versions_of(store, source), "the marker arrives", 30)
+    wait_until(lambda: versions_of(store, destination) == versions_of(store, source), "the marker arrives")
 
 
 def test_existing_versions_are_replicated_if_the_rule_asks_for_them(store, s3, versioned):

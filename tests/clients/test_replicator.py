@@ -9,7 +9,7 @@ import pytest
 
 from harness.processes import cairn_binary, run
 from harness.regions import administer, versions_of, wait_for_object
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 SOURCE, COPY = "source", "copy"
 LARGE = bytes(range(256)) * 20_000  # too large to be sent in a batch with other versions
@@ -27,7 +27,7 @@ def route(store):
 
 
 def wait_for_state(store, state):
-    return wait_until(lambda: (now := route(store))["state"] == state and now, f"the state is {state}", 60)
+    return wait_until(lambda: (now := route(store))["state"] == state and now, f"the state is {state}")
 
 
 def assert_all_arrives(store):
@@ -42,7 +42,7 @@ def put_many(store, keys):
 
 
 def metric(admin, name):
-    with urllib.request.urlopen(f"{admin.url}/metrics", timeout=30) as page:
+    with urllib.request.urlopen(f"{admin.url}/metrics", timeout=DEADLINE_SECONDS) as page:
         found = re.search(rf'^cairn_replication_{name}{{region="\(here\)"}} (\S+)$', page.read().decode(), re.MULTILINE)
     return float(found[1]) if found else 0
 
@@ -71,14 +71,14 @@ def test_refused_versions_are_set_aside_shown_and_retried(own_server):
     s3 = server.s3()
     s3.put_bucket_versioning(Bucket=COPY, VersioningConfiguration={"Status": "Suspended"})
     put_many(server, ["a", "b", "c"])
-    wait_until(lambda: metric(server.admin, "failed_versions") == 3, "three versions have failed", 30)
+    wait_until(lambda: metric(server.admin, "failed_versions") == 3, "three versions have failed")
     failing = wait_for_state(server, "failing")
     assert "DstBucketUnversioned" in failing["reason"] and failing["set_aside"] == 3
-    wait_until(lambda: metric(server.admin, "lag_seconds") >= 2, "the lag counts the refused versions", 30)
+    wait_until(lambda: metric(server.admin, "lag_seconds") >= 2, "the lag counts the refused versions")
 
     s3.put_bucket_versioning(Bucket=COPY, VersioningConfiguration={"Status": "Enabled"})
     assert_all_arrives(server)
-    wait_until(lambda: metric(server.admin, "lag_seconds") == 0, "the lag is gone", 30)
+    wait_until(lambda: metric(server.admin, "lag_seconds") == 0, "the lag is gone")
 
 
 @pytest.mark.faults
@@ -88,7 +88,7 @@ def test_replicators_share_a_bucket_and_take_over_from_each_other(own_cluster):
     replicate(cluster)
     first, second = cluster.processes("replicator")
     for process in (first, second):
-        wait_until(lambda p=process: " of 2" in Path(p["log"]).read_text(), "both replicators are members", 30)
+        wait_until(lambda p=process: " of 2" in Path(p["log"]).read_text(), "both replicators are members")
     put_many(cluster, [f"shared-{number}" for number in range(100)])
     assert_all_arrives(cluster)
     shipped = [metric(cluster.admin_of(process), "shipped_versions_total") for process in (first, second)]

@@ -10,6 +10,7 @@ import pytest
 from harness.clients import WHOLE_CLIENTS
 from harness.clients.face import ClientFailed
 from harness.files import pattern
+from harness.waiting import DEADLINE_SECONDS
 
 MIB = 1024 * 1024
 
@@ -111,10 +112,10 @@ def test_conditions_guard_writes_and_reads(client, bucket):
 def test_a_presigned_url_can_read_an_object(client, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a folder/ü+1", Body=b"shared")
     url = client.presign(bucket, "a folder/ü+1", "GET")
-    with urllib.request.urlopen(url, timeout=30) as answer:
+    with urllib.request.urlopen(url, timeout=DEADLINE_SECONDS) as answer:
         assert answer.read() == b"shared"
     with pytest.raises(urllib.error.HTTPError) as caught:
-        urllib.request.urlopen(f"{url}x", timeout=30)
+        urllib.request.urlopen(f"{url}x", timeout=DEADLINE_SECONDS)
     assert caught.value.code == 403
 
 
@@ -144,7 +145,7 @@ def post_form(url, fields):
 def send_request(method, url, body, headers):
     """Sends a request with these headers and no others; returns status and body."""
     target = urlsplit(url)
-    connection = http.client.HTTPConnection(target.netloc, timeout=30)
+    connection = http.client.HTTPConnection(target.netloc, timeout=DEADLINE_SECONDS)
     connection.request(method, f"{target.path}?{target.query}" if target.query else target.path, body, headers)
     with connection.getresponse() as answer:
         return answer.status, answer.read()

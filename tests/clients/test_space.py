@@ -49,7 +49,7 @@ def test_with_one_of_seven_disks_full_no_new_object_is_below_full_redundancy(sma
     assert full_disks(server) == 1
     verified = server.admin.show("heal", "verify")
     assert (verified["blobs"], verified["unreadable"], verified["can_lose"]) == (1000, 0, {})
-    wait_until(lambda: server.admin.status()["degraded_blobs"] == 0, "the status agrees", 30)
+    wait_until(lambda: server.admin.status()["degraded_blobs"] == 0, "the status agrees")
 
 
 def test_deleting_two_of_five_objects_makes_room_on_a_full_disk(small_device, own_server):

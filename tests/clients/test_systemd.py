@@ -10,6 +10,7 @@ import pytest
 
 from harness.machines import UNITS
 from harness.processes import cairn_binary, run
+from harness.waiting import DEADLINE_SECONDS
 
 ROLES = ("server", "metadata", "storage", "gateway", "replicator")
 EXPOSURE_MAX = 20  # the score of `systemd-analyze security`: 0 is best, and a unit without hardening has 96
@@ -35,7 +36,7 @@ def test_the_watchdog_is_fed_only_while_the_threads_for_requests_run(own_server)
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         name = f"cairn-test-{own_server.port}"
         systemd.bind(f"\0{name}")
-        systemd.settimeout(60)
+        systemd.settimeout(DEADLINE_SECONDS)
         own_server.settings = {"NOTIFY_SOCKET": f"@{name}", "WATCHDOG_USEC": str(WATCHDOG_SECONDS * 10**6)}
         server = own_server.launch()
         assert systemd.recv(4096) == b"READY=1"
@@ -47,7 +48,7 @@ def test_the_watchdog_is_fed_only_while_the_threads_for_requests_run(own_server)
             systemd.settimeout(WATCHDOG_SECONDS)
             with pytest.raises(TimeoutError):
                 systemd.recv(4096)
-        systemd.settimeout(60)
+        systemd.settimeout(DEADLINE_SECONDS)
         assert systemd.recv(4096).startswith(b"WATCHDOG=1\n")
 
         assert server.stop() == 0

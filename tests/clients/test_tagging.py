@@ -8,6 +8,7 @@ import pytest
 from harness.errors import refused
 from harness.raw_http import send
 from harness.signing import plain
+from harness.waiting import DEADLINE_SECONDS
 
 
 def tag_set(**tags):
@@ -175,7 +176,12 @@ def test_awscli_tags_objects(store, s3, bucket):
     def aws(operation, *arguments):
         command = ["aws", "--endpoint-url", store.endpoint, "s3api", operation, "--bucket", bucket, "--key", "object"]
         found = subprocess.run(
-            [*command, *arguments], env=store.environment(), capture_output=True, text=True, check=True, timeout=60
+            [*command, *arguments],
+            env=store.environment(),
+            capture_output=True,
+            text=True,
+            check=True,
+            timeout=DEADLINE_SECONDS,
         )
         return json.loads(found.stdout or "{}")
 

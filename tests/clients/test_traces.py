@@ -17,7 +17,7 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Span, Status
 from harness import manual
 from harness.raw_http import send
 from harness.signing import UNSIGNED, plain
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_https import ELLIPTIC, issue, new_certificate
 from test_operating import metrics
 
@@ -117,7 +117,7 @@ def test_a_server_begins_traces_of_its_own_and_sends_them_over_tls(own_server, t
         server = own_server.start()
         traced(server, "PUT", "/traced", flags="00")
         answer = server.s3().put_object(Bucket="traced", Key="key", Body=BODY)
-        wait_until(lambda: receiver.spans, "spans arrive while the server runs", 30)
+        wait_until(lambda: receiver.spans, "spans arrive while the server runs")
         traced(server, "GET", "/traced/absent", flags="malformed", status=404)
         traced(server, "GET", "/traced/key", flags="00")
         failed = send(server.address, server.signer().sign(plain("GET", "/traced/key", server.host, [("torrent", "")])))
@@ -140,10 +140,10 @@ def test_a_silent_receiver_delays_no_request_and_lost_spans_are_counted(own_serv
         own_server.extra = ["--trace-endpoint", f"http://127.0.0.1:{silent.getsockname()[1]}"]
         server = own_server.start()
         traced(server, "GET", "/")
-        silent.settimeout(30)
+        silent.settimeout(DEADLINE_SECONDS)
         with silent.accept()[0]:
             traced(server, "GET", "/")
             assert metrics(server)["cairn_trace_lost_spans_total"] == 0, "the first batch still waits"
-    wait_until(lambda: metrics(server)["cairn_trace_lost_spans_total"], "lost spans are counted", 30)
+    wait_until(lambda: metrics(server)["cairn_trace_lost_spans_total"], "lost spans are counted")
     assert server.stop() == 0
     assert server.logs().count("cannot send traces") == 1

@@ -10,6 +10,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from urllib3.exceptions import HTTPError
 
 from .files import pattern
+from .waiting import DEADLINE_SECONDS
 
 SIZES = (0, 100, 5_000, 16_385, 70_000, 300_000, 1_500_000)
 FAILURES = (ClientError, BotoCoreError, HTTPError, OSError)
@@ -44,8 +45,8 @@ class Load:
         """Stops the writers."""
         self._stop.set()
         for thread in self._threads:
-            thread.join(120)
-            assert not thread.is_alive(), "a write still hangs after 120 s"
+            thread.join(DEADLINE_SECONDS)
+            assert not thread.is_alive(), f"a write still hangs after {DEADLINE_SECONDS} s"
 
     @contextlib.contextmanager
     def paused(self):

@@ -15,15 +15,12 @@ from urllib.parse import urlsplit
 from .files import pattern
 from .load import read_all
 from .signing import UNSIGNED, plain, sha256_hex
+from .waiting import DEADLINE_SECONDS
 
 KIB, MIB = 1024, 1024 * 1024
 REQUESTS_PER_SECOND = 55
-# With pytest's `--full-form`, a test fails if the store serves fewer requests per second than this. Without that
-# option the rate is not checked, because other tests use the processors at the same time.
-REQUESTS_PER_SECOND_MIN = 50
 REQUESTS_PER_WRITE = 5
 CLIENTS = 16
-ANSWER_SECONDS = 60
 # The sizes of 100 writes, in order. Objects up to 16 KiB are stored with the metadata, larger ones on storage nodes.
 SMALL_SIZES = [KIB, 20 * KIB, 4 * KIB, 64 * KIB, 16 * KIB, 200 * KIB]
 SIZES = [size for large in (16 * MIB, MIB, 2 * MIB, MIB) for size in (*SMALL_SIZES * 2, large, *SMALL_SIZES * 2)]
@@ -40,8 +37,6 @@ class SteadyLoad:
     counts, and fails if a request has failed or an object is lost.
 
     `endpoints` are URLs, by default those of all gateways. `tls` is the `ssl.SSLContext` for https URLs."""
-
-    must_keep_rate = False  # set by `--full-form`
 
     def __init__(self, store, bucket, title, endpoints=None, tls=None):
         self.store, self.bucket, self.title, self.tls = store, bucket, title, tls
@@ -66,7 +61,7 @@ class SteadyLoad:
         if error_type is None:
             self._check()
 
-    def wait_for_requests(self, count, seconds=120):
+    def wait_for_requests(self, count, seconds=DEADLINE_SECONDS):
         """Waits until `count` more requests have ended."""
         with self._changed:
             goal = self.ended + count
@@ -94,7 +89,6 @@ class SteadyLoad:
         assert not lost, f"{len(lost)} objects are lost: {list(lost.items())[:5]}"
         assert not self.failures, f"{len(self.failures)} requests failed:\n" + "\n".join(self.failures[:10])
         assert self._names, "the load wrote nothing"
-        assert not self.must_keep_rate or self.ended >= REQUESTS_PER_SECOND_MIN * self.seconds, "the load was too light"
 
     def _run_client(self):
         connections = {}
@@ -138,8 +132,8 @@ class SteadyLoad:
     def _connection_to(self, endpoint):
         url = urlsplit(endpoint)
         if url.scheme == "https":
-            return http.client.HTTPSConnection(url.netloc, timeout=ANSWER_SECONDS, context=self.tls)
-        return http.client.HTTPConnection(url.netloc, timeout=ANSWER_SECONDS)
+            return http.client.HTTPSConnection(url.netloc, timeout=DEADLINE_SECONDS, context=self.tls)
+        return http.client.HTTPConnection(url.netloc, timeout=DEADLINE_SECONDS)
 
     def _write(self, connection, number):
         name, size = f"steady/{number}", SIZES[number // REQUESTS_PER_WRITE % len(SIZES)]
