@@ -58,6 +58,7 @@ def kill_and_start(server, load):
     load.refusals.clear()
 
 
+@pytest.mark.alone
 def test_all_six_disks_are_replaced_in_turn_under_load(own_server, seeded_random):
     # Two of the replacements are interrupted, each after a random number of seconds.
     kills = {number: seeded_random.uniform(0, 3) for number in seeded_random.sample(range(1, 7), 2)}
@@ -334,6 +335,7 @@ def test_a_directory_that_hangs_does_not_hold_up_the_start(own_server):
     wait_until(lambda: disk_states(server)["disk5"] == "active", "the slow disk is used")
 
 
+@pytest.mark.alone
 def test_a_disk_that_is_unmounted_and_mounted_under_load_is_used_again(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)

@@ -56,6 +56,7 @@ def create_filled_bucket(store):
     return bucket, {**put_all(store, bucket, OBJECTS), **multipart_object(store, bucket)}
 
 
+@pytest.mark.alone
 def test_killing_all_processes_at_once_loses_no_acknowledged_object(own_cluster):
     cluster = own_cluster.start()
     bucket, expected = create_filled_bucket(cluster)
@@ -70,6 +71,7 @@ def test_killing_all_processes_at_once_loses_no_acknowledged_object(own_cluster)
     put_all(cluster, bucket, [("after", 300_000)])
 
 
+@pytest.mark.alone
 def test_killing_a_server_under_load_loses_no_acknowledged_object(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
@@ -132,6 +134,7 @@ def assert_right_or_503(store, bucket, expected):
     assert not [name for name in inline if name in failed], "inline objects must stay readable"
 
 
+@pytest.mark.alone
 def test_writes_resume_after_a_leader_dies(own_cluster):
     cluster = own_cluster.start()
     bucket, expected = create_filled_bucket(cluster)
@@ -324,6 +327,7 @@ def copy_directory(source, target):
     run(["cp", "-a", "--sparse=auto", source, target])
 
 
+@pytest.mark.alone
 def test_a_graceful_stop_finishes_every_accepted_request(own_server):
     server = own_server.start()
     bucket = create_bucket(server)

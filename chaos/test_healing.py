@@ -206,6 +206,7 @@ def wait_until_all_take_writes(s3, buckets):
         list(pool.map(lambda bucket: wait_until(lambda: write(bucket), f"{bucket} takes writes"), buckets))
 
 
+@pytest.mark.alone
 def test_a_wiped_metadata_node_is_replaced_under_load(own_cluster):
     cluster = own_cluster.start()
     bucket = create_bucket(cluster)

@@ -109,6 +109,7 @@ def test_a_server_without_a_majority_names_the_directories_and_serves_once_they_
     assert working_members(server) == [{1, 2, 3}] * 9
 
 
+@pytest.mark.alone
 def test_a_member_that_is_unmounted_under_load_runs_again_when_it_is_mounted(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
@@ -147,6 +148,7 @@ def test_a_member_that_stays_away_is_replaced_and_its_directory_gets_a_new_membe
     assert_all_read(server, bucket, expected)
 
 
+@pytest.mark.alone
 def test_a_member_leaves_a_drained_disk_although_the_server_is_killed_meanwhile(own_server, seeded_random):
     own_server.disk_count = 7
     server = own_server.start()

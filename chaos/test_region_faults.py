@@ -77,6 +77,7 @@ def time_of(header):
     return (datetime.fromisoformat(header) if header[0].isdigit() else parsedate_to_datetime(header)).timestamp()
 
 
+@pytest.mark.alone
 def test_two_clusters_agree_after_cuts_and_kills(request, work_directory, seeded_random, full_form):
     with two_regions(work_directory, request.config.stash[DEPLOYMENTS], SmallCluster, SmallCluster) as regions:
         regions.link().replicate(BUCKET, "--two-way")
@@ -121,6 +122,7 @@ def test_a_backlog_survives_a_crash_of_both_regions(own_regions):
     assert read_all(regions.west, BUCKET, list(written)) == written
 
 
+@pytest.mark.alone
 def test_a_comparison_takes_over_when_an_outage_outlasts_the_feed(own_regions):
     regions = own_regions
     assert regions.east.stop() == 0

@@ -53,6 +53,7 @@ def assert_passes_requests_unchanged(cluster, balancer, tls):
 
 
 @pytest.mark.timeout(1800)
+@pytest.mark.alone
 def test_gateways_restart_behind_load_balancers_without_a_failed_request(own_cluster, full_form):
     own_cluster.gateway_count = 3
     cluster = own_cluster.start()
@@ -75,6 +76,7 @@ def test_gateways_restart_behind_load_balancers_without_a_failed_request(own_clu
                 load.wait_for_requests(50)
 
 
+@pytest.mark.alone
 def test_a_stopping_gateway_ends_each_connection_with_an_answer(own_cluster):
     own_cluster.storage_count = own_cluster.gateway_count = 1
     cluster = own_cluster.start()
@@ -115,6 +117,7 @@ def test_a_stopping_gateway_ends_each_connection_with_an_answer(own_cluster):
 
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("storage_count", [3, 6])
+@pytest.mark.alone
 def test_storage_and_metadata_nodes_restart_without_a_failed_request(own_cluster, full_form, storage_count):
     own_cluster.storage_count = storage_count
     cluster = own_cluster.start()

@@ -162,6 +162,7 @@ def put_versions(cluster):
     return [s3.put_object(Bucket="versioned", Key="key", Body=b"")["VersionId"] for s3 in clients * 10]
 
 
+@pytest.mark.alone
 def test_a_backup_under_load_is_restored_twice_while_gateways_and_storage_nodes_run_on(own_cluster):
     own_cluster.storage_count = 4
     cluster = own_cluster.start()

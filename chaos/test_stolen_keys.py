@@ -164,6 +164,7 @@ def test_the_admin_command_refuses_a_revoked_gateway_and_sends_commands_to_no_ot
     assert "cannot read the revoked certificates" in colleague.refusal(*with_metadata)
 
 
+@pytest.mark.alone
 def test_a_revoked_key_and_strangers_cannot_use_up_a_server(cluster):
     node, stolen = cluster.process("metadata-1"), cluster.authority.issue("gateway", "stolen")
     early, watched = connect(node, stolen), OpenConnections(servers(cluster), stolen)
@@ -207,6 +208,7 @@ def memory_contains(pid, text):
     return False
 
 
+@pytest.mark.alone
 def test_a_gateway_keeps_no_key_file_in_memory_and_leaves_a_server_that_expires(cluster):
     def is_up():
         return next(node["up"] for node in cluster.admin.status()["nodes"] if node["name"] == "storage-1")

@@ -80,6 +80,7 @@ def assert_old_release_is_refused(cluster, process, new_name):
     assert file_states(process.get("data", [])) == before
 
 
+@pytest.mark.alone
 def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_request(own_cluster, full_form):
     cluster = own_cluster
     with running(OLD):

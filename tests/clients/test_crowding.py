@@ -120,6 +120,7 @@ def begin_download(store, target):
 @pytest.mark.heavy
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("store", [kind for kind in KINDS if kind == "cluster"], indirect=True, scope="session")
+@pytest.mark.alone
 def test_paused_downloads_finish_and_do_not_disturb_other_requests(store, s3, bucket):
     body = pattern(DOWNLOAD_BYTES, 1)
     s3.put_object(Bucket=bucket, Key="film", Body=body)

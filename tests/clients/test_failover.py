@@ -168,6 +168,7 @@ def test_a_bucket_keeps_its_policy_when_it_is_replicated_to_the_home_of_its_owne
     assert [json.loads(s3.get_bucket_policy(**PHOTOS)["Policy"]) for s3 in (east, west)] == [PUBLIC_READ] * 2
 
 
+@pytest.mark.alone
 def test_a_handover_under_load_and_the_failback_lose_no_write(own_regions):
     shop = prepare(own_regions)
     east, west = shop.client(own_regions.east), shop.client(own_regions.west)

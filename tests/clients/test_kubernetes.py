@@ -28,7 +28,7 @@ from harness.load import assert_all_read, put_all
 from harness.processes import http_status
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 
-pytestmark = [pytest.mark.kubernetes, pytest.mark.xdist_group("kubernetes"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.kubernetes, pytest.mark.alone, pytest.mark.xdist_group("kubernetes"), pytest.mark.timeout(900)]
 slow = pytest.mark.skipif("not config.getoption('--full-form')", reason="slow: `make kubernetes` runs it")
 
 OBJECTS = [(f"object-{number}", 10_000 * number) for number in range(1, 30)]

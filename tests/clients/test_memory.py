@@ -26,7 +26,7 @@ DECLARED_BYTES = 1024 * MIB  # the Content-Length of the uploads that are interr
 GATEWAY_BYTES_MAX = 1024 * MIB
 SHARED_MEMORY = Path("/dev/shm")
 
-pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.heavy, pytest.mark.alone, pytest.mark.timeout(900)]
 
 # Each test with this mark stores 4.5 GiB of fragments. They run one at a time, so that `ROOM_BYTES` is enough.
 ONE_AT_A_TIME = pytest.mark.xdist_group("floods")

@@ -143,6 +143,7 @@ def turn_on_optional_metrics(cluster):
 
 
 @pytest.mark.faults
+@pytest.mark.alone
 def test_every_query_finds_data_and_a_lost_majority_raises_alerts(own_cluster, tmp_path):
     own_cluster.storage_count = 3
     cluster = own_cluster.start()

@@ -12,7 +12,7 @@ from harness.files import assert_same_tree, file_sha256, files_of, random_file
 
 MIB = 1024 * 1024
 GIB = 1024 * MIB
-pytestmark = [pytest.mark.heavy, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.heavy, pytest.mark.alone, pytest.mark.timeout(1200)]
 
 
 # The clients for each kind of store. "external" is a running S3 server, named by `CAIRN_TEST_ENDPOINT`.

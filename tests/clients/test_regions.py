@@ -239,6 +239,7 @@ def test_a_frozen_destination_delays_no_client_of_the_source(regions, one_way):
     regions.assert_equal(one_way)
 
 
+@pytest.mark.alone
 def test_a_slow_object_delays_only_its_own_key(regions, east, west, one_way):
     regions.to_west.bytes_per_second = 2 * MIB
     large = put_in_parts(east, one_way, "large", [pattern(20 * MIB, number) for number in range(3)])
@@ -250,6 +251,7 @@ def test_a_slow_object_delays_only_its_own_key(regions, east, west, one_way):
     regions.assert_equal(one_way)
 
 
+@pytest.mark.alone
 def test_a_large_object_resumes_after_a_cut(regions, east, west, one_way):
     parts = [pattern(5 * MIB, number) for number in range(24)]
     size, wire = 120 * MIB, regions.to_west
@@ -264,6 +266,7 @@ def test_a_large_object_resumes_after_a_cut(regions, east, west, one_way):
     assert hashlib.md5(west.get_object(**version)["Body"].read()).digest() == hashlib.md5(b"".join(parts)).digest()
 
 
+@pytest.mark.alone
 def test_versions_of_one_key_travel_together(regions, east, one_way):
     round_trip, count = 0.5, 400
     administer(regions.east, "replication", "pause", one_way)

@@ -183,6 +183,7 @@ def test_failures_lists_what_the_destination_refuses(source):
     assert (source.call("failures")["failures"], source.copied_keys()) == ([], ["refused"])
 
 
+@pytest.mark.alone
 def test_verify_finds_no_difference_while_both_sides_write(source):
     source.enable("--two-way", "--deletes")
     stop = threading.Event()

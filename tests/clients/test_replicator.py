@@ -82,6 +82,7 @@ def test_refused_versions_are_set_aside_shown_and_retried(own_server):
 
 
 @pytest.mark.faults
+@pytest.mark.alone
 def test_replicators_share_a_bucket_and_take_over_from_each_other(own_cluster):
     own_cluster.storage_count, own_cluster.gateway_count, own_cluster.replicator_count = 1, 1, 2
     cluster = own_cluster.start()

@@ -31,6 +31,7 @@ def full_disks(server):
     return sum(1 for disk in server.admin.status()["disks"] if disk["missing_bytes"])
 
 
+@pytest.mark.alone
 def test_with_one_of_seven_disks_full_no_new_object_is_below_full_redundancy(small_device, own_server):
     own_server.disk_count = 7
     own_server.disks()[6].symlink_to(small_device)
@@ -52,6 +53,7 @@ def test_with_one_of_seven_disks_full_no_new_object_is_below_full_redundancy(sma
     wait_until(lambda: server.admin.status()["degraded_blobs"] == 0, "the status agrees")
 
 
+@pytest.mark.alone
 def test_deleting_two_of_five_objects_makes_room_on_a_full_disk(small_device, own_server):
     own_server.disk_count = 1
     own_server.disks()[0].symlink_to(small_device)
