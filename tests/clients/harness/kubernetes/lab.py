@@ -13,6 +13,7 @@ import os
 import resource
 import secrets
 import shutil
+import socket
 import ssl
 import subprocess
 import tarfile
@@ -21,12 +22,14 @@ from http.client import HTTPSConnection
 from pathlib import Path
 
 from .. import images
-from ..processes import Daemon, cairn_binary, clean_environment, pid_alive, run
+from ..processes import Daemon, cairn_binary, clean_environment, http_status, pid_alive, run
 from ..waiting import wait_until
 from .tools import BIN, TOOLS
 
 NETWORK, SERVICES = "10.89.0", "10.96.0.0/16"
 HOST = f"{NETWORK}.1"
+API_SERVICE = "10.96.0.1"  # the service `kubernetes` gets the first address of `SERVICES`
+ETCD = "http://127.0.0.1:2379"
 PAUSE_IMAGE = "localhost/pause:1"
 CGROUPS = Path("/sys/fs/cgroup")
 CGROUP_PREFIX = "cairn-kubernetes-"
@@ -114,6 +117,8 @@ class Lab:
         self._start_controllers()
         self.add_nodes(*range(1, nodes + 1))
         self.wait(lambda: self.items("serviceaccounts"), "the controllers run")
+        self.wait(proxy_forwards, "kube-proxy forwards connections to a service")
+        self.wait(dns_resolves, "the DNS server knows the address of a service")
 
     def kubectl(self, *words, **options):
         """Runs kubectl, and returns its output. The options are those of `run`."""
@@ -159,6 +164,8 @@ class Lab:
             self.launch(name, "unshare", "--mount", "sh", script, self.directory, TOOLS, name, address)
         wanted = {f"node-{number}" for number in numbers}
         self.wait(lambda: wanted <= ready_names(self.items("nodes")), "the nodes are ready")
+        pages = [f"/api/v1/nodes/{name}/proxy/healthz" for name in wanted]
+        self.wait(lambda: all(self.api(page) == b"ok" for page in pages), "the kubelets answer")
 
     def pid_of(self, pod):
         """Returns the id of the process in a pod's container."""
@@ -226,7 +233,9 @@ class Lab:
 
     def _start_api_server(self):
         self.launch("etcd", BIN / "etcd", "--data-dir=etcd", "--unsafe-no-fsync")
-        flags = f"""--etcd-servers=http://127.0.0.1:2379 --advertise-address={HOST} --cert-dir=pki
+        # The API server exits if etcd stays silent for too long.
+        self.wait(lambda: http_status(f"{ETCD}/health") == 200, "etcd answers")
+        flags = f"""--etcd-servers={ETCD} --advertise-address={HOST} --cert-dir=pki
             --token-auth-file=tokens.csv --authorization-mode=RBAC --service-cluster-ip-range={SERVICES}
             --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=accounts.key
             --service-account-signing-key-file=accounts.key --kubelet-preferred-address-types=InternalIP"""
@@ -245,6 +254,24 @@ class Lab:
         for name, flags in programs.items():
             self.launch(name, BIN / name, "--kubeconfig=kubeconfig", *flags.split())
         self.launch("dns", BIN / "coredns")
+
+
+def proxy_forwards():
+    """Connects to the service `kubernetes`. Raises OSError until kube-proxy has installed its rules."""
+    with socket.create_connection((API_SERVICE, 443), timeout=1):
+        return True
+
+
+def dns_resolves():
+    """Returns whether the DNS server gives the address of the service `kubernetes`."""
+    labels = b"kubernetes.default.svc.cluster.local.".split(b".")
+    header = bytes.fromhex("0001 0100 0001 0000 0000 0000")  # id 1, a query with one question
+    question = b"".join(bytes([len(label)]) + label for label in labels) + bytes.fromhex("0001 0001")  # A, IN
+    with socket.socket(type=socket.SOCK_DGRAM) as dns:
+        dns.settimeout(1)
+        dns.connect((HOST, 53))
+        dns.send(header + question)
+        return socket.inet_aton(API_SERVICE) in dns.recv(512)
 
 
 def is_ready(item):
