@@ -1,8 +1,6 @@
 //! Chooses the names, addresses and directories for the processes of `cairn cluster up`, and writes their
 //! configurations.
 
-use std::net::TcpListener;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -12,6 +10,7 @@ use clap::parser::ValueSource;
 
 use super::cert_directory::{CertificateDirectory, OPERATOR};
 use super::file::{ClusterFile, ProcessEntry};
+use super::ports::HeldPorts;
 use crate::cluster_key::ensure_cluster_key;
 use crate::config::Role;
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
@@ -77,12 +76,13 @@ const CERTIFICATES: &str = "certificates";
 
 /// Lays out a new cluster in `directory`: keys, certificates, configurations, empty data directories. `given` is the
 /// root key pair that the operator has configured, if any. If an earlier attempt was interrupted, its keys are kept.
+/// The chosen ports are returned still bound.
 pub(crate) fn lay_out(
     directory: &Path,
     shape: &Shape,
     given: Option<RootPair>,
     entropy: &Entropy,
-) -> Result<ClusterFile> {
+) -> Result<(ClusterFile, HeldPorts)> {
     std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     let directory = &directory.canonicalize().with_context(|| format!("cannot find {}", directory.display()))?;
     let root_credentials_file = match (given, credentials::read(directory)?) {
@@ -94,7 +94,7 @@ pub(crate) fn lay_out(
     };
     ensure_cluster_key(&cluster_key_file(directory), entropy)?;
     let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;
-    let mut ports = Ports { entropy, first: shape.first_port, held: Vec::new() };
+    let mut ports = HeldPorts::default();
     let mut processes = Vec::new();
     for (role, count) in [
         (Role::Metadata, shape.metadata),
@@ -103,7 +103,7 @@ pub(crate) fn lay_out(
         (Role::Replicator, shape.replicators),
     ] {
         for number in 1..=count {
-            let process = entry(directory, role.name(), number, &mut ports)?;
+            let process = entry(directory, role.name(), number, || ports.choose(shape.first_port, entropy))?;
             certificates.issue_if_missing(
                 role.in_certificate().expect("every role except `server` has a certificate"),
                 &process.name,
@@ -118,7 +118,7 @@ pub(crate) fn lay_out(
     let file =
         ClusterFile { region, endpoints, root_credentials_file, operator_certificates, processes, is_unfinished: true };
     file.processes.iter().try_for_each(|process| write_config(directory, process, &file))?;
-    Ok(file)
+    Ok((file, ports))
 }
 
 /// Returns the path of the file with the cluster key.
@@ -126,7 +126,12 @@ pub(crate) fn cluster_key_file(directory: &Path) -> PathBuf {
     directory.join(CLUSTER_KEY_FILE)
 }
 
-fn entry(directory: &Path, role: &str, number: u16, ports: &mut Ports<'_>) -> Result<ProcessEntry> {
+fn entry(
+    directory: &Path,
+    role: &str,
+    number: u16,
+    mut new_address: impl FnMut() -> Result<String>,
+) -> Result<ProcessEntry> {
     let name = format!("{role}-{number}");
     let home = directory.join(&name);
     let data = match role {
@@ -137,9 +142,9 @@ fn entry(directory: &Path, role: &str, number: u16, ports: &mut Ports<'_>) -> Re
     for directory in data.iter().chain([&home]) {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     }
-    let admin_address = ports.take()?;
+    let admin_address = new_address()?;
     Ok(ProcessEntry {
-        address: if role == "replicator" { admin_address.clone() } else { ports.take()? },
+        address: if role == "replicator" { admin_address.clone() } else { new_address()? },
         admin_address,
         pid: None,
         started: None,
@@ -173,48 +178,4 @@ fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) ->
         text += "segment-size = \"64MiB\"\n";
     }
     std::fs::write(&process.config, text).with_context(|| format!("cannot write {}", process.config.display()))
-}
-
-/// The range of the random ports. They are below 32,768, because Linux uses higher ports for outgoing
-/// connections. If a process listened on a higher port, a connection could take that port while the process is down.
-const LISTENING_PORTS: Range<u16> = 15_000..32_000;
-
-/// How many random ports to try before giving up. The range contains 17,000 ports.
-const PORT_ATTEMPTS_MAX: usize = 1_000;
-
-/// Picks free ports. Each port stays bound until this value is dropped, so no port is handed out twice.
-struct Ports<'a> {
-    entropy: &'a Entropy,
-    /// The value of `--first-port`.
-    first: Option<u16>,
-    held: Vec<TcpListener>,
-}
-
-impl Ports<'_> {
-    fn take(&mut self) -> Result<String> {
-        let listener = match self.first {
-            Some(first) => self.bind_next(first)?,
-            None => self.bind_random()?,
-        };
-        let address = listener.local_addr().context("cannot read the address of a listener")?.to_string();
-        self.held.push(listener);
-        Ok(address)
-    }
-
-    fn bind_next(&self, first: u16) -> Result<TcpListener> {
-        let port = u16::try_from(usize::from(first) + self.held.len())
-            .context("the cluster would need ports above 65535: choose a lower --first-port")?;
-        TcpListener::bind(("127.0.0.1", port))
-            .with_context(|| format!("cannot listen on 127.0.0.1:{port}: choose another --first-port"))
-    }
-
-    fn bind_random(&self) -> Result<TcpListener> {
-        let listener = (0..PORT_ATTEMPTS_MAX).find_map(|_| TcpListener::bind(("127.0.0.1", self.draw())).ok());
-        listener.context("no port between 15000 and 32000 is free on 127.0.0.1")
-    }
-
-    fn draw(&self) -> u16 {
-        let offset = self.entropy.below(LISTENING_PORTS.len() as u64);
-        LISTENING_PORTS.start + u16::try_from(offset).expect("the offset is below the number of ports")
-    }
 }

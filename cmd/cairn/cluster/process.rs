@@ -14,7 +14,7 @@ use super::file::{ProcessEntry, ProcessId};
 use crate::roles::SUPERVISED;
 
 /// How long to wait for a process to answer.
-pub(crate) const READY_WAIT_MAX: Duration = Duration::from_secs(60);
+const READY_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Whether a child process stops together with its parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,15 +50,18 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .with_context(|| format!("cannot start {}", entry.name))
 }
 
-/// Waits until the process answers `path` on its admin port with 200. Fails if the process ends or the time `until` is
-/// reached.
-pub(crate) fn wait_for(entry: &ProcessEntry, path: &str, until: Instant) -> Result<()> {
-    while !answers(&entry.admin_address, path) {
-        refuse_ended(entry)?;
-        if Instant::now() >= until {
-            bail!("{} does not answer {path} in time: see its log {}", entry.name, entry.log.display());
+/// Waits until each process answers `path` on its admin port with 200. Fails as soon as any of them ends, or after
+/// [`READY_WAIT_MAX`].
+pub(crate) fn wait_for(entries: &[ProcessEntry], path: &str) -> Result<()> {
+    let until = Instant::now() + READY_WAIT_MAX;
+    for entry in entries {
+        while !answers(&entry.admin_address, path) {
+            entries.iter().try_for_each(refuse_ended)?;
+            if Instant::now() >= until {
+                bail!("{} does not answer {path} in time: see its log {}", entry.name, entry.log.display());
+            }
+            std::thread::sleep(Duration::from_millis(20));
         }
-        std::thread::sleep(Duration::from_millis(20));
     }
     Ok(())
 }
@@ -104,21 +107,28 @@ fn signal(process: ProcessId, signal: Signal) {
 
 /// Returns whether the process is still running. Returns `false` for a zombie, or if the process id was reused.
 pub(crate) fn is_alive(process: ProcessId) -> bool {
-    stat(process.pid).is_some_and(|(state, started)| !matches!(state, 'Z' | 'X') && started == process.started)
+    stat(process.pid).is_some_and(|stat| !stat.has_ended && stat.started == process.started)
 }
 
 /// Returns the identity of a running process.
 pub(crate) fn process_id(pid: u32) -> Option<ProcessId> {
-    stat(pid).map(|(_, started)| ProcessId { pid, started })
+    stat(pid).map(|stat| ProcessId { pid, started: stat.started })
 }
 
-/// Returns the state of a process, and its start time in ticks since boot: fields 3 and 22 of `/proc/PID/stat`, see
-/// proc(5).
-fn stat(pid: u32) -> Option<(char, u64)> {
+struct Stat {
+    has_ended: bool,
+    /// In ticks since boot.
+    started: u64,
+}
+
+/// Reads the state, the number of threads and the start time: fields 3, 20 and 22 of `/proc/PID/stat`, see proc(5).
+fn stat(pid: u32) -> Option<Stat> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The second field is the name in parentheses, which may contain spaces and parentheses itself.
     let (_, fields) = stat.rsplit_once(") ")?;
     let mut fields = fields.split(' ');
-    let state = fields.next()?.chars().next()?;
-    Some((state, fields.nth(18)?.parse().ok()?))
+    let state = fields.next()?;
+    let threads: u64 = fields.nth(16)?.parse().ok()?;
+    // The state is that of the main thread. A process keeps its ports until its other threads have ended too.
+    Some(Stat { has_ended: matches!(state, "Z" | "X") && threads <= 1, started: fields.nth(1)?.parse().ok()? })
 }

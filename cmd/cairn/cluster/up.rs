@@ -16,7 +16,8 @@ use anyhow::{Context, Result, bail};
 use super::file::{ClusterFile, ProcessEntry, ProcessId};
 use super::init::{self, InitRequest, Initialised, initialise, root_pair_source};
 use super::layout::{Shape, cluster_key_file, lay_out};
-use super::process::{Lifetime, READY_WAIT_MAX, is_alive, kill, process_id, refuse_ended, spawn, terminate, wait_for};
+use super::ports::HeldPorts;
+use super::process::{Lifetime, is_alive, kill, process_id, refuse_ended, spawn, terminate, wait_for};
 use crate::cluster_key::ClusterKeySource;
 use crate::credentials::{self, RootPair};
 use crate::roles;
@@ -28,21 +29,27 @@ const STOP_WAIT_MAX: Duration = Duration::from_secs(30);
 pub(crate) fn up(directory: &Path, shape: &Shape) -> Result<()> {
     let signals = Signals::listen()?;
     let given = credentials::configured(&root_pair_source())?;
-    let file = match ClusterFile::read(directory)? {
+    let (file, ports) = match ClusterFile::read(directory)? {
         Some(file) => {
             warn_of_ignored(shape, given.as_ref(), &file, directory)?;
-            file
+            if let Some(entry) = file.processes.iter().find(|entry| entry.process().is_some_and(is_alive)) {
+                bail!("{} is already running, as process {}: stop it first", entry.name, entry.pid.unwrap_or_default());
+            }
+            let ports = HeldPorts::of(&file)?;
+            (file, ports)
         }
         None => lay_out(directory, shape, given, &roles::entropy())?,
     };
-    if let Some(entry) = file.processes.iter().find(|entry| entry.process().is_some_and(is_alive)) {
-        bail!("{} is already running, as process {}: stop it first", entry.name, entry.pid.unwrap_or_default());
-    }
-    let mut supervisor = Supervisor { directory, file, children: Vec::new() };
-    let run = supervisor.run(&signals);
-    supervisor.stop(&signals);
-    run
+    let mut supervisor = Supervisor { directory, file, ports, signals, children: Vec::new() };
+    let run = supervisor.run();
+    supervisor.stop();
+    run.or_else(|error| if error.is::<StopRequested>() { Ok(()) } else { Err(error) })
 }
+
+/// Ends the start early. The command still succeeds, and the next `up` finishes an interrupted first start.
+#[derive(Debug, thiserror::Error)]
+#[error("a signal has stopped the start")]
+struct StopRequested;
 
 /// Prints a warning for each setting that has no effect, because the cluster was created with another value.
 fn warn_of_ignored(shape: &Shape, given: Option<&RootPair>, file: &ClusterFile, directory: &Path) -> Result<()> {
@@ -85,21 +92,20 @@ pub(crate) fn start(directory: &Path, names: &[String]) -> Result<()> {
         // Record each process at once, because the next one may fail to start.
         file.write(directory)?;
     }
-    let until = Instant::now() + READY_WAIT_MAX;
-    file.processes
-        .iter()
-        .filter(|entry| names.contains(&entry.name))
-        .try_for_each(|entry| wait_for(entry, "/health/live", until))
+    file.processes.retain(|entry| names.contains(&entry.name));
+    wait_for(&file.processes, "/health/live")
 }
 
 struct Supervisor<'a> {
     directory: &'a Path,
     file: ClusterFile,
+    ports: HeldPorts,
+    signals: Signals,
     children: Vec<Child>,
 }
 
 impl Supervisor<'_> {
-    fn run(&mut self, signals: &Signals) -> Result<()> {
+    fn run(&mut self) -> Result<()> {
         self.start_role("metadata", "/health/live")?;
         if self.file.is_unfinished {
             self.make_cluster()?;
@@ -108,13 +114,13 @@ impl Supervisor<'_> {
         // Put the disks into service. Do so on every start, because the first start might have been interrupted before
         // this step. Repeating the step does no harm.
         let (contacts, disks) = (self.file.contacts(), self.file.addresses("storage").len());
-        self.run_unless_a_process_ends(move || init::grow(&contacts, disks))?;
+        self.run_step(move || init::grow(&contacts, disks))?;
         self.start_role("gateway", "/health/ready")?;
         self.start_role("replicator", "/health/ready")?;
         // A process that could not get its port has ended, although the port's owner may have answered in its place.
-        self.refuse_ended_children()?;
+        self.check_start()?;
         self.announce();
-        signals.wait(1);
+        self.signals.wait(1);
         Ok(())
     }
 
@@ -123,7 +129,7 @@ impl Supervisor<'_> {
             .context("the file root-credentials is missing: empty the directory to make a new cluster")?;
         let (contacts, region) = (self.file.contacts(), self.file.region.clone());
         let cluster_key = ClusterKeySource::File(cluster_key_file(self.directory));
-        self.run_unless_a_process_ends(move || {
+        self.run_step(move || {
             // Either result is fine: an earlier attempt may already have created the cluster.
             let _made: Initialised =
                 initialise(&InitRequest { contacts, region, pair: &pair, cluster_key: &cluster_key })?;
@@ -133,25 +139,33 @@ impl Supervisor<'_> {
         self.file.write(self.directory)
     }
 
-    /// Runs a step that waits for the started processes. Fails at once if one of them ends, because the step itself
-    /// would wait for that process for minutes.
-    fn run_unless_a_process_ends(&self, step: impl FnOnce() -> Result<()> + Send + 'static) -> Result<()> {
+    /// Runs a step that waits for the started processes. The step may wait for minutes, so it gets its own thread, and
+    /// is abandoned as soon as a signal arrives or a process ends.
+    fn run_step(&self, step: impl FnOnce() -> Result<()> + Send + 'static) -> Result<()> {
         let thread = std::thread::Builder::new().name("start".into()).spawn(step).context("cannot start a thread")?;
         while !thread.is_finished() {
-            self.refuse_ended_children()?;
+            self.check_start()?;
             std::thread::sleep(Duration::from_millis(20));
         }
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
-    /// Fails if a process has ended that this supervisor started. Other entries hold process ids of an earlier run.
-    fn refuse_ended_children(&self) -> Result<()> {
+    /// Fails if a stop signal has arrived, or if a process has ended that this supervisor started.
+    fn check_start(&self) -> Result<()> {
+        if self.signals.count() > 0 {
+            return Err(StopRequested.into());
+        }
+        // The other entries hold process ids of an earlier run.
         let is_child = |entry: &&ProcessEntry| self.children.iter().any(|child| entry.pid == Some(child.id()));
         self.file.processes.iter().filter(is_child).try_for_each(refuse_ended)
     }
 
     /// Starts all processes of a role, and waits until each answers `path` with 200.
-    fn start_role(&mut self, role: &str, path: &str) -> Result<()> {
+    fn start_role(&mut self, role: &str, path: &'static str) -> Result<()> {
+        self.check_start()?;
+        // Release all ports of the role before the first child starts. For a moment, a new child shares every socket
+        // of its parent, and could keep a port from the next child.
+        self.file.processes.iter().filter(|entry| entry.role == role).for_each(|entry| self.ports.release(entry));
         for entry in self.file.processes.iter_mut().filter(|entry| entry.role == role) {
             let child = spawn(entry, Lifetime::Supervised)?;
             entry.set_process(process_id(child.id()));
@@ -159,8 +173,8 @@ impl Supervisor<'_> {
         }
         // Write the process ids before waiting, so that the children can be found even if the supervisor is killed.
         self.file.write(self.directory)?;
-        let until = Instant::now() + READY_WAIT_MAX;
-        self.file.processes.iter().filter(|entry| entry.role == role).try_for_each(|entry| wait_for(entry, path, until))
+        let started: Vec<_> = self.file.processes.iter().filter(|entry| entry.role == role).cloned().collect();
+        self.run_step(move || wait_for(&started, path))
     }
 
     fn announce(&self) {
@@ -173,7 +187,7 @@ impl Supervisor<'_> {
 
     /// Stops all processes. The metadata nodes stop last. Reads `cluster.json` again, because `cairn cluster start` may
     /// have written new process ids.
-    fn stop(&mut self, signals: &Signals) {
+    fn stop(&mut self) {
         if let Ok(Some(file)) = ClusterFile::read(self.directory) {
             self.file = file;
         }
@@ -184,7 +198,7 @@ impl Supervisor<'_> {
             processes.iter().copied().for_each(terminate);
             while processes.iter().any(|process| is_alive(*process)) {
                 // Kill the processes if the operator has sent a second signal, or if the time is up.
-                if signals.count() > 1 || Instant::now() >= until {
+                if self.signals.count() > 1 || Instant::now() >= until {
                     processes.iter().copied().for_each(kill);
                 }
                 self.reap();

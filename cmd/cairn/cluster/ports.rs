@@ -1,0 +1,75 @@
+//! Chooses the ports of `cairn cluster up`, and keeps other programs from taking them while the cluster starts.
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::ops::Range;
+
+use anyhow::{Context, Result};
+use cairn_runtime::Entropy;
+
+use super::file::{ClusterFile, ProcessEntry};
+
+/// The range of the random ports. They are below 32,768, because Linux uses higher ports for outgoing
+/// connections. If a process listened on a higher port, a connection could take that port while the process is down.
+const LISTENING_PORTS: Range<u16> = 15_000..32_000;
+
+/// How many random ports to try before giving up. The range contains 17,000 ports.
+const PORT_ATTEMPTS_MAX: usize = 1_000;
+
+/// The ports of processes that have not started yet, by their address in `cluster.json`. Each port stays bound until
+/// it is released.
+#[derive(Default)]
+pub(crate) struct HeldPorts(BTreeMap<String, TcpListener>);
+
+impl HeldPorts {
+    /// Binds all ports of an existing cluster. The ports never change, because clients and nodes remember them.
+    pub(crate) fn of(file: &ClusterFile) -> Result<Self> {
+        let mut held = BTreeMap::new();
+        for entry in &file.processes {
+            for address in [&entry.admin_address, &entry.address] {
+                // A replicator has the same address twice.
+                if !held.contains_key(address) {
+                    let listener = TcpListener::bind(address).with_context(|| {
+                        format!("{} cannot listen on {address}: stop the program that uses this port", entry.name)
+                    })?;
+                    held.insert(address.clone(), listener);
+                }
+            }
+        }
+        Ok(Self(held))
+    }
+
+    /// Binds one more port, and returns its address. The ports count up from `first`, or are random without it.
+    pub(crate) fn choose(&mut self, first: Option<u16>, entropy: &Entropy) -> Result<String> {
+        let listener = match first {
+            Some(first) => self.bind_next(first)?,
+            None => bind_random(entropy)?,
+        };
+        let address = listener.local_addr().context("cannot read the address of a listener")?.to_string();
+        self.0.insert(address.clone(), listener);
+        Ok(address)
+    }
+
+    /// Frees the ports of a process that is about to start.
+    pub(crate) fn release(&mut self, entry: &ProcessEntry) {
+        self.0.remove(&entry.admin_address);
+        self.0.remove(&entry.address);
+    }
+
+    fn bind_next(&self, first: u16) -> Result<TcpListener> {
+        let port = u16::try_from(usize::from(first) + self.0.len())
+            .context("the cluster would need ports above 65535: choose a lower --first-port")?;
+        TcpListener::bind(("127.0.0.1", port))
+            .with_context(|| format!("cannot listen on 127.0.0.1:{port}: choose another --first-port"))
+    }
+}
+
+fn bind_random(entropy: &Entropy) -> Result<TcpListener> {
+    let listener = (0..PORT_ATTEMPTS_MAX).find_map(|_| TcpListener::bind(("127.0.0.1", draw(entropy))).ok());
+    listener.context("no port between 15000 and 32000 is free on 127.0.0.1")
+}
+
+fn draw(entropy: &Entropy) -> u16 {
+    let offset = entropy.below(LISTENING_PORTS.len() as u64);
+    LISTENING_PORTS.start + u16::try_from(offset).expect("the offset is below the number of ports")
+}
