@@ -9,7 +9,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 
 use crate::config::{self, Role, keys_of};
 use crate::examples::with_examples;
-use crate::{admin, cluster, kubernetes, roles, telemetry};
+use crate::{admin, cluster, completions, kubernetes, roles, telemetry};
 
 pub(crate) fn run() -> Result<()> {
     let matches = command().get_matches();
@@ -19,6 +19,7 @@ pub(crate) fn run() -> Result<()> {
         ("admin", matches) => admin::run(matches),
         ("bench", matches) => cairn_bench::run(BenchArguments::from_arg_matches(matches)?),
         ("kubernetes", matches) => kubernetes::run(matches),
+        ("completions", matches) => completions::run(matches, command()),
         (role, matches) => {
             let role = role_named(role).expect("every other subcommand is a role");
             roles::run(role, &resolve(role, matches)?)
@@ -38,7 +39,8 @@ pub(crate) fn command() -> Command {
         .subcommand(cluster::command())
         .subcommand(admin::command())
         .subcommand(kubernetes::command())
-        .subcommand(BenchArguments::augment_args(Command::new("bench")));
+        .subcommand(BenchArguments::augment_args(Command::new("bench")))
+        .subcommand(completions::command());
     with_examples(command, "cairn")
 }
 

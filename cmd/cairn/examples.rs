@@ -111,6 +111,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench replication --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",
     "cairn bench floor --dir /srv/bench",
+    "cairn completions bash",
 ];
 
 /// Adds examples to the help of a command and of all its subcommands. `path` is the full name of the command, such as

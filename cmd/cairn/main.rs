@@ -3,7 +3,7 @@
 //!
 //! The modules form layers. A module may use its own layer and the layers that follow in this list:
 //!
-//! 1. The command lines: `cli`, `examples`, and `dropin` for the commands of MinIO.
+//! 1. The command lines: `cli`, `examples`, `completions`, and `dropin` for the commands of MinIO.
 //! 2. The commands: `admin`, `cluster`, `kubernetes`.
 //! 3. The processes of a cluster: `roles`.
 //! 4. The admin port of each process: `admin_listener`.
@@ -19,6 +19,7 @@ mod braces;
 mod cli;
 mod cluster;
 mod cluster_key;
+mod completions;
 mod config;
 mod credentials;
 mod default_buckets;
