@@ -137,8 +137,9 @@ def test_the_help_lists_every_subcommand():
 
 def test_a_data_pattern_expands_to_six_directories(own_server):
     own_server.start()
+    # A server reports ready without waiting for a disk that is slow to open.
+    wait_until(lambda: len(own_server.admin.status()["disks"]) == 6, "six disks are listed")
     assert all(any(disk.iterdir()) for disk in own_server.disks())
-    assert len(own_server.admin.status()["disks"]) == 6
 
 
 def test_the_server_warns_about_several_directories_on_one_device(own_server):
@@ -521,6 +522,8 @@ def test_a_restarted_server_keeps_all_objects(own_server):
 
 
 def test_status_reports_disks_shards_and_redundancy(store):
+    # An earlier test's write may have been answered before its last fragment was stored.
+    wait_until(lambda: store.admin.status()["degraded_versions"] == 0, "all fragments are stored")
     status = store.admin.status()
     assert len([disk for disk in status["disks"] if disk["capacity_bytes"] > 0]) == 6
     assert len(status["shards"]) == 9, "expected the root shard and 8 data shards"

@@ -17,7 +17,7 @@ from harness.processes import cairn_binary, root_environment, run
 from harness.raw_http import connect, read_response, send
 from harness.sessions import new_client
 from harness.signing import plain
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_admin_listener import wait_for_log_line
 from test_policy import set_policy, statement
 
@@ -109,7 +109,7 @@ def proxied(folder):
 
 def dial(server, source=STRANGER, header=b"", host="127.0.0.1", port=None, version=ssl.TLSVersion.TLSv1_3):
     """Connects from the address `source`, sends a PROXY header, and makes the TLS handshake if the server has TLS."""
-    connection = socket.create_connection(("127.0.0.1", port or server.port), 5, (source, 0))
+    connection = socket.create_connection(("127.0.0.1", port or server.port), DEADLINE_SECONDS, (source, 0))
     connection.sendall(header)
     if not server.ca_file:
         return connection
@@ -204,8 +204,10 @@ def test_a_changed_certificate_is_used_once_its_key_has_changed_too(secure, fold
 
 
 def test_stalled_handshakes_lock_nobody_out(secure):
+    # The server takes 16 connections, and a handshake times out after 10 s. If the server waited for these timeouts,
+    # the last connection would get its turn after 200 s, and so miss the deadline.
     with ExitStack() as stack:
-        for _ in range(50):
+        for _ in range(20 * 16):
             stack.enter_context(connect(secure.address)).sendall(b"\x16\x03\x01")
         assert "secure" in facts(dial(secure))
 

@@ -13,7 +13,7 @@ import pytest
 
 from harness.processes import cairn_binary, free_port, run
 from harness.regions import admin_environment, administer, versions_of
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_https import ELLIPTIC, issue, new_certificate
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
@@ -68,7 +68,8 @@ def link_connection(store):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     connection = http.client.HTTPConnection(*store.address)
-    connection.sock = context.wrap_socket(socket.create_connection(store.address, 30), server_hostname=LINK_NAME)
+    stream = socket.create_connection(store.address, DEADLINE_SECONDS)
+    connection.sock = context.wrap_socket(stream, server_hostname=LINK_NAME)
     return connection
 
 
