@@ -51,6 +51,7 @@ CORE_ON_A_CLUSTER = {
 
 NEED_IMAGES_OR_EMULATION = {
     "test_image.py",
+    "test_package.py",
     "test_processors.py",
     "test_systemd.py::test_systemd_finds_the_unit_valid_and_hardened",
 }

@@ -7,9 +7,9 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::debian::{Debian, PROGRAM_PACKAGES, SHELL_PACKAGES};
-use super::tree::{Entry, Tree, read};
 use crate::architecture::Architecture;
 use crate::command;
+use crate::tree::{Entry, Tree, read};
 
 /// The version of the images. It equals that of `xtask`, because all crates of the workspace have the same version.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");

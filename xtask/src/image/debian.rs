@@ -13,10 +13,10 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use super::tree::{Entry, Tree, list, make_empty, read};
 use crate::architecture::Architecture;
 use crate::command;
 use crate::places::Places;
+use crate::tree::{Entry, Tree, list, make_empty, read};
 
 pub(super) const PROGRAM_PACKAGES: &[&str] = &["base-files", "ca-certificates", "libc6", "libgcc-s1", "libstdc++6"];
 pub(super) const SHELL_PACKAGES: &[&str] = &["bash", "busybox", "libtinfo6"];

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::contents::{Image, VERSION};
-use super::tree::{Entry, Tree, read};
 use crate::architecture::Architecture;
 use crate::command;
+use crate::tree::{Entry, Tree, read};
 
 const MANIFEST_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
 

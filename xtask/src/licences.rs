@@ -6,18 +6,17 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
-use super::compile::toolchain;
-use super::tree::{Entry, Tree, list, read};
 use crate::architecture::Architecture;
+use crate::compile::toolchain;
 use crate::places::Places;
+use crate::tree::{Entry, Tree, list, read};
 
-const FOLDER: &str = "usr/share/doc/cairn";
 const FILE_PREFIXES: [&str; 5] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE"];
 /// Levels of folders that are searched inside a crate. Bundled C code has its own licence: `liblz4/lib/LICENSE`.
 const DEPTH: usize = 2;
 
-pub(super) fn add(tree: &mut Tree, places: &Places, architecture: Architecture) -> Result<()> {
-    let folder = Path::new(FOLDER);
+/// Adds the licences to `folder` of the tree.
+pub(crate) fn add(tree: &mut Tree, folder: &Path, places: &Places, architecture: Architecture) -> Result<()> {
     tree.add(folder.join("LICENSE"), Entry::File(read(&places.checkout.join("LICENSE"))?));
     let standard_library = read(&toolchain(places)?.join("share/doc/rust/COPYRIGHT-library.html"))?;
     tree.add(folder.join("rust-standard-library.html"), Entry::File(standard_library));

@@ -1,4 +1,4 @@
-//! A tree of files in memory, for container images. The same tree always gives the same tar archive, byte for byte.
+//! A tree of files in memory, for container images and packages. The same tree always gives the same tar archive, byte for byte.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 
 use crate::command;
 
-pub(super) enum Entry {
+pub(crate) enum Entry {
     Folder,
     /// A folder in which every user may create files, like `/tmp`.
     SharedFolder,
@@ -21,11 +21,11 @@ pub(super) enum Entry {
 
 /// Entries by their relative path. The order of the map puts each folder before its content.
 #[derive(Default)]
-pub(super) struct Tree(BTreeMap<PathBuf, Entry>);
+pub(crate) struct Tree(BTreeMap<PathBuf, Entry>);
 
 impl Tree {
     /// Adds or replaces an entry, and adds the folders above it.
-    pub(super) fn add(&mut self, path: impl Into<PathBuf>, entry: Entry) {
+    pub(crate) fn add(&mut self, path: impl Into<PathBuf>, entry: Entry) {
         let path = path.into();
         for folder in path.ancestors().skip(1).filter(|folder| !folder.as_os_str().is_empty()) {
             self.0.entry(folder.to_path_buf()).or_insert(Entry::Folder);
@@ -33,14 +33,30 @@ impl Tree {
         self.0.insert(path, entry);
     }
 
-    /// Writes a tar archive in which root owns everything and all times are zero.
-    pub(super) fn write_tar(&self, scratch: &Path, archive: &Path) -> Result<()> {
-        let root = scratch.join("tree");
-        make_empty(&root)?;
+    /// Returns the size of all files together.
+    pub(crate) fn bytes(&self) -> usize {
+        let size = |entry: &Entry| match entry {
+            Entry::File(bytes) | Entry::Program(bytes) => bytes.len(),
+            Entry::Folder | Entry::SharedFolder | Entry::Link(_) => 0,
+        };
+        self.0.values().map(size).sum()
+    }
+
+    /// Replaces the content of the folder `root` with this tree. The modes do not depend on the umask.
+    pub(crate) fn write_folder(&self, root: &Path) -> Result<()> {
+        make_empty(root)?;
+        fs::set_permissions(root, Permissions::from_mode(0o755))?;
         for (path, entry) in &self.0 {
             let path = root.join(path);
             entry.create(&path).with_context(|| format!("cannot create {}", path.display()))?;
         }
+        Ok(())
+    }
+
+    /// Writes a tar archive in which root owns everything and all times are zero.
+    pub(crate) fn write_tar(&self, scratch: &Path, archive: &Path) -> Result<()> {
+        let root = scratch.join("tree");
+        self.write_folder(&root)?;
         let mut tar = Command::new("tar");
         tar.env_remove("TAR_OPTIONS").args(["--create", "--format=gnu", "--no-recursion", "--force-local"]);
         tar.args(["--mtime=@0", "--owner=0", "--group=0", "--numeric-owner"]);
@@ -63,19 +79,19 @@ impl Entry {
 }
 
 /// Creates a folder, or deletes everything in it.
-pub(super) fn make_empty(folder: &Path) -> Result<()> {
+pub(crate) fn make_empty(folder: &Path) -> Result<()> {
     if folder.exists() {
         fs::remove_dir_all(folder).with_context(|| format!("cannot delete {}", folder.display()))?;
     }
     fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))
 }
 
-pub(super) fn read(path: &Path) -> Result<Vec<u8>> {
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>> {
     fs::read(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
 /// Returns the paths in a folder, sorted.
-pub(super) fn list(folder: &Path) -> Result<Vec<PathBuf>> {
+pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>> {
     let entries = folder.read_dir().with_context(|| format!("cannot list {}", folder.display()))?;
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
     paths.sort();
