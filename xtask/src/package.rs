@@ -178,9 +178,9 @@ Description: S3-compatible object storage as a cluster
 
     /// Returns the packages of the shared libraries that the binary needs, such as `libc6 (>= 2.34)`.
     fn library_packages(&self) -> Result<String> {
-        // dpkg-shlibdeps expects a source package's layout: `debian/control`, and the binary below `debian/PACKAGE`.
+        // dpkg-shlibdeps needs the file `debian/control`, and warns unless a folder `DEBIAN` is above the binary.
         let folder = self.scratch.join("debian/cairn");
-        fs::create_dir_all(&folder)?;
+        fs::create_dir_all(folder.join("DEBIAN"))?;
         fs::write(self.scratch.join("debian/control"), "")?;
         let binary = folder.join("cairn");
         fs::copy(self.binary, &binary)?;
