@@ -14,7 +14,7 @@ use cairn_journal::{
     Damage, FileId, Head, Position, ReadJournalError, RecordPlace, ReplayDepth, ReplayStep, ReplayedRecord,
 };
 use cairn_runtime::disk::ReadMode;
-use cairn_runtime::{Clock, Instant};
+use cairn_runtime::{Clock, Instant, boxed};
 use cairn_types::FragmentId;
 
 use crate::batch::Change;
@@ -90,6 +90,7 @@ impl FragmentStore {
     ///
     /// # Cancel safety
     /// The future may be dropped at any point. Nothing is lost, and the compaction can be repeated.
+    #[boxed]
     pub async fn compact(&self, segment: FileId, clock: &Clock) -> Result<Compacted, CompactError> {
         let _one = self.compacting.lock().await;
         if !self.is_settled(segment) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cairn_journal::{Damage, Journal, JournalOptions, OnFence};
 use cairn_runtime::disk::{Disk, is_full};
 use cairn_runtime::kv::Kv;
-use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks};
+use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks, boxed};
 use cairn_types::{DiskId, FragmentId};
 use parking_lot::Mutex;
 
@@ -95,6 +95,7 @@ pub struct FragmentStore {
 impl FragmentStore {
     /// Recovers the segments in `directory`, brings the index in `kv` up to date and starts the background tasks under
     /// `tasks`. The caller must have checked the [`crate::DiskIdentity`] of the directory. No other store may use `kv`.
+    #[boxed]
     pub async fn open(
         directory: Arc<dyn Disk>,
         kv: Arc<dyn Kv>,

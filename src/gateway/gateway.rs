@@ -13,7 +13,7 @@ use cairn_replication::replicator::Replicator;
 use cairn_replication::{Replication, ReplicationParts};
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::select::{Either, Either3, select, select3};
-use cairn_runtime::{Context, OnExit, Tasks};
+use cairn_runtime::{Context, OnExit, Tasks, boxed};
 use cairn_s3::auth::SigningKeyCache;
 use cairn_types::ClusterId;
 use futures::FutureExt;
@@ -154,6 +154,7 @@ impl Gateway {
     ///
     /// # Cancel safety
     /// If the call is dropped, accepted connections go on in their own tasks.
+    #[boxed]
     pub async fn serve(&self, listener: Arc<dyn Listener>) {
         self.accept_until_stop(listener.as_ref()).await;
         // Close the listener before waiting for the open connections. Otherwise new clients would hang in its queue
@@ -171,6 +172,7 @@ impl Gateway {
 
     /// Runs a replicator until `tasks` is shut down. The replicator uses this gateway to read and write objects, and to
     /// call other regions. This works even if the gateway serves no S3 requests.
+    #[boxed]
     pub async fn run_replicator(&self, tasks: &Tasks) {
         Replicator::new(self.replication().clone(), Some(Arc::new(self.clone()))).run(tasks).await;
     }

@@ -12,7 +12,7 @@ use std::task::{Context as PollContext, Poll};
 
 use bytes::Bytes;
 use cairn_runtime::disk::{Disk, ReadMode, SECTOR_BYTES};
-use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks};
+use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks, boxed};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -40,6 +40,7 @@ pub struct Journal {
 impl Journal {
     /// Recovers the files in the folder and starts the writer task under `tasks`. Recovery seals the newest file and
     /// leaves the other files unchanged. New records go to a new file, which the first append creates.
+    #[boxed]
     pub async fn open(
         disk: Arc<dyn Disk>,
         entropy: Entropy,

@@ -13,6 +13,7 @@ use cairn_catalog::command::AppendObject;
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{BodyFacts, Checksum, ObjectMeta, VersionRow};
+use cairn_runtime::boxed;
 use cairn_s3::checksum::{Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum};
 use cairn_types::s3::{ChecksumType, ETag, ETagKind, Precondition};
 use cairn_types::{ObjectKey, VersionOrder};
@@ -57,6 +58,7 @@ pub struct Appended {
 impl Objects {
     /// Appends staged bytes to an object. At offset 0 the append creates a missing object. As with [`Objects::put`],
     /// `staged` can be used again after an error.
+    #[boxed]
     pub async fn append(
         &self,
         bucket: &BucketView,

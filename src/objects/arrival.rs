@@ -24,6 +24,7 @@ use cairn_catalog::command::{
 use cairn_catalog::reply::{Arrived, Refusal};
 use cairn_catalog::rows::{BodyFacts, RemovalRow, VersionName, VersionState};
 use cairn_metadata::MetadataError;
+use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, HasKind, ObjectKey, UploadId, VersionOrder};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 use futures::Stream;
@@ -142,6 +143,7 @@ impl Objects {
     }
 
     /// Removes a version that the sender has removed. `removal` is the sender's removal row.
+    #[boxed]
     pub async fn arrive_removal(
         &self,
         bucket: &BucketView,
@@ -155,6 +157,7 @@ impl Objects {
     }
 
     /// Begins the arriving upload of a version, or finds the unfinished upload of an earlier attempt.
+    #[boxed]
     pub async fn begin_arriving_upload(
         &self,
         bucket: &BucketView,
@@ -170,6 +173,7 @@ impl Objects {
     }
 
     /// Adds staged bytes as a part of an arriving upload.
+    #[boxed]
     pub async fn arrive_part(
         &self,
         bucket: &BucketView,
@@ -191,6 +195,7 @@ impl Objects {
     }
 
     /// Ends an arriving upload, if it still exists. The garbage collector will delete its parts.
+    #[boxed]
     pub async fn abort_arriving_upload(
         &self,
         bucket: &BucketView,
@@ -206,6 +211,7 @@ impl Objects {
     /// Asks the shard to delete the removal row of a version. Call this only when no other bucket holds the version any
     /// more. Until then, the row is needed to refuse late copies. The first call only marks the row, and a call at
     /// least an hour later deletes it. Returns whether the row is gone.
+    #[boxed]
     pub async fn forget_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<bool, ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, ..ForgetRemoval::default() };
@@ -214,6 +220,7 @@ impl Objects {
     }
 
     /// Clears the mark that [`Objects::forget_removal`] has put on a removal row, so that the row is kept.
+    #[boxed]
     pub async fn keep_removal(&self, bucket: &BucketView, version: &VersionName) -> Result<(), ArrivalError> {
         let scope = bucket.key_scope(&version.key);
         let command = ForgetRemoval { scope: scope.clone(), order: version.order, cancel: true, ..Default::default() };

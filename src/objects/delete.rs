@@ -2,6 +2,7 @@
 
 use cairn_catalog::command::{DeleteConditions, DeleteObject};
 use cairn_catalog::reply::Deleted;
+use cairn_runtime::boxed;
 use cairn_types::s3::VersionSelector;
 use cairn_types::{CanonicalId, ObjectKey};
 use futures::StreamExt;
@@ -30,6 +31,7 @@ impl Objects {
     ///
     /// # Cancel safety
     /// Dropping the call loses only its reply.
+    #[boxed]
     pub async fn delete(&self, bucket: &BucketView, delete: DeleteRequest) -> Result<Deleted, ObjectError> {
         let scope = bucket.key_scope(&delete.key);
         let command = DeleteObject {
@@ -49,6 +51,7 @@ impl Objects {
 
     /// Deletes many keys, several at a time. Returns one result for each, in the order given. If a result is
     /// [`ObjectError::Bucket`], the caller may look the bucket up again and repeat that deletion alone.
+    #[boxed]
     pub async fn delete_many(
         &self,
         bucket: &BucketView,

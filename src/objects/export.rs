@@ -15,6 +15,7 @@ use cairn_catalog::query::{
 };
 use cairn_catalog::rows::{BodyPlace, VersionName, VersionRow};
 use cairn_metadata::{MetadataError, Route};
+use cairn_runtime::boxed;
 use cairn_types::{ObjectKey, UploadId};
 
 use crate::bucket_view::BucketView;
@@ -25,6 +26,7 @@ use crate::read::{OpenVersion, ReadRequest};
 impl Objects {
     /// Returns the present state of each version, in the order of `versions`. The result also includes small bodies
     /// that are stored with the metadata, up to a total of `inline_bytes` bytes.
+    #[boxed]
     pub async fn export(
         &self,
         bucket: &BucketView,
@@ -55,6 +57,7 @@ impl Objects {
     }
 
     /// Looks up a version. [`OpenVersion::stream_stored`] can then read its stored bytes, starting at `offset`.
+    #[boxed]
     pub async fn open_stored(
         &self,
         bucket: &BucketView,
@@ -69,6 +72,7 @@ impl Objects {
     ///
     /// # Errors
     /// [`ObjectError::NoSuchVersion`] if the version was removed and some of its parts are gone.
+    #[boxed]
     pub async fn part_states(
         &self,
         bucket: &BucketView,
@@ -87,6 +91,7 @@ impl Objects {
     /// Divides the versions after `from` into ranges of `chunk_versions` versions. Sends one query, and returns the
     /// digests of the ranges that this query covers. The last returned range may be shorter. To get more, call again
     /// with `from` set to the end of that range, until the end of the bucket is reached.
+    #[boxed]
     pub async fn digest_chunks(
         &self,
         bucket: &BucketView,
@@ -103,6 +108,7 @@ impl Objects {
 
     /// Returns one digest for each range of versions: `from` to `ends[0]`, `ends[0]` to `ends[1]`, and so on. The ends
     /// must be ascending and above `from`. Sends one query for every 10,000 rows in the ranges.
+    #[boxed]
     pub async fn digest_ranges(
         &self,
         bucket: &BucketView,
@@ -129,6 +135,7 @@ impl Objects {
 
     /// Returns the first page of the versions in `range`, each with its *fingerprint*: a hash by which two buckets can
     /// compare the version.
+    #[boxed]
     pub async fn list_fingerprints(
         &self,
         bucket: &BucketView,
@@ -142,6 +149,7 @@ impl Objects {
     }
 
     /// Returns one page of removal rows, beginning after `from`.
+    #[boxed]
     pub async fn list_removals(&self, bucket: &BucketView, from: &VersionCursor) -> Result<RemovalPage, ObjectError> {
         let query = ListRemovals(cursor_range(bucket, from.clone()..VersionCursor::end()));
         Ok(self.ask_at(bucket, &from.raw, query).await?)
@@ -149,6 +157,7 @@ impl Objects {
 
     /// Returns one page of arriving uploads (unfinished transfers of large versions from another bucket), beginning
     /// after `from`.
+    #[boxed]
     pub async fn list_arriving_uploads(
         &self,
         bucket: &BucketView,

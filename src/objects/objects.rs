@@ -10,7 +10,7 @@ use cairn_catalog::reply::{Reply, ReplyValue};
 use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
 use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::permits::ByteBudget;
-use cairn_runtime::{Context, Instant, OnExit, trace};
+use cairn_runtime::{Context, Instant, OnExit, boxed, trace};
 use cairn_storage::FragmentServices;
 use cairn_types::ShardId;
 
@@ -93,12 +93,14 @@ impl Objects {
     }
 
     /// Looks up the cluster map now. Call this after changing the map, so that this process uses the new map at once.
+    #[boxed]
     pub async fn refresh_placement(&self) -> Result<(), MetadataError> {
         self.0.placement.refresh(&self.0.context).await.map(drop)
     }
 
     /// Returns the number of blobs with missing fragments, grouped by how many are missing. The result is exact: each
     /// shard counts its own blobs.
+    #[boxed]
     pub async fn degraded_blobs(&self) -> Result<BTreeMap<u8, u64>, MetadataError> {
         let deadline = self.0.catalog_deadline();
         let map = self.metadata().shard_map(deadline).await?;

@@ -13,6 +13,7 @@
 use cairn_catalog::command::{PublishVersion, ReplaceMetadata};
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::ObjectMeta;
+use cairn_runtime::boxed;
 use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, VersionOrder};
 
@@ -49,6 +50,7 @@ pub struct ReplaceRequest {
 impl Objects {
     /// Publishes staged bytes as a version, for PutObject and CopyObject. After an error `staged` can be used again: on
     /// [`ObjectError::Bucket`] the caller reloads the bucket, authorises the request again, and retries.
+    #[boxed]
     pub async fn put(&self, bucket: &BucketView, put: PutRequest, staged: &Staged) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&put.key);
         let command = PublishVersion {
@@ -65,6 +67,7 @@ impl Objects {
 
     /// Replaces the metadata of a null version (the version whose id is `null`) and keeps its bytes. CopyObject uses
     /// this to copy an object onto itself.
+    #[boxed]
     pub async fn replace_metadata(
         &self,
         bucket: &BucketView,

@@ -15,6 +15,7 @@ use cairn_catalog::command::{KeyScope, ReplaceBlob};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::MetadataError;
+use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, HasKind, Label};
 
 use crate::error::{ObjectError, StageError, StreamError};
@@ -33,6 +34,7 @@ impl Objects {
 
     /// Works like `Objects::reencode`, but takes the blob's bytes from `known` if it is given. The old fragments are
     /// then not read, so this works even if they are lost.
+    #[boxed]
     pub async fn reencode_from(
         &self,
         label: &Label,

@@ -2,6 +2,7 @@
 
 use cairn_catalog::command::{HttpConditions, RenameObject};
 use cairn_catalog::reply::Published;
+use cairn_runtime::boxed;
 use cairn_types::{CanonicalId, ObjectKey, VersionOrder};
 
 use crate::bucket_view::BucketView;
@@ -30,6 +31,7 @@ impl Objects {
     ///
     /// # Cancel safety
     /// Dropping the call loses only its reply.
+    #[boxed]
     pub async fn rename(&self, bucket: &BucketView, rename: RenameRequest) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&rename.key);
         let command = RenameObject {

@@ -2,6 +2,7 @@
 
 use cairn_catalog::command::{UpdateVersion, VersionChange};
 use cairn_catalog::reply::Published;
+use cairn_runtime::boxed;
 use cairn_types::s3::VersionSelector;
 use cairn_types::{ObjectKey, VersionOrder};
 
@@ -25,6 +26,7 @@ impl Objects {
     ///
     /// # Cancel safety
     /// If the future is dropped, the command still runs to its end. Only the reply is lost.
+    #[boxed]
     pub async fn update(&self, bucket: &BucketView, update: UpdateRequest) -> Result<Published, ObjectError> {
         let scope = bucket.key_scope(&update.key);
         let command = UpdateVersion {

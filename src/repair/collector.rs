@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use cairn_metadata::{MetadataClient, WriterSession};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::{Context, Instant, boxed};
 use cairn_storage::FragmentServices;
 use cairn_types::{NodeId, ShardId};
 use parking_lot::Mutex;
@@ -111,6 +111,7 @@ impl Collector {
     ///
     /// # Cancel safety
     /// Dropping the future ends the round. The next round does the rest.
+    #[boxed]
     pub async fn collect_once(&self, deadline: Instant) -> CollectionReport {
         let collected = match Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await {
             Ok(round) => whole_round(&round).await,
@@ -123,6 +124,7 @@ impl Collector {
     /// Collects garbage until shutdown. Of all sessions that were opened with the same `purpose`, only the oldest does
     /// the work. Every process that opens such a session should call this function, so that it can take over when its
     /// session becomes the oldest.
+    #[boxed]
     pub async fn run(self, session: WriterSession) {
         let mut snapshot = None;
         while self.pause(self.0.settings.interval).await {
@@ -138,6 +140,7 @@ impl Collector {
     }
 
     /// Sweeps the disks of `node` until shutdown. Every storage node should call this.
+    #[boxed]
     pub async fn sweep_own_disks(self, node: NodeId) {
         let mut disks = OwnDisks::new(node);
         while self.pause(self.0.settings.interval).await {

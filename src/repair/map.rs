@@ -6,7 +6,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{DiskState, MapKind};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_placement::{ClusterMap, MappedDisk, MappedDiskState, MappedNode, growth};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::Epoch;
 use cairn_types::record::Record;
 
@@ -32,6 +32,7 @@ pub async fn change_map<E: From<MetadataError>>(
 }
 
 /// Puts every registered node and disk on the map, and adds the placement groups that they make possible.
+#[boxed]
 pub async fn grow_map(client: &MetadataClient, deadline: Instant) -> Result<ClusterMap, MetadataError> {
     change_map(client, deadline, |map| {
         if let Some(growth) = growth(map) {

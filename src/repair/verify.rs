@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs, ListRuns};
 use cairn_catalog::rows::BlobPlace;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_storage::{LostFragment, LostFragments, Noted};
 use cairn_types::{DiskId, FragmentId, Label, ShardId};
 
@@ -39,6 +39,7 @@ pub struct VerifiedRedundancy {
 impl Collector {
     /// Asks the disks whether they have the fragments of every blob. Only checks that each fragment exists, without
     /// reading its data. Records newly found losses in the catalog, so that the fragments are rebuilt.
+    #[boxed]
     pub async fn verify_redundancy(&self, deadline: Instant) -> Result<VerifiedRedundancy, CollectError> {
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
         let disks = round.disks();

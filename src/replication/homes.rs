@@ -24,7 +24,7 @@ use cairn_catalog::command::VersionCheck;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{MetadataClient, MetadataError, WriterSession};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, ClusterId, ShardId, UnixMillis};
 
@@ -237,6 +237,7 @@ impl WriterDocument {
 }
 
 /// Returns whether an account is carried over the link with `region`, in either direction.
+#[boxed]
 pub async fn is_carried(
     client: &MetadataClient,
     account: &CanonicalId,
@@ -247,6 +248,7 @@ pub async fn is_carried(
 }
 
 /// Returns the state of the link with `peer`.
+#[boxed]
 pub async fn read(client: &MetadataClient, peer: ClusterId, deadline: Instant) -> Result<Homes, MetadataError> {
     let row = client.region_document(&document_name(peer), deadline).await?;
     decode(row.map(|row| row.document).unwrap_or_default())
@@ -254,6 +256,7 @@ pub async fn read(client: &MetadataClient, peer: ClusterId, deadline: Instant) -
 
 /// Returns all stored link states. The key of the map is the id of the other cluster. Includes the links that were
 /// removed.
+#[boxed]
 pub async fn read_all(client: &MetadataClient, deadline: Instant) -> Result<BTreeMap<ClusterId, Homes>, MetadataError> {
     let mut all = BTreeMap::new();
     for document in client.region_documents(HOMES_PREFIX, deadline).await? {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use cairn_catalog::command::VersionCheck;
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, WriterSession};
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::{Context, Instant, boxed};
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, ShardId, UnixMillis};
 use parking_lot::Mutex;
@@ -119,40 +119,48 @@ impl Regions {
     }
 
     /// Returns all regions, sorted by name. Unlike the other methods, this one can miss a region that was just added.
+    #[boxed]
     pub async fn all(&self) -> Result<Vec<Arc<Region>>, MetadataError> {
         Ok(self.recent().await?.regions.clone())
     }
 
     /// Returns all regions as the root shard has them now, sorted by name.
+    #[boxed]
     pub async fn all_now(&self) -> Result<Vec<Arc<Region>>, MetadataError> {
         Ok(self.present().await?.regions.clone())
     }
 
+    #[boxed]
     pub async fn find(&self, cluster: ClusterId) -> Result<Option<Arc<Region>>, MetadataError> {
         self.search(|snapshot| snapshot.regions.iter().find(|region| region.cluster == cluster).cloned()).await
     }
 
+    #[boxed]
     pub async fn named(&self, name: &str) -> Result<Option<Arc<Region>>, MetadataError> {
         self.search(|snapshot| snapshot.regions.iter().find(|region| region.name == name).cloned()).await
     }
 
     /// Returns the region `cluster` if its link key has this digest.
+    #[boxed]
     pub async fn with_key(&self, cluster: ClusterId, digest: &[u8]) -> Result<Option<Arc<Region>>, MetadataError> {
         let matches = |region: &&Arc<Region>| region.cluster == cluster && region.key_digest == digest;
         self.search(|snapshot| snapshot.regions.iter().find(matches).cloned()).await
     }
 
     /// Returns the invitation whose secret has this digest, even if the invitation has expired.
+    #[boxed]
     pub async fn invitation(&self, digest: &[u8]) -> Result<Option<Invitation>, MetadataError> {
         self.search(|snapshot| snapshot.invitations.iter().find(|open| open.secret_digest == digest).cloned()).await
     }
 
     /// Returns [`Links::wrapped_ca`], if there is one.
+    #[boxed]
     pub async fn wrapped_ca(&self) -> Result<Option<Bytes>, MetadataError> {
         self.search(|snapshot| Some(snapshot.wrapped_ca.clone()).filter(|wrapped| !wrapped.is_empty())).await
     }
 
     /// Stores `region` in place of any region of the same cluster. Checks nothing, and is meant for tests.
+    #[boxed]
     pub async fn add(&self, session: &WriterSession, region: Region) -> Result<(), MetadataError> {
         let replace = |links: &mut Links| {
             links.regions.retain(|known| known.cluster != region.cluster);

@@ -6,7 +6,7 @@ use cairn_catalog::query::FindBucket;
 use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{MetadataClient, WriterSession};
 use cairn_objects::Objects;
-use cairn_runtime::Context;
+use cairn_runtime::{Context, boxed};
 use cairn_types::{BucketId, BucketName, ClusterId};
 
 use crate::link::Link;
@@ -58,11 +58,13 @@ impl Replication {
     }
 
     /// Reads a bucket of this cluster from the root shard. Returns `None` if it does not exist or is being deleted.
+    #[boxed]
     pub async fn bucket(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         self.sites.local().bucket(address).await
     }
 
     /// Does the same as [`Replication::bucket`] for a bucket id.
+    #[boxed]
     pub async fn bucket_by_id(&self, bucket: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
     }

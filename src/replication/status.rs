@@ -16,7 +16,7 @@ use bytes::Bytes;
 use cairn_catalog::query::{ListSetAside, ListedReader};
 use cairn_catalog::rows::{GapCause, RecoveryMarks, ReplicatorRoster, SetAsideReason, SetAsideRow};
 use cairn_metadata::MetadataError;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ClusterId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
@@ -155,6 +155,7 @@ pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<Clust
 }
 
 /// Returns the state of the replication from `source` along one of its routes.
+#[boxed]
 pub async fn route_status(
     replication: &Replication,
     source: &LocalBucket,

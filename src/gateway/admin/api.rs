@@ -4,6 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_runtime::boxed;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
@@ -63,11 +64,13 @@ impl AdminApi {
     ///
     /// # Errors
     /// Returns the answer to send if the request is refused.
+    #[boxed]
     pub async fn require_administrator(&self, request: Request<Bytes>) -> Result<(), AdminAnswer> {
         let (parts, body) = request.into_parts();
         self.administrator(&parts, &body).await.map(drop).map_err(|error| failed(&self.refused(&parts, error)))
     }
 
+    #[boxed]
     pub async fn answer(&self, request: Request<Bytes>) -> AdminAnswer {
         let (parts, body) = request.into_parts();
         match self.perform(&parts, &body).await {

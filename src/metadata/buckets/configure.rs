@@ -3,7 +3,7 @@
 use cairn_catalog::command::{BucketScope, RecordConfiguration, SetBucketDocument};
 use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::Refusal;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
 
 use super::BucketLookup;
@@ -13,6 +13,7 @@ use crate::session::WriterSession;
 
 /// Sets or removes a sub-resource of a bucket, such as its policy. Returns once every shard of the bucket has the new
 /// configuration version. From then on, the shards refuse commands that are based on the old configuration.
+#[boxed]
 pub async fn set_bucket_document(
     session: &WriterSession,
     change: SetBucketDocument,
@@ -25,6 +26,7 @@ pub async fn set_bucket_document(
 /// Records the current configuration version of a bucket in every shard of the bucket. This finishes the work of a
 /// caller that crashed while it was creating or changing the bucket. If a shard already has this version or a newer
 /// one, nothing changes there.
+#[boxed]
 pub async fn record_configuration(
     session: &WriterSession,
     bucket: BucketId,

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cairn_catalog::command::{BucketScope, CreateBucket};
 use cairn_catalog::rows::BucketSettings;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, BucketName, CanonicalId};
 
 use super::BucketLookup;
@@ -28,6 +28,7 @@ pub struct NewBucket {
 }
 
 /// Creates a bucket under a random id. Returns once every shard that will hold its keys knows the bucket.
+#[boxed]
 pub async fn create_bucket(
     session: &WriterSession,
     new: NewBucket,

@@ -3,7 +3,7 @@
 use cairn_catalog::command::{FinishDeleteBucket, SealBucket, SetBucketState, TypedCommand};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketState;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
 
 use super::BucketLookup;
@@ -17,6 +17,7 @@ use crate::session::WriterSession;
 /// If a shard still holds a version or a delete marker, the bucket is opened again and the call fails with
 /// `BucketNotEmpty`. If the caller crashes, the leader of the root shard completes the deletion or opens the bucket
 /// again.
+#[boxed]
 pub async fn delete_bucket(session: &WriterSession, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
     delete_with(Submitter::Session(session), bucket, deadline).await
 }

@@ -4,7 +4,7 @@
 use cairn_catalog::command::{AddReader, OpenGap, RemoveReader};
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::reply::Refusal;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ShardId};
 
 use super::configure::look_up;
@@ -14,6 +14,7 @@ use crate::error::MetadataError;
 impl MetadataClient {
     /// Adds a reader. When the call returns, every later change of the bucket is recorded for the reader. The caller
     /// need not set `add.known_at`: this function overwrites it.
+    #[boxed]
     pub async fn add_reader(&self, mut add: AddReader, deadline: Instant) -> Result<(), MetadataError> {
         add.known_at = look_up(self, add.bucket, deadline).await?.at;
         for shard in self.shards_of_bucket(add.bucket, deadline).await? {
@@ -31,6 +32,7 @@ impl MetadataClient {
     }
 
     /// Removes a reader and the changes that it has set aside. Succeeds even if the reader does not exist.
+    #[boxed]
     pub async fn remove_reader(&self, remove: RemoveReader, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(remove.bucket, deadline).await? {
             loop {
@@ -46,6 +48,7 @@ impl MetadataClient {
 
     /// Marks a reader as having a *gap*: the feed alone cannot bring the reader's destination up to date. The source
     /// bucket must then be compared with the destination.
+    #[boxed]
     pub async fn open_gap(&self, open: OpenGap, deadline: Instant) -> Result<(), MetadataError> {
         for shard in self.shards_of_bucket(open.bucket, deadline).await? {
             self.submit(Route::Shard(shard), open, deadline).await?;
@@ -54,6 +57,7 @@ impl MetadataClient {
     }
 
     /// Returns the readers of a bucket. A reader appears once for each shard of the bucket.
+    #[boxed]
     pub async fn readers_of(
         &self,
         bucket: BucketId,

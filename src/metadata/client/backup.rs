@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::record::record;
 use cairn_types::{ClusterId, NodeId, ShardId, UnixMillis};
 use futures::future::{join_all, try_join_all};
@@ -60,6 +60,7 @@ record! {
 
 impl MetadataClient {
     /// Takes a view of every shard, from which [`MetadataClient::backup_piece`] reads.
+    #[boxed]
     pub async fn begin_backup(&self, deadline: Instant) -> Result<BackupHeader, MetadataError> {
         let no_cluster = MetadataError::Unavailable { shard: ShardId::ROOT };
         let cluster = self.cluster_row(deadline).await?.ok_or(no_cluster)?.cluster;

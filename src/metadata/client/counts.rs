@@ -2,7 +2,7 @@
 
 use cairn_catalog::query::GroupCounts;
 use cairn_catalog::rows::GroupCount;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::ShardId;
 
 use super::{MetadataClient, Route};
@@ -11,6 +11,7 @@ use crate::limits::COUNTS_PER_QUERY;
 
 impl MetadataClient {
     /// Returns the blob counts of all shards. Fails unless every shard answers.
+    #[boxed]
     pub async fn all_group_counts(&self, deadline: Instant) -> Result<Vec<GroupCount>, MetadataError> {
         let map = self.shard_map(deadline).await?;
         let asked: Vec<_> = map.shards.iter().map(|shard| self.group_counts(shard.id, deadline)).collect();

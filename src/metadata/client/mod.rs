@@ -24,9 +24,10 @@ use cairn_catalog::query::{Answer, GetCluster, GetMaps, MapsFound, Query, TypedQ
 use cairn_catalog::reply::{Refusal, Reply, ReplyValue};
 use cairn_catalog::rows::ClusterRow;
 use cairn_placement::{ClusterMap, ShardMap};
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::{Context, Instant, boxed};
 use cairn_types::record::Record;
 use cairn_types::{BucketId, Epoch, Label, LogIndex, NodeId, ShardId};
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use self::attempts::Attempts;
@@ -125,18 +126,20 @@ impl MetadataClient {
     }
 
     /// Returns the shard that answered, and its answer.
-    async fn send_query(
-        &self,
-        route: Route<'_>,
+    fn send_query<'a>(
+        &'a self,
+        route: Route<'a>,
         query: Arc<Query>,
         deadline: Instant,
-    ) -> Result<(ShardId, Answered), MetadataError> {
-        let mut shard = self.shard_of(route, deadline).await?;
-        loop {
-            let answered = self.ask(shard, &query, deadline).await?;
-            let Answer::Refused(refusal) = answered.answer else { return Ok((shard, answered)) };
-            shard = self.reroute(route, shard, refusal, deadline).await?;
-        }
+    ) -> BoxFuture<'a, Result<(ShardId, Answered), MetadataError>> {
+        Box::pin(async move {
+            let mut shard = self.shard_of(route, deadline).await?;
+            loop {
+                let answered = self.ask(shard, &query, deadline).await?;
+                let Answer::Refused(refusal) = answered.answer else { return Ok((shard, answered)) };
+                shard = self.reroute(route, shard, refusal, deadline).await?;
+            }
+        })
     }
 
     /// Proposes a command without a session. A retry can then apply the command again, so use this only for commands
@@ -152,22 +155,24 @@ impl MetadataClient {
     }
 
     /// Returns the shard that replied, and its reply.
-    async fn send_command(
-        &self,
-        route: Route<'_>,
+    fn send_command<'a>(
+        &'a self,
+        route: Route<'a>,
         body: CommandBody,
         deadline: Instant,
-    ) -> Result<(ShardId, Reply), MetadataError> {
-        let command = Arc::new(Command { body, ..Command::default() });
-        let mut shard = self.shard_of(route, deadline).await?;
-        loop {
-            match self.submit_to(shard, Arc::clone(&command), deadline).await {
-                Err(MetadataError::Refused(refusal)) => {
-                    shard = self.reroute(route, shard, refusal, deadline).await?;
+    ) -> BoxFuture<'a, Result<(ShardId, Reply), MetadataError>> {
+        Box::pin(async move {
+            let command = Arc::new(Command { body, ..Command::default() });
+            let mut shard = self.shard_of(route, deadline).await?;
+            loop {
+                match self.submit_to(shard, Arc::clone(&command), deadline).await {
+                    Err(MetadataError::Refused(refusal)) => {
+                        shard = self.reroute(route, shard, refusal, deadline).await?;
+                    }
+                    result => return Ok((shard, result?)),
                 }
-                result => return Ok((shard, result?)),
             }
-        }
+        })
     }
 
     /// Proposes a command to one shard, and retries until the shard replies.
@@ -205,6 +210,7 @@ impl MetadataClient {
     /// Finds the oldest unfinished read in each shard, among all sessions. Returns the log index at which that read
     /// began. Data that became garbage at or after this index must not be deleted yet, because that read might still
     /// need it.
+    #[boxed]
     pub async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, MetadataError> {
         let ask = |service: Arc<dyn MetadataService>, until| async move { service.oldest_reads(until).await };
         self.call(ShardId::ROOT, deadline, ask).await.map(|outcome| outcome.value).map_err(nothing_happened)
@@ -212,6 +218,7 @@ impl MetadataClient {
 
     /// Sends a storage node's report to the leader of the root shard, and returns the work assigned to the node. Lists
     /// in the report that exceed their limits are truncated.
+    #[boxed]
     pub async fn report(&self, mut call: ReportCall, deadline: Instant) -> Result<ReportAnswer, MetadataError> {
         call.shorten();
         let report = |service: Arc<dyn MetadataService>, until| {
@@ -223,12 +230,14 @@ impl MetadataClient {
 
     /// Returns the healer's summary: how many blobs are at risk, the progress of rebuilds, and which resources the
     /// cluster lacks.
+    #[boxed]
     pub async fn health(&self, deadline: Instant) -> Result<Health, MetadataError> {
         let ask = |service: Arc<dyn MetadataService>, until| async move { service.health(until).await };
         self.call(ShardId::ROOT, deadline, ask).await.map(|outcome| outcome.value).map_err(nothing_happened)
     }
 
     /// Returns the status of every node in the directory, or the reason why a node does not answer.
+    #[boxed]
     pub async fn status(&self, deadline: Instant) -> Vec<(NodeId, Result<NodeStatus, ServiceError>)> {
         let ask = async |node| {
             let Some(service) = self.0.directory.get(node) else { return (node, Err(ServiceError::Unreachable)) };
@@ -278,6 +287,7 @@ impl MetadataClient {
     }
 
     /// Returns the shard map and the map of placement groups from the root shard.
+    #[boxed]
     pub async fn maps(&self, deadline: Instant) -> Result<MapsFound, MetadataError> {
         // This calls `ask` directly, because `query` may itself need the shard map.
         let answered = self.ask(ShardId::ROOT, &Arc::new(GetMaps.into_query()), deadline).await?;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use cairn_catalog::command::{PutRegionDocument, ReportReplicator, VersionCheck};
 use cairn_catalog::query::{FindRegionDocument, GetReplicators, GetShard, ListRegionDocuments, RegionDocument};
 use cairn_catalog::rows::{RegionDocumentRow, ReplicatorRoster};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::ShardId;
 
 use super::{MetadataClient, Route};
@@ -57,6 +57,7 @@ impl MetadataClient {
 
     /// A shard may lose commands when it is recovered or restored. Returns a number that changes each time this
     /// happens, or 0 if it has never happened. Asks every shard, because a recovery may concern only some of them.
+    #[boxed]
     pub async fn recovery_mark(&self, deadline: Instant) -> Result<u64, MetadataError> {
         let row_of = |shard| self.query(Route::Shard(shard), GetShard, deadline);
         let shards = self.data_shards(deadline).await?.into_iter().chain([ShardId::ROOT]);

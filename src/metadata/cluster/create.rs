@@ -13,7 +13,7 @@ use cairn_catalog::query::GetCluster;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{NodeProfile, RangeRow};
 use cairn_placement::ShardMap;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use crate::client::{MetadataClient, Route};
@@ -70,6 +70,7 @@ impl HasKind for CreateClusterError {
 
 /// Creates a cluster: asks the founders to join, writes the first rows and sets the shard map. `client.directory()`
 /// must list every founder under the id in `Founder::node`.
+#[boxed]
 pub async fn create_cluster(
     client: &MetadataClient,
     new: NewCluster,

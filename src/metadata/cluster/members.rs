@@ -3,7 +3,7 @@
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::ClusterRow;
 use cairn_placement::ShardMap;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use crate::client::MetadataClient;
@@ -46,6 +46,7 @@ impl HasKind for MemberError {
 /// Adds a metadata node to `ShardMap::hosts`, the list of nodes that are allowed to hold members of shards. The leader
 /// of the root shard then decides which shards the node gets. `client.directory()` must list the node under the id that
 /// the command `RegisterNode` assigned. This call may be repeated.
+#[boxed]
 pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     let cluster = cluster_row(client, deadline).await?;
     let failed = |source| MemberError::Join { node, source };
@@ -65,12 +66,14 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
 /// Takes a node out of every shard, and returns once no shard has a member there. If other nodes are available, the
 /// leader of the root shard first creates replacement members on them. This call may be repeated, and the node may be
 /// added again later.
+#[boxed]
 pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Instant) -> Result<(), MemberError> {
     remove_member_keeping(client, node, 2, deadline).await
 }
 
 /// Like [`remove_member`], but at least `others_min` other working nodes must remain, instead of two. A shard shrinks
 /// to a single voter only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter) was called.
+#[boxed]
 pub async fn remove_member_keeping(
     client: &MetadataClient,
     node: NodeId,

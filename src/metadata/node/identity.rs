@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_runtime::boxed;
 use cairn_runtime::disk::{Disk, read_file, replace_file};
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, Digest128, Generation, NodeId, ShardId};
@@ -102,6 +103,7 @@ impl IdentityRecord {
 
 /// Notes in the identity file that other members were given up for good. The node of this directory must not be
 /// running.
+#[boxed]
 pub async fn give_up_members(disk: &Arc<dyn Disk>, nodes: &[NodeId]) -> io::Result<()> {
     let Some(mut identity) = read_identity(disk.as_ref()).await? else {
         return Err(io::Error::new(io::ErrorKind::NotFound, "the metadata directory belongs to no cluster"));
@@ -111,6 +113,7 @@ pub async fn give_up_members(disk: &Arc<dyn Disk>, nodes: &[NodeId]) -> io::Resu
 }
 
 /// Reads the identity of a directory; `None` if it has none.
+#[boxed]
 pub async fn read_identity(disk: &dyn Disk) -> io::Result<Option<IdentityRecord>> {
     let bytes = match read_file(disk, NAME).await {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

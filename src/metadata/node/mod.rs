@@ -47,7 +47,7 @@ use std::sync::{Arc, Weak};
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
 use cairn_runtime::permits::ByteBudget;
-use cairn_runtime::{Context, Instant, watch};
+use cairn_runtime::{Context, Instant, boxed, watch};
 use cairn_types::{FormatNumber, NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
 
@@ -125,6 +125,7 @@ impl MetadataNode {
 
     /// Opens the node in a directory. A node with an identity starts by itself; a node without one waits to be invited.
     /// A damaged log is not an error here: the node opens, but is quarantined.
+    #[boxed]
     pub async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Self, OpenNodeError> {
         open::open(parts, settings).await.map(Self)
     }
@@ -172,6 +173,7 @@ impl MetadataNode {
 
     /// Durably notes members that were given up for good. If the directory of such a member turns up again, this node
     /// refuses to work with it. If this node is one of `members`, it quarantines itself.
+    #[boxed]
     pub async fn give_up(&self, members: &BTreeSet<NodeId>) -> io::Result<()> {
         let changing = self.0.changing.lock().await;
         if self.quarantine().is_none() && self.identity().is_some_and(|own| members.contains(&own.node)) {
@@ -196,6 +198,7 @@ impl MetadataNode {
     }
 
     /// Waits until a majority of each shard has recorded this start of the node, and the node's shards are running.
+    #[boxed]
     pub async fn started(&self, deadline: Instant) -> Result<(), StartError> {
         if let Some(reason) = self.quarantine() {
             return Err(StartError::Quarantined(reason));
@@ -211,6 +214,7 @@ impl MetadataNode {
     }
 
     /// Stops the node: its shards, then its log, then its tasks.
+    #[boxed]
     pub async fn stop(&self) {
         // Remove the node from `directory` (the list of the nodes' services) first. On a slow disk, the node may be
         // opened again before this stop ends, and a later removal would then remove the new node.

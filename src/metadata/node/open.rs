@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use cairn_journal::OnFence;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::permits::ByteBudget;
-use cairn_runtime::{Context, OnExit, watch};
+use cairn_runtime::{Context, OnExit, boxed, watch};
 use cairn_types::{ErrorKind, HasKind, ShardId};
 use parking_lot::{Mutex, RwLock};
 
@@ -80,6 +80,7 @@ pub struct StoppedMember {
 }
 
 /// Examines the member in a directory; `None` if there is none. Its node must not be running.
+#[boxed]
 pub async fn examine_member(context: &Context, disk: Arc<dyn Disk>) -> Result<Option<StoppedMember>, OpenNodeError> {
     let Some(identity) = read_identity(disk.as_ref()).await.map_err(OpenNodeError::Identity)? else { return Ok(None) };
     let context = Context { tasks: context.tasks.child(), ..context.clone() };

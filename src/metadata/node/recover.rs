@@ -16,9 +16,9 @@ use std::sync::Arc;
 
 use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
-use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
+use cairn_runtime::{Context, boxed};
 use cairn_types::{ClusterId, ErrorKind, HasKind, LogIndex, NodeId, ShardId, UnixMillis};
 use openraft::vote::leader_id_std::CommittedLeaderId;
 
@@ -92,6 +92,7 @@ pub struct RecoveredShard {
 
 /// Makes the member in this directory the only member of each of its shards, and ends its quarantine. Its node must not
 /// be running, and the other members must never run again.
+#[boxed]
 pub async fn recover(
     context: &Context,
     disk: Arc<dyn Disk>,

@@ -14,9 +14,9 @@ use std::sync::Arc;
 
 use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
-use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
+use cairn_runtime::{Context, boxed};
 use cairn_types::{NodeId, ShardId};
 
 use super::NodeSettings;
@@ -43,6 +43,7 @@ pub struct RecoveredShards {
 
 /// Changes the shards so that `survivors` form a majority in each of them. The survivors must be distinct nodes of one
 /// cluster, and none of them may be quarantined.
+#[boxed]
 pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> Result<RecoveredShards, RecoverError> {
     let context = Context { tasks: context.tasks.child(), ..context.clone() };
     let mut nodes = Vec::new();

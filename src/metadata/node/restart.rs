@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use cairn_runtime::boxed;
 use cairn_runtime::select::{Either, select};
 use cairn_types::NodeId;
 use futures::future::join_all;
@@ -19,6 +20,7 @@ use crate::service::{NodeStatus, ShardStatus};
 impl MetadataNode {
     /// Passes the leadership of each shard to another voter, so that no shard has to wait for an election timeout when
     /// this node stops. If no other voter is running, this node stays the leader. Call [`MetadataNode::stop`] next.
+    #[boxed]
     pub async fn hand_over(&self) {
         self.0.is_leaving.send_replace(true);
         let client = MetadataClient::new(self.0.context.clone(), self.0.directory.clone());

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::rows::NodeProfile;
 use cairn_journal::OnFence;
-use cairn_runtime::Context;
 use cairn_runtime::kv::{self, KvWrite};
+use cairn_runtime::{Context, boxed};
 use cairn_types::{NodeId, ShardId, UnixMillis};
 use openraft::vote::leader_id_std::CommittedLeaderId;
 
@@ -67,6 +67,7 @@ impl Restore {
         Self { awaited: header.sources.iter().map(|source| (source.shard, 0)).collect(), files, header }
     }
 
+    #[boxed]
     pub async fn add(&mut self, piece: BackupPiece) -> Result<(), RestoreError> {
         if piece.backup != self.header.id || self.awaited.get(&piece.shard) != Some(&piece.number) {
             return Err(RestoreError::WrongPiece(piece.shard));
@@ -80,6 +81,7 @@ impl Restore {
     }
 
     /// Gives the directory the identity of a new node, and returns the node's id.
+    #[boxed]
     pub async fn finish(self, context: &Context, member: RestoredMember) -> Result<NodeId, RestoreError> {
         if let Some(shard) = self.awaited.keys().next() {
             return Err(RestoreError::CutOff(*shard));

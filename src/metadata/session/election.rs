@@ -5,7 +5,7 @@
 //! twice. If no process is chosen for a while, the next one does the work that was left.
 
 use cairn_catalog::query::{GetOpenSessions, OpenSessions};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::SessionId;
 
 use super::WriterSession;
@@ -14,6 +14,7 @@ use crate::error::MetadataError;
 
 impl WriterSession {
     /// Returns whether this session is the oldest one of its purpose.
+    #[boxed]
     pub async fn is_oldest(&self, deadline: Instant) -> Result<bool, MetadataError> {
         let open = self.client().query(Route::ROOT, GetOpenSessions, deadline).await?;
         Ok(is_oldest(&open, self.id()))

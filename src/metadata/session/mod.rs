@@ -22,8 +22,9 @@ use std::sync::Arc;
 use cairn_catalog::command::{CloseSession, Command, CommandBody, OpenSession, TypedCommand};
 use cairn_catalog::format::Release;
 use cairn_catalog::reply::{Refusal, Reply};
-use cairn_runtime::{Instant, OnExit};
+use cairn_runtime::{Instant, OnExit, boxed};
 use cairn_types::{LogIndex, NodeId, SessionId, ShardId};
+use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use tokio::sync::Notify;
 
@@ -65,6 +66,7 @@ pub(crate) struct State {
 
 impl WriterSession {
     /// Opens a session, and spawns its background tasks in the client's context.
+    #[boxed]
     pub async fn open(client: MetadataClient, owner: SessionOwner, deadline: Instant) -> Result<Self, MetadataError> {
         let session = register(&client, &owner, deadline).await?;
         let current = RwLock::new(Arc::new(Incarnation::new(session)));
@@ -101,29 +103,31 @@ impl WriterSession {
     }
 
     /// Returns the shard that replied, and its reply.
-    async fn send_command(
-        &self,
-        route: Route<'_>,
+    fn send_command<'a>(
+        &'a self,
+        route: Route<'a>,
         body: CommandBody,
         deadline: Instant,
-    ) -> Result<(ShardId, Reply), MetadataError> {
-        let incarnation = self.0.incarnation();
-        let client = &self.0.client;
-        let mut shard = client.shard_of(route, deadline).await?;
-        let mut command = Command { session: incarnation.session, body, ..Command::default() };
-        loop {
-            let number = incarnation.numbers.take(shard);
-            command.number = number.number();
-            command.request_floor = number.floor();
-            let shared = Arc::new(command);
-            let result = client.submit_to(shard, Arc::clone(&shared), deadline).await;
-            let Err(MetadataError::Refused(refusal)) = result else { return Ok((shard, result?)) };
-            if self.0.is_over(&incarnation, &refusal) {
-                return Err(MetadataError::SessionLost { session: incarnation.session });
+    ) -> BoxFuture<'a, Result<(ShardId, Reply), MetadataError>> {
+        Box::pin(async move {
+            let incarnation = self.0.incarnation();
+            let client = &self.0.client;
+            let mut shard = client.shard_of(route, deadline).await?;
+            let mut command = Command { session: incarnation.session, body, ..Command::default() };
+            loop {
+                let number = incarnation.numbers.take(shard);
+                command.number = number.number();
+                command.request_floor = number.floor();
+                let shared = Arc::new(command);
+                let result = client.submit_to(shard, Arc::clone(&shared), deadline).await;
+                let Err(MetadataError::Refused(refusal)) = result else { return Ok((shard, result?)) };
+                if self.0.is_over(&incarnation, &refusal) {
+                    return Err(MetadataError::SessionLost { session: incarnation.session });
+                }
+                shard = client.reroute(route, shard, refusal, deadline).await?;
+                command = Arc::unwrap_or_clone(shared);
             }
-            shard = client.reroute(route, shard, refusal, deadline).await?;
-            command = Arc::unwrap_or_clone(shared);
-        }
+        })
     }
 
     /// Allocates the next blob id of the current session.
@@ -138,11 +142,13 @@ impl WriterSession {
     }
 
     /// Tells every shard which blobs are no longer in use, without waiting for the background task to do it.
+    #[boxed]
     pub async fn raise_floors(&self, deadline: Instant) -> Result<(), MetadataError> {
         tasks::raise_floors_once(&self.0, deadline).await
     }
 
     /// Ends the session for good, without waiting for it to expire.
+    #[boxed]
     pub async fn close(&self, deadline: Instant) -> Result<(), MetadataError> {
         let session = self.0.incarnation().end();
         let close = CloseSession { session };

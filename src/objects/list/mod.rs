@@ -17,6 +17,7 @@ use cairn_catalog::query::{
     TypedQuery,
 };
 use cairn_metadata::Route;
+use cairn_runtime::boxed;
 
 use self::page::{Listed, ShardPage};
 use crate::bucket_view::BucketView;
@@ -37,6 +38,7 @@ pub struct ListRequest {
 
 impl Objects {
     /// Lists the keys whose latest version is not a delete marker.
+    #[boxed]
     pub async fn list_objects(
         &self,
         bucket: &BucketView,
@@ -47,6 +49,7 @@ impl Objects {
     }
 
     /// Lists versions and delete markers.
+    #[boxed]
     pub async fn list_versions(
         &self,
         bucket: &BucketView,
@@ -57,6 +60,7 @@ impl Objects {
     }
 
     /// Lists unfinished multipart uploads.
+    #[boxed]
     pub async fn list_uploads(
         &self,
         bucket: &BucketView,

@@ -10,6 +10,7 @@ use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, Par
 use cairn_catalog::rows::{BodyPlace, PartIndex, PartPlace, PartRow, UploadPlace, VersionRow};
 use cairn_encryption::{SealingKey, SegmentLengths};
 use cairn_metadata::{OpenRead, Route};
+use cairn_runtime::boxed;
 use cairn_s3::checksum::ChecksumValue;
 use cairn_types::ObjectKey;
 
@@ -44,6 +45,7 @@ pub struct OpenVersion {
 
 impl Objects {
     /// Looks up a version. The look-up is linearizable. A delete marker counts as a version.
+    #[boxed]
     pub async fn open(&self, bucket: &BucketView, request: ReadRequest) -> Result<OpenVersion, ObjectError> {
         let scope = bucket.key_scope(&request.key);
         let reads_body = !matches!(request.body, BodyRange::Nothing);

@@ -46,6 +46,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::limits::INLINE_BYTES_MAX;
 use cairn_encryption::{BodyCipher, ChecksumKey};
+use cairn_runtime::boxed;
 use cairn_types::s3::ChecksumAlgorithm;
 use cairn_types::{BucketId, ObjectKey};
 use futures::Stream;
@@ -134,6 +135,7 @@ impl Objects {
 
     /// Stages bytes of an existing version as a new body, for CopyObject and UploadPartCopy. The copy gets blobs of its
     /// own and shares none with its source.
+    #[boxed]
     pub async fn stage_copy(
         &self,
         mut target: StageTarget,

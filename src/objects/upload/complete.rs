@@ -12,7 +12,7 @@ use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::reply::Completed;
 use cairn_catalog::rows::{BodyFacts, PartRow, UploadRow};
 use cairn_encryption::{Damaged, PartSalt, SealingKey};
-use cairn_runtime::Entropy;
+use cairn_runtime::{Entropy, boxed};
 use cairn_s3::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum};
 use cairn_types::s3::{ChecksumType, Precondition};
 use cairn_types::{ObjectKey, UploadId};
@@ -89,6 +89,7 @@ impl UploadParts {
 
 impl Objects {
     /// Reads an open upload and all of its parts. This is the first step of completing the upload.
+    #[boxed]
     pub async fn upload_parts(
         &self,
         bucket: &BucketView,
@@ -117,6 +118,7 @@ impl Objects {
     ///
     /// # Errors
     /// [`ObjectError::PartChanged`] if the caller must read the parts again.
+    #[boxed]
     pub async fn complete_upload(
         &self,
         bucket: &BucketView,

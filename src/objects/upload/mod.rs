@@ -9,6 +9,7 @@ use cairn_catalog::command::{AbortUpload, CreateUpload, KeyScope, PublishPart};
 use cairn_catalog::query::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 use cairn_catalog::reply::PartPublished;
 use cairn_catalog::rows::{ChecksumForm, ObjectMeta, UploadPlace, UploadRow};
+use cairn_runtime::boxed;
 use cairn_types::{CanonicalId, ObjectKey, UploadId};
 
 use crate::bucket_view::BucketView;
@@ -48,6 +49,7 @@ pub struct UploadPartPage {
 }
 
 impl Objects {
+    #[boxed]
     pub async fn create_upload(&self, bucket: &BucketView, new: NewUpload) -> Result<UploadId, ObjectError> {
         let scope = bucket.key_scope(&new.key);
         let upload = self.0.new_upload_id();
@@ -64,6 +66,7 @@ impl Objects {
     }
 
     /// Returns the row of an open upload.
+    #[boxed]
     pub async fn upload(
         &self,
         bucket: &BucketView,
@@ -77,6 +80,7 @@ impl Objects {
     }
 
     /// Aborts an upload. The garbage collector will delete its parts.
+    #[boxed]
     pub async fn abort_upload(
         &self,
         bucket: &BucketView,
@@ -93,6 +97,7 @@ impl Objects {
 impl Objects {
     /// Publishes staged bytes (already stored, but not yet visible) as a part of an open upload. As with
     /// [`Objects::put`], `staged` can be used again after an error.
+    #[boxed]
     pub async fn put_part(
         &self,
         bucket: &BucketView,
@@ -113,6 +118,7 @@ impl Objects {
     }
 
     /// Lists at most `max` parts of an open upload, with numbers above `after`.
+    #[boxed]
     pub async fn list_parts(
         &self,
         bucket: &BucketView,
@@ -129,6 +135,7 @@ impl Objects {
     /// Lists the part rows of a completed object, for GetObjectAttributes. The list begins after part number `after`.
     /// `place` comes from the version's row and says where the part rows are stored. The result may include uploaded
     /// parts that the object does not use.
+    #[boxed]
     pub async fn object_parts(
         &self,
         bucket: &BucketView,

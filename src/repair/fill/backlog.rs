@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use cairn_metadata::{MetadataError, PlaceName};
 use cairn_placement::{ClusterMap, PlacementGroup};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{DiskId, FragmentIndex, GroupCount, NodeId};
 
 use super::{Filler, name_of};
@@ -30,6 +30,7 @@ pub enum Backlog {
 impl Filler {
     /// Returns the node's most serious kind of backlog and the number of blobs that it affects, or `None` if the node
     /// has caught up. Asks all shards for their counts of blobs. `working` is the set of the node's readable disks.
+    #[boxed]
     pub async fn backlog(
         &self,
         working: &BTreeSet<DiskId>,

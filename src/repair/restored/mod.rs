@@ -24,7 +24,7 @@ use cairn_catalog::query::ListRuns;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::MetadataError;
 use cairn_placement::StrayFragments;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{DiskId, FragmentId, GroupId, Label, ShardId};
 use futures::future::try_join_all;
 
@@ -87,6 +87,7 @@ struct RunBlob {
 impl Collector {
     /// Runs one step of the check after a restore. The check is split into steps to bound the memory and the time of a
     /// call. Call this again with the result's `next` until that is `None`.
+    #[boxed]
     pub async fn check_restore(
         &self,
         from: CheckPosition,

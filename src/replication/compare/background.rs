@@ -16,6 +16,7 @@ use cairn_catalog::command::{ComparisonNote, Mended, SetBucketDocument};
 use cairn_catalog::query::{Exported, ListedReader, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{FeedEvent, Findings, ReaderRow, RecoveryMarks, VersionName};
 use cairn_metadata::set_bucket_document;
+use cairn_runtime::boxed;
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
 
@@ -70,6 +71,7 @@ pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
 ///
 /// # Cancel safety
 /// Cancel-safe. At most one step is repeated.
+#[boxed]
 pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
     let Shipper { replication, source, route, .. } = shipper;
     let marks = RecoveryMarks {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use cairn_catalog::query::{ListedRemoval, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, VersionName};
+use cairn_runtime::boxed;
 use cairn_types::UnixMillis;
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -25,6 +26,7 @@ use crate::site::{LocalBucket, SiteError, reason};
 ///
 /// # Cancel safety
 /// Cancel-safe.
+#[boxed]
 pub async fn run_janitor(replication: &Replication) -> Result<(), SiteError> {
     let (client, mut buckets) = (replication.metadata(), BTreeSet::new());
     for shard in client.data_shards(deadline(replication)).await? {

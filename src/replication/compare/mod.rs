@@ -33,7 +33,7 @@ use std::num::NonZeroU64;
 use cairn_catalog::command::{ComparisonNote, NoteComparison};
 use cairn_catalog::query::{ListedReader, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{BucketAddress, Findings};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
@@ -96,6 +96,7 @@ pub struct Comparison {
 
 impl Comparison {
     /// Prepares a comparison for an administrator. Returns `None` if `source` has no rule for `destination`.
+    #[boxed]
     pub async fn start(
         replication: &Replication,
         source: &BucketAddress,
@@ -141,6 +142,7 @@ impl Comparison {
     /// Continues the comparison for a few seconds. The last step records the result in the reader.
     ///
     /// After an error, the comparison can go on from `progress`.
+    #[boxed]
     pub async fn step(&self, progress: &mut Progress) -> Result<(), SiteError> {
         let covers_until = match progress.covers_until {
             Some(time) => time,

@@ -32,7 +32,7 @@ use cairn_catalog::query::{GetReplicators, ListReaders};
 use cairn_catalog::rows::FeedEvent;
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::select::select;
-use cairn_runtime::{Instant, Tasks};
+use cairn_runtime::{Instant, Tasks, boxed};
 use cairn_types::LogIndex;
 
 use self::assignment::Assignment;
@@ -70,6 +70,7 @@ impl Replicator {
     }
 
     /// Replicates until `tasks` is shut down, then leaves the roster. The jobs run in children of `tasks`.
+    #[boxed]
     pub async fn run(&self, tasks: &Tasks) {
         while !tasks.is_shutting_down() {
             select(tasks.shutdown_requested(), self.wait_for_work()).await;

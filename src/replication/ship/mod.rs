@@ -23,6 +23,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::{BucketAddress, VersionName, VersionRow};
+use cairn_runtime::boxed;
 use cairn_types::planted::Bug;
 use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
 
@@ -91,6 +92,7 @@ impl Shipper {
     /// # Errors
     /// After an error, it is unknown which changes have arrived, so all of them must be shipped again. If the
     /// destination refuses the whole bucket, each change has the outcome [`ShipOutcome::Refused`].
+    #[boxed]
     pub async fn ship(&self, changes: &[Change]) -> Result<Vec<ShipOutcome>, SiteError> {
         let mut outcomes = Vec::with_capacity(changes.len());
         for changes in changes.chunks(BATCH_CHANGES_MAX) {
@@ -100,12 +102,14 @@ impl Shipper {
     }
 
     /// Ships one change with a body of any length. Parts that an earlier call has delivered are not sent again.
+    #[boxed]
     pub async fn ship_large(&self, change: &Change) -> Result<ShipOutcome, SiteError> {
         Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)
     }
 
     /// Copies a replica from the destination into the source bucket. In the source bucket, the copy counts as an
     /// original. This restores a version that the source has lost.
+    #[boxed]
     pub async fn fetch_back(&self, name: &VersionName) -> Result<ShipOutcome, SiteError> {
         let fetch = async || Box::pin(Transfer::incoming(self, name.clone()).run()).await.or_else(refusal_as_outcome);
         let outcome = fetch().await?;

@@ -2,6 +2,7 @@
 //! cluster. After the loss of that region, this backlog shows how much is missing.
 
 use cairn_catalog::command::VersionCheck;
+use cairn_runtime::boxed;
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, UnixMillis};
 
@@ -19,6 +20,7 @@ record! {
 }
 
 /// Returns the last backlog that the region `from` has announced to this cluster.
+#[boxed]
 pub async fn announced(sites: &Sites, from: ClusterId) -> Result<Option<Announced>, SiteError> {
     sites.local().announced(from).await
 }

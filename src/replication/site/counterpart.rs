@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cairn_catalog::command::PartState;
 use cairn_catalog::query::{Exported, FingerprintPage, RangeDigest, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, VersionName};
+use cairn_runtime::boxed;
 use cairn_types::Digest128;
 
 use super::calls::{
@@ -41,6 +42,7 @@ impl Counterpart {
 
     /// Returns the digests of consecutive ranges. The first range begins at `from`. `ends` lists the end of each range,
     /// in ascending order.
+    #[boxed]
     pub async fn digests(&self, from: &VersionCursor, ends: &[VersionCursor]) -> Result<Vec<RangeDigest>, SiteError> {
         let mut digests: Vec<RangeDigest> = Vec::with_capacity(ends.len());
         for ends in ends.chunks(CALL_ENTRIES_MAX) {
@@ -58,6 +60,7 @@ impl Counterpart {
 
     /// Lists the first replicas of a range. The listing is complete once the page's `next` has reached the end of the
     /// range.
+    #[boxed]
     pub async fn list(&self, range: Range<VersionCursor>) -> Result<FingerprintPage, SiteError> {
         let list =
             FingerprintRange { from: range.start.clone(), until: range.end.clone(), ..FingerprintRange::default() };
@@ -74,6 +77,7 @@ impl Counterpart {
     }
 
     /// Returns the present state of each version, without bodies and data keys.
+    #[boxed]
     pub async fn export(&self, names: &[VersionName]) -> Result<Vec<Exported>, SiteError> {
         let mut entries = Vec::with_capacity(names.len());
         while let Some(asked) = names[entries.len()..].chunks(CALL_ENTRIES_MAX).next() {
@@ -89,11 +93,13 @@ impl Counterpart {
 
     /// Returns for each version whether `other` holds it: as a replica from `own`, or as an original that `other`
     /// replicates to `own`.
+    #[boxed]
     pub async fn holds(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
         self.ask_about_each(names, Request::Holds).await
     }
 
     /// Returns, for each replica, whether a change or removal is still on its way back from the other bucket.
+    #[boxed]
     pub async fn returning(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
         self.ask_about_each(names, Request::Returning).await
     }
@@ -110,6 +116,7 @@ impl Counterpart {
     }
 
     /// Returns a digest of the stored bytes of a replica; `None` if there is no such replica.
+    #[boxed]
     pub async fn body_digest(&self, name: &VersionName) -> Result<Option<Digest128>, SiteError> {
         let digest_of = |range| async move {
             match self.ask(Request::BodyDigest(piece(name, range))).await? {

@@ -37,6 +37,7 @@ pub use announce::{Announced, announced};
 pub use bucket::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_catalog::rows::BucketAddress;
 pub use cairn_catalog::rows::VersionName;
+use cairn_runtime::boxed;
 use cairn_types::ClusterId;
 use cairn_types::record::Record;
 pub use calls::{BucketDescription, RegionBacklog};
@@ -104,6 +105,7 @@ impl Sites {
 
 impl Site {
     /// Returns those settings of `bucket` that matter for replication; `None` if there is no such bucket.
+    #[boxed]
     pub async fn describe(&self, bucket: &BucketAddress) -> Result<Option<BucketDescription>, SiteError> {
         match self.call(SiteCall::Describe(bucket.clone()), empty_body()).await?.0 {
             SiteAnswer::Bucket(description) => Ok(Some(description)),
@@ -113,11 +115,13 @@ impl Site {
     }
 
     /// Tells the site how much this cluster has not yet delivered to it. Returns the site's recovery mark.
+    #[boxed]
     pub async fn announce(&self, backlog: RegionBacklog) -> Result<u64, SiteError> {
         self.ask_for_mark(SiteCall::Announce(backlog)).await
     }
 
     /// Returns a number that changes whenever the site's metadata is recovered or restored.
+    #[boxed]
     pub async fn recovery_mark(&self) -> Result<u64, SiteError> {
         self.ask_for_mark(SiteCall::RecoveryMark).await
     }

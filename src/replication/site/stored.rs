@@ -7,6 +7,7 @@ use cairn_catalog::command::PartState;
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::{EncryptionMode, VersionName, VersionRow, VersionState};
 use cairn_objects::{BodyStream, ObjectError, StreamError};
+use cairn_runtime::boxed;
 use cairn_types::{Digest128, DigestBuilder, ObjectKey};
 use futures::TryStreamExt;
 
@@ -87,6 +88,7 @@ pub(crate) struct OpenBody {
 
 /// Returns a digest of the stored bytes of a version in this cluster; `None` if there is no such version. It equals
 /// [`Counterpart::body_digest`](super::Counterpart::body_digest) for an intact replica.
+#[boxed]
 pub async fn body_digest(
     sites: &Sites,
     bucket: &LocalBucket,
