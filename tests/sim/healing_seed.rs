@@ -2,10 +2,11 @@
 //! the cluster's original disks and metadata nodes, one after the other. The cluster must return to full redundancy
 //! after each loss, and every object must still be readable.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_runtime::sim::{Outcome, Random, SimNode, SimWorld, log};
+use cairn_runtime::sim::{Outcome, Random, SimNode, SimWorld, log, seeds};
 
 use crate::checks::{self, assert_kept};
 use crate::client::S3Client;
@@ -26,15 +27,8 @@ const KEPT_KEYS: &[&str] = &["1", "2", "3", "4", "5", "6", "7", "8", "9", "10", 
 /// Length of each object in the `KEPT` bucket: long enough for two blobs.
 const KEPT_LEN: usize = 300_000;
 
-/// The default seeds. Set `CAIRN_SIM_SEED` to run a single seed instead.
-const SEEDS: &[u64] = &[1, 2];
-
-fn seeds() -> Vec<u64> {
-    match std::env::var("CAIRN_SIM_SEED") {
-        Ok(seed) => vec![seed.parse().expect("CAIRN_SIM_SEED is a number")],
-        Err(_) => SEEDS.to_vec(),
-    }
-}
+/// The default seeds. `CAIRN_SIM_SEED` can replace them.
+const SEEDS: Range<u64> = 1..3;
 
 /// Runs the simulation with one seed and checks every invariant.
 fn run(seed: u64) -> Outcome<()> {
@@ -138,7 +132,7 @@ impl Clients {
 
 #[test]
 fn one_seed_keeps_every_promise_while_all_disks_are_lost() {
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         println!("seed {seed}");
         run(seed);
     }
@@ -148,7 +142,7 @@ fn one_seed_keeps_every_promise_while_all_disks_are_lost() {
 fn one_seed_gives_one_log_while_all_disks_are_lost() {
     // Use only one seed: these runs are long, and `one_seed.rs` and `versioned_seed.rs` already test determinism with
     // several seeds.
-    let seed = seeds()[0];
+    let seed = seeds(SEEDS).start;
     println!("seed {seed}, twice");
     let (first, second) = (run(seed), run(seed));
     if let Err(first_difference) = logs_are_equal(&first, &second) {

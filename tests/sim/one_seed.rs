@@ -1,10 +1,11 @@
 //! Simulates a whole cluster, with all random choices taken from one seed. Clients work while nodes crash and network
 //! links fail. Then every invariant is checked.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use cairn_runtime::Context;
-use cairn_runtime::sim::{Outcome, SimWorld, log};
+use cairn_runtime::sim::{Outcome, SimWorld, log, seeds};
 use cairn_types::ShardId;
 use futures::future::join_all;
 
@@ -23,18 +24,11 @@ const OPERATIONS: usize = 40;
 /// Longest allowed time from the last fault to the next successful write (invariant L1 in `docs/architecture.md`).
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 
-/// The default seeds. Set `CAIRN_SIM_SEED` to run a single seed instead.
-const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
+/// The default seeds. `CAIRN_SIM_SEED` can replace them.
+const SEEDS: Range<u64> = 1..6;
 
 /// The checks read every key at the end. The history records these reads under this client id.
 const READER: usize = CLIENTS;
-
-fn seeds() -> Vec<u64> {
-    match std::env::var("CAIRN_SIM_SEED") {
-        Ok(seed) => vec![seed.parse().expect("CAIRN_SIM_SEED is a number")],
-        Err(_) => SEEDS.to_vec(),
-    }
-}
 
 /// Runs the simulation with one seed and checks every invariant.
 fn run(seed: u64) -> Outcome<()> {
@@ -137,7 +131,7 @@ async fn read_all<'a>(
 
 #[test]
 fn one_seed_keeps_every_promise() {
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         println!("seed {seed}");
         run(seed);
     }
@@ -145,7 +139,7 @@ fn one_seed_keeps_every_promise() {
 
 #[test]
 fn one_seed_gives_one_log() {
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         println!("seed {seed}, twice");
         let (first, second) = (run(seed), run(seed));
         assert!(first.events.len() > 100, "there is something to compare");

@@ -2,7 +2,9 @@
 //! versions. Meanwhile nodes crash, network links fail, clocks differ, and versioning is enabled and suspended. Then
 //! every invariant about versions is checked.
 
-use cairn_runtime::sim::{Outcome, Random, SimWorld, log};
+use std::ops::Range;
+
+use cairn_runtime::sim::{Outcome, Random, SimWorld, log, seeds};
 use cairn_types::ShardId;
 use futures::future::{join, join_all};
 
@@ -33,15 +35,8 @@ const READER: usize = CLIENTS;
 /// be behind the timestamp of the old leader's last write.
 const SKEW_MAX_MS: u64 = 30_000;
 
-/// The default seeds. Set `CAIRN_SIM_SEED` to run a single seed instead.
-const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
-
-fn seeds() -> Vec<u64> {
-    match std::env::var("CAIRN_SIM_SEED") {
-        Ok(seed) => vec![seed.parse().expect("CAIRN_SIM_SEED is a number")],
-        Err(_) => SEEDS.to_vec(),
-    }
-}
+/// The default seeds. `CAIRN_SIM_SEED` can replace them.
+const SEEDS: Range<u64> = 1..6;
 
 /// Runs the simulation with one seed and checks every invariant about versions.
 fn run(seed: u64) -> Outcome<()> {
@@ -156,7 +151,7 @@ async fn read_all(s3: &S3Client, shared: &Shared, gateway: usize, (bucket, liste
 
 #[test]
 fn one_seed_keeps_every_promise_of_versions() {
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         println!("seed {seed}");
         run(seed);
     }
@@ -164,7 +159,7 @@ fn one_seed_keeps_every_promise_of_versions() {
 
 #[test]
 fn one_seed_gives_one_log_of_versions() {
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         println!("seed {seed}, twice");
         let (first, second) = (run(seed), run(seed));
         assert!(first.events.len() > 100, "there is something to compare");

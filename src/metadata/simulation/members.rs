@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject};
 use cairn_catalog::format::Release;
-use cairn_runtime::sim::SimWorld;
+use cairn_runtime::sim::{SimWorld, seeds};
 use cairn_runtime::{Context, OnExit, TaskHandle};
 use cairn_types::planted::Bug;
 use cairn_types::s3::Precondition;
@@ -107,7 +107,7 @@ async fn cluster_with_spares(world: &SimWorld, hosts: usize, founders: usize) ->
 
 #[test]
 fn a_wiped_member_is_replaced_under_load_and_then_another_may_fail() {
-    for seed in 301..304 {
+    for seed in seeds(301..304) {
         SimWorld::run(seed, |world| async move {
             let mut cluster = TestCluster::created(&world, 3).await;
             let load = Load::start(&cluster).await;
@@ -138,7 +138,7 @@ fn a_wiped_member_is_replaced_under_load_and_then_another_may_fail() {
 
 #[test]
 fn a_voter_that_stays_away_is_replaced_by_a_free_node_and_gives_up_its_copies_when_it_returns() {
-    for seed in 311..314 {
+    for seed in seeds(311..314) {
         SimWorld::run(seed, |world| async move {
             let mut cluster = cluster_with_spares(&world, 4, 3).await;
             add_member(&cluster.client, id(3), cluster.deadline(60)).await.unwrap();
@@ -167,7 +167,7 @@ fn a_voter_that_stays_away_is_replaced_by_a_free_node_and_gives_up_its_copies_wh
 
 #[test]
 fn a_voter_change_is_finished_after_the_leader_is_killed_halfway() {
-    for seed in 321..326 {
+    for seed in seeds(321..326) {
         SimWorld::run(seed, |world| async move {
             let mut cluster = cluster_with_spares(&world, 4, 3).await;
             let session = cluster.session().await;
@@ -289,7 +289,7 @@ async fn assert_log_outlasts_copy(cluster: &TestCluster, shard: ShardId) {
 
 #[test]
 fn a_member_catches_up_under_load_although_the_log_is_cut_faster_than_rows_are_copied() {
-    for seed in 351..354 {
+    for seed in seeds(351..354) {
         SimWorld::run(seed, |world| async move {
             let (cluster, load) = begin_slow_copy(&world).await;
             let added = Context::current().clock.now();
@@ -404,7 +404,7 @@ fn a_removed_node_that_returns_after_its_peers_have_left_drops_its_copies_and_ca
 
 #[test]
 fn five_nodes_share_nine_shards_evenly() {
-    for seed in 331..333 {
+    for seed in seeds(331..333) {
         SimWorld::run(seed, |world| async move {
             let cluster = TestCluster::vacant_with(&world, 5, small_settings()).await;
             let new = crate::NewCluster { data_shards: 8, ..new_cluster(3) };

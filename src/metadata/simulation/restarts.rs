@@ -1,7 +1,7 @@
 //! Tests that clients see no pause if a node hands its shards to other leaders before it stops.
 
 use cairn_runtime::Context;
-use cairn_runtime::sim::SimWorld;
+use cairn_runtime::sim::{SimWorld, seeds};
 use cairn_types::ShardId;
 
 use super::support::{TestCluster, seconds};
@@ -9,7 +9,7 @@ use crate::limits::{ELECTION_MIN, LEADERS_SETTLE};
 
 #[test]
 fn no_write_waits_for_an_election_after_a_node_has_handed_over() {
-    for seed in 0..6 {
+    for seed in seeds(0..6) {
         SimWorld::run(seed, |world| async move {
             let mut cluster = TestCluster::created(&world, 3).await;
             let (session, clock) = (cluster.session().await, Context::current().clock);

@@ -11,10 +11,12 @@ pub mod disk;
 pub mod kv;
 pub mod net;
 mod random;
+mod seeds;
 pub mod world;
 
 pub use disk::{CrashPolicy, SimDisk, SurvivingVersion, Unsynced};
 pub use kv::{KvCrash, SimKv};
 pub use net::SimNet;
 pub use random::{Random, SeededEntropy};
+pub use seeds::seeds;
 pub use world::{Event, Outcome, SimNode, SimNodeState, SimWorld, log, run};

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use cairn_catalog::rows::{BucketSettings, VersioningMode};
 use cairn_runtime::select::select;
-use cairn_runtime::sim::{Outcome, Random, SimWorld, log};
+use cairn_runtime::sim::{Outcome, Random, SimWorld, log, seeds};
 use cairn_runtime::{Context, Instant};
 use cairn_s3::S3Error;
 use futures::FutureExt;
@@ -83,14 +83,6 @@ fn two_regions_give_one_log_for_one_seed() {
         assert_eq!(first.to_string(), second.to_string());
     }
     assert_eq!(first.digest, second.digest);
-}
-
-/// Returns the seeds that `CAIRN_SIM_SEED` names, or else `usual`.
-fn seeds(usual: Range<u64>) -> Range<u64> {
-    let Ok(text) = std::env::var("CAIRN_SIM_SEED") else { return usual };
-    let number =
-        |text: &str| text.parse::<u64>().expect("CAIRN_SIM_SEED is a number, or two numbers with `..` between");
-    text.split_once("..").map_or_else(|| number(&text)..number(&text) + 1, |(from, to)| number(from)..number(to))
 }
 
 /// Runs the simulation with one seed and checks every invariant.

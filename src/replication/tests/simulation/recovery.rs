@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use cairn_catalog::rows::Stamps;
 use cairn_runtime::Context;
-use cairn_runtime::sim::{Random, log};
+use cairn_runtime::sim::{Random, log, seeds};
 
 use super::checks::{audit_bucket, list};
 use super::link::LATE_MAX;
-use super::{Stage, on_stage, seeds, wait_until_in_step};
+use super::{Stage, on_stage, wait_until_in_step};
 
 /// Time for which the clients write in each of the three phases: before the metadata is copied, after that, and after
 /// the recovery.
