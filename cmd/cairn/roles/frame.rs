@@ -14,6 +14,7 @@ use cairn_runtime::production::{ProductionRuntime, stop_requested};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit};
 use cairn_tls::{Credentials, Role};
+use futures::FutureExt;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::unix::pipe::Receiver;
 
@@ -119,12 +120,15 @@ async fn run_until_stopped(
     systemd.started(&context, &readiness);
     tracing::info!("started");
     told.await?;
+    // The first poll begins to listen. That must happen before anybody can see the stop and send a second signal.
+    let mut second_signal = Box::pin(stop_requested().fuse());
+    let _ = second_signal.as_mut().now_or_never();
     tracing::info!("stopping");
     readiness.set(false);
     systemd.stopping();
     let tasks = context.tasks.clone();
     context.tasks.spawn("second signal", OnExit::Ignore, async move {
-        if let Either::Right(Ok(())) = select(tasks.shutdown_requested(), stop_requested()).await {
+        if let Either::Right(Ok(())) = select(tasks.shutdown_requested(), second_signal).await {
             tracing::warn!("second signal to stop: the process ends at once, without finishing requests");
             std::process::exit(130);
         }
