@@ -564,7 +564,7 @@ def test_a_cluster_names_the_process_whose_port_is_taken(own_cluster):
     )
     with wait_until(lambda: socket.create_server(("127.0.0.1", port)), "the port is free"):
         assert own_cluster.launch().daemon.wait() == 1
-    assert "metadata-2 has ended: its log" in own_cluster.daemon.log()
+    assert f"metadata-2 cannot listen on 127.0.0.1:{port}" in own_cluster.daemon.log()
     own_cluster.start()
 
 
