@@ -1,7 +1,8 @@
 # The commands of this repository. The logic is in xtask/ (Rust); xtask/bootstrap only finds cargo and a linker for it.
 #
 #   make run     install what is missing, build, run a whole cluster in one process, S3 on 127.0.0.1:9000
-#   make test    install what is missing, run every test: what CI calls
+#   make test    install what is missing, run the tests that CI runs: a proof of every feature
+#   make test-all [ONLY=part] [SEED=n] [FORM=full]   every test, or some parts of them (docs/testing.md)
 #   make check   formatting, lints, layers, licences, documentation; changes nothing
 #   make fix     the only command that edits sources: formatting and lint fixes
 #   make sim SEED=n          one seed of the simulator
@@ -12,15 +13,16 @@
 #   make chaos [SCENARIO=x] [SEED=n] [FORM=full]   faults on real processes; the full form takes much longer
 #   make bench   the canonical workloads, one table out
 #   make image [ARCH=amd64] [PROFILE=quick]   the container images, as OCI archives
+#   make package a .tar.gz and a .deb of the release binary
 
 XTASK := sh xtask/bootstrap
 
-.PHONY: help run test check fix sim sim-meta s3 chaos bench image kubernetes kubernetes-shell
+.PHONY: help run test test-all check fix sim sim-meta s3 chaos bench image package kubernetes kubernetes-shell
 
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run test check fix bench kubernetes:
+run test check fix bench package kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:
@@ -29,8 +31,8 @@ sim sim-meta:
 kubernetes-shell:
 	@$(XTASK) $@ $(NODES)
 
-s3 chaos:
-	@$(XTASK) $@ $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(SEED),--seed $(SEED)) $(if $(FORM),--form $(FORM))
+test-all s3 chaos:
+	@$(XTASK) $@ $(if $(ONLY),--only '$(ONLY)') $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(SEED),--seed $(SEED)) $(if $(FORM),--form $(FORM))
 
 image:
 	@$(XTASK) image $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))

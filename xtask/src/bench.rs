@@ -7,14 +7,20 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::command;
+use crate::architecture::Architecture;
+use crate::packages;
 use crate::places::Places;
+use crate::rocksdb::RocksDb;
 use crate::run::{Profile, binary};
+
+/// The library of releases. The prebuilt one computes its checksums in software.
+const ROCKSDB: RocksDb = RocksDb::Own(Architecture::HOST);
 
 /// Builds the binary and runs four benchmarks: the standard table, healing, replication and TLS. If there are
 /// `arguments`, runs only `cairn bench table`, with these arguments.
 pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
-    let binary = binary(places, Profile::Release)?;
+    packages::ensure_build()?;
+    let binary = binary(places, &ROCKSDB, Profile::Release)?;
     // Avoid /tmp: on many machines it is an in-memory file system, where syncs cost nothing and would distort the
     // results.
     let directory = places.cache.join("bench");
@@ -39,10 +45,10 @@ fn measure(binary: &Path, table: &str, directory: &Path, arguments: &[String]) -
 /// Builds a second binary, without TLS between processes, and returns its path.
 fn binary_without_tls(places: &Places, release: &Path) -> Result<PathBuf> {
     let build = ["build", "--release", "--package", "cairn", "--features", "measure-without-tls"];
-    command::run(command::cargo(places).args(build))?;
+    ROCKSDB.build(places, &build)?;
     // cargo has replaced the normal binary. Copy the new one away, and let cargo put the normal one back.
     let copy = release.with_file_name("cairn-without-tls");
     let copied = fs::copy(release, &copy).with_context(|| format!("cannot write {}", copy.display()));
-    binary(places, Profile::Release)?;
+    binary(places, &ROCKSDB, Profile::Release)?;
     copied.map(|_| copy)
 }

@@ -1,21 +1,24 @@
 //! `make check`, which changes nothing, and `make fix`, the only command that edits sources.
 
+use std::process::Command;
+
 use anyhow::{Result, bail};
 
 use crate::checks::{claims, documents, layers, licences, module_names};
 use crate::command::{cargo, is_installed, run};
 use crate::packages;
 use crate::places::Places;
-use crate::rocksdb;
-use crate::stage::stage;
+use crate::python::Environment;
+use crate::rocksdb::RocksDb;
+use crate::stage::Stages;
 
 /// Runs every check, even after one has failed, so that one run shows everything that needs fixing.
 pub(crate) fn check(places: &Places) -> Result<()> {
     packages::ensure_build()?;
-    rocksdb::ensure(places)?;
+    let mut stages = Stages::default();
     let failed: Vec<&str> = checks()
         .into_iter()
-        .filter_map(|(name, check)| match stage(name, || check(places)) {
+        .filter_map(|(name, check)| match stages.run(name, || check(places)) {
             Ok(()) => None,
             Err(error) => {
                 eprintln!("error: {error:#}");
@@ -33,7 +36,7 @@ pub(crate) fn check(places: &Places) -> Result<()> {
 type Check = fn(&Places) -> Result<()>;
 
 /// Returns all checks, the quick ones first.
-fn checks() -> [(&'static str, Check); 10] {
+fn checks() -> [(&'static str, Check); 11] {
     [
         ("lock file", lock_file),
         ("layers", layers::check),
@@ -42,6 +45,7 @@ fn checks() -> [(&'static str, Check); 10] {
         ("widths of documents", documents::check_widths),
         ("claims of S3 compatibility", claims::check),
         ("licences, bans, sources", dependencies),
+        ("ruff", ruff),
         ("formatting", formatting),
         ("clippy", clippy),
         ("documentation", documentation),
@@ -67,8 +71,30 @@ fn formatting(places: &Places) -> Result<()> {
     run(cargo(places).args(["fmt", "--all", "--check"]))
 }
 
+/// Checks the lints and the format of the Python files that `ruff.toml` does not exclude.
+fn ruff(places: &Places) -> Result<()> {
+    run(ruff_command(places)?.args(["check", "--no-cache", "--quiet"]))?;
+    run(ruff_command(places)?.args(["format", "--no-cache", "--quiet", "--check"]))
+}
+
+fn ruff_command(places: &Places) -> Result<Command> {
+    packages::ensure_python()?;
+    let environment = Environment::of_checks(places);
+    environment.ensure()?;
+    let mut ruff = environment.python();
+    ruff.args(["-m", "ruff"]);
+    Ok(ruff)
+}
+
+/// Returns a cargo command that can run the build script of RocksDB's crate.
+fn compiler(places: &Places) -> Result<Command> {
+    let rocksdb = RocksDb::quickest(places)?;
+    rocksdb.ensure(places)?;
+    Ok(rocksdb.cargo(places))
+}
+
 fn clippy(places: &Places) -> Result<()> {
-    run(cargo(places).args([
+    run(compiler(places)?.args([
         "clippy",
         "--locked",
         "--workspace",
@@ -81,16 +107,17 @@ fn clippy(places: &Places) -> Result<()> {
 }
 
 fn documentation(places: &Places) -> Result<()> {
-    let mut doc = cargo(places);
+    let mut doc = compiler(places)?;
     doc.args(["doc", "--locked", "--workspace", "--no-deps", "--document-private-items", "--quiet"]);
     run(doc.env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
-/// Formats the sources, and applies clippy's automatic fixes.
+/// Formats the sources, and applies the automatic fixes of ruff and clippy.
 pub(crate) fn fix(places: &Places) -> Result<()> {
     packages::ensure_build()?;
-    rocksdb::ensure(places)?;
-    let mut clippy = cargo(places);
+    run(ruff_command(places)?.args(["check", "--no-cache", "--fix", "--exit-zero"]))?;
+    run(ruff_command(places)?.args(["format", "--no-cache"]))?;
+    let mut clippy = compiler(places)?;
     run(clippy.args([
         "clippy",
         "--workspace",

@@ -1,81 +1,45 @@
-//! Runs the client suites: the tests in `tests/clients`, which use real S3 clients. They run under pytest, in a Python
-//! virtual environment in the user's cache directory. `tests/clients/install.py` installs the clients that are not
-//! Python packages.
+//! Prepares the commands of the client suites: the tests in `tests/clients` and `chaos`, which use real S3 clients and
+//! run under pytest. `tests/clients/install.py` installs the tools that are not Python packages.
 
-use std::ffi::OsString;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::env;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::command::run;
-use crate::packages;
+use crate::command::{run, run_quietly};
 use crate::places::Places;
-use crate::tally::Tally;
+use crate::python::Environment;
 
-/// Number of pytest workers. More processes than cores are fine, because the tests wait most of the time.
-const TEST_PROCESSES: &str = "3";
-
-/// Installs every client that is missing.
-pub(crate) fn ensure(places: &Places) -> Result<()> {
-    packages::ensure_python()?;
-    ensure_environment(places)?;
-    run(python(places).arg("install.py"))
-}
-
-/// Installs Helm and, if this machine can run pods, the Kubernetes binaries.
-pub(crate) fn ensure_kubernetes(places: &Places) -> Result<()> {
-    run(python(places).args(["-m", "harness.kubernetes.tools"]))
+/// Installs the missing tools of some parts of the tests. Prints nothing, so that it can run beside the compiler.
+pub(crate) fn install(places: &Places, parts: &[&str]) -> Result<()> {
+    let environment = Environment::of_tests(places);
+    environment.ensure()?;
+    run_quietly(environment.python().arg("tests/clients/install.py").args(parts))
 }
 
 pub(crate) fn run_kubernetes_shell(places: &Places, binary: &Path, arguments: &[String]) -> Result<()> {
-    let mut shell = python(places);
-    shell.args(["-m", "harness.kubernetes.shell"]).args(arguments);
-    run(shell.env("CAIRN_BIN", binary).env("PATH", path_with_clients(places)?))
+    let mut shell = python(places, binary)?;
+    run(shell
+        .current_dir(places.checkout.join("tests/clients"))
+        .args(["-m", "harness.kubernetes.shell"])
+        .args(arguments))
 }
 
-/// Runs the suites against a binary. `arguments` are passed on to pytest.
-pub(crate) fn run_suites(places: &Places, binary: &Path, arguments: &[String]) -> Result<Tally> {
-    let mut pytest = python(places);
-    pytest.args(["-m", "pytest", "--numprocesses", TEST_PROCESSES, "--dist", "loadgroup"]).args(arguments);
-    pytest.env("CAIRN_BIN", binary).env("PATH", path_with_clients(places)?).env("PYTHONUNBUFFERED", "1");
-    Tally::of(&mut pytest, Tally::from_pytest)
+/// Returns the command that runs pytest against a binary.
+pub(crate) fn pytest(places: &Places, binary: &Path) -> Result<Command> {
+    let mut pytest = python(places, binary)?;
+    pytest.args(["-m", "pytest", "--durations=10"]).env("PYTHONUNBUFFERED", "1");
+    Ok(pytest)
 }
 
-/// Returns a command that runs the virtual environment's Python in `tests/clients`.
-fn python(places: &Places) -> Command {
-    let mut python = Command::new(places.venv().join("bin/python"));
-    // Without this variable Python would write compiled files into the checkout.
-    python.current_dir(folder(places)).env("PYTHONDONTWRITEBYTECODE", "1");
-    python
-}
-
-fn folder(places: &Places) -> PathBuf {
-    places.checkout.join("tests/clients")
-}
-
-fn path_with_clients(places: &Places) -> Result<OsString> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let first = std::iter::once(places.venv().join("bin"));
-    std::env::join_paths(first.chain(std::env::split_paths(&path))).context("cannot join the search path")
-}
-
-/// Makes the virtual environment. The environment keeps a copy of the `requirements.txt` that was last installed. If
-/// that copy is still current, there is nothing to do.
-fn ensure_environment(places: &Places) -> Result<()> {
-    let venv = places.venv();
-    let requirements = folder(places).join("requirements.txt");
-    let wanted =
-        fs::read_to_string(&requirements).with_context(|| format!("cannot read {}", requirements.display()))?;
-    let stamp = venv.join("requirements.installed");
-    if fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
-        return Ok(());
-    }
-    if !venv.join("bin/python").is_file() {
-        run(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
-    }
-    let mut pip = Command::new(venv.join("bin/python"));
-    run(pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r"]).arg(&requirements))?;
-    fs::write(&stamp, wanted).with_context(|| format!("cannot write {}", stamp.display()))
+/// Returns a Python command that finds the clients, the tested binary and `xtask`.
+fn python(places: &Places, binary: &Path) -> Result<Command> {
+    let environment = Environment::of_tests(places);
+    let path = env::var_os("PATH").unwrap_or_default();
+    let path = env::join_paths(std::iter::once(environment.programs()).chain(env::split_paths(&path)));
+    let mut python = environment.python();
+    python.env("PATH", path.context("cannot join the search path")?);
+    python.env("CAIRN_BIN", binary).env("CAIRN_XTASK", env::current_exe()?);
+    Ok(python)
 }

@@ -1,15 +1,14 @@
-//! Starts other programs. Every cargo command is set up to use the prebuilt RocksDB and the shared target directory.
+//! Starts other programs. Every cargo command is set up to use the shared target directory.
 
 use std::ffi::OsStr;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::architecture::Architecture;
 use crate::packages;
 use crate::places::Places;
-use crate::rocksdb;
 
+/// Returns a cargo command. A command that compiles gets its cargo from `RocksDb::cargo` instead.
 pub(crate) fn cargo(places: &Places) -> Command {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);
@@ -19,8 +18,16 @@ pub(crate) fn cargo(places: &Places) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| is_about_xtask(name)) {
         command.env_remove(name);
     }
-    command.envs(rocksdb::environment(places, Architecture::HOST)).envs(packages::jemalloc());
+    command.envs(packages::jemalloc());
+    if !user_wraps_rustc() {
+        command.env("RUSTC_WRAPPER", places.checkout.join("xtask/rustc-wrapper"));
+    }
     command
+}
+
+/// Returns whether the user has a wrapper of rustc, such as sccache. Cargo takes only one, so ours is then left out.
+pub(crate) fn user_wraps_rustc() -> bool {
+    std::env::var_os("RUSTC_WRAPPER").is_some()
 }
 
 fn is_about_xtask(name: &OsStr) -> bool {
@@ -44,6 +51,16 @@ pub(crate) fn output(command: &mut Command) -> Result<Vec<u8>> {
         bail!("{} failed: {}", shown(command), done.status);
     }
     Ok(done.stdout)
+}
+
+/// Runs a command to its end. Shows its output only in the error, so that it can run beside another command.
+pub(crate) fn run_quietly(command: &mut Command) -> Result<()> {
+    let done = command.output().with_context(|| format!("cannot start {}", shown(command)))?;
+    if !done.status.success() {
+        let output = [done.stdout, done.stderr].concat();
+        bail!("{} failed: {}\n{}", shown(command), done.status, String::from_utf8_lossy(&output).trim_end());
+    }
+    Ok(())
 }
 
 pub(crate) fn text(command: &mut Command) -> Result<String> {

@@ -10,26 +10,35 @@ mod check;
 mod checks;
 mod clients;
 mod command;
+mod compile;
 mod image;
+mod licences;
+mod package;
 mod packages;
 mod places;
+mod python;
 mod rocksdb;
 mod run;
+mod seed;
 mod simulate;
 mod stage;
 mod tally;
 mod test;
+mod tree;
 
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 
+use crate::architecture::Architecture;
 use crate::places::Places;
+use crate::rocksdb::RocksDb;
 
 const USAGE: &str = "\
 usage: xtask COMMAND, for example: xtask sim --seed 7
   run [ARGS]                       build and run a whole cluster in one process; ARGS go to `cairn server`
-  test                             install missing tools, run every test
+  test                             install missing tools, run the tests that CI runs
+  test-all [--only PART,…]         run every test, or some parts of them; takes the options of chaos
   check                            check formatting, lints, layers, licences, documentation; changes nothing
   fix                              fix formatting and lints
   sim [--seed N]                   run the simulator with one seed
@@ -40,6 +49,7 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   chaos [--scenario X] [--seed N]  run the fault tests, on real processes; `--form full` runs their long form
   bench [ARGS]                     run the standard benchmarks; ARGS go to `cairn bench table`
   image [--arch A] [--profile P]   build the container images
+  package [--binary FILE]          build a .tar.gz and a .deb of the release binary
   pack ARCH BINARY FOLDER          make the images from a binary that exists already
   rocksdb                          build RocksDB into the user's cache, unless it is there
   deps                             run the layer check only";
@@ -64,6 +74,7 @@ fn dispatch(arguments: &[String]) -> Result<()> {
     match command {
         "run" => run::run(&places, rest),
         "test" => test::test(&places),
+        "test-all" => test::test_all(&places, rest),
         "check" => check::check(&places),
         "fix" => check::fix(&places),
         "sim" => simulate::one_seed(&places, rest),
@@ -74,8 +85,9 @@ fn dispatch(arguments: &[String]) -> Result<()> {
         "chaos" => test::chaos_alone(&places, rest),
         "bench" => bench::bench(&places, rest),
         "image" => image::build(&places, rest),
+        "package" => package::build(&places, rest),
         "pack" => image::pack(&places, rest),
-        "rocksdb" => rocksdb::ensure(&places),
+        "rocksdb" => RocksDb::Own(Architecture::HOST).ensure(&places),
         "deps" => checks::layers::check(&places),
         "help" | "--help" | "-h" => {
             println!("{USAGE}");

@@ -35,11 +35,6 @@ impl Places {
         absolute("CARGO_HOME").unwrap_or_else(|| self.home.join(".cargo"))
     }
 
-    /// Returns the virtual environment of the Python clients.
-    pub(crate) fn venv(&self) -> PathBuf {
-        self.cache.join("venv")
-    }
-
     /// Returns where `make run` stores objects: `CAIRN_DATA` or the user's data directory.
     pub(crate) fn data(&self) -> PathBuf {
         if let Some(data) = env::var_os("CAIRN_DATA").filter(|data| !data.is_empty()) {

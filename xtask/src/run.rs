@@ -7,15 +7,15 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::command;
 use crate::packages;
 use crate::places::Places;
-use crate::rocksdb;
+use crate::rocksdb::RocksDb;
 
 /// Replaces this process with `cairn server`, so that Ctrl-C reaches the server directly. `arguments` are passed on to
 /// the server.
 pub(crate) fn run(places: &Places, arguments: &[String]) -> Result<()> {
-    let binary = binary(places, Profile::Quick)?;
+    packages::ensure_build()?;
+    let binary = binary(places, &RocksDb::quickest(places)?, Profile::Quick)?;
     let data = places.data();
     fs::create_dir_all(&data).with_context(|| format!("cannot create {}", data.display()))?;
     let disks = format!("{}/disk{{1...6}}", data.display());
@@ -26,6 +26,8 @@ pub(crate) fn run(places: &Places, arguments: &[String]) -> Result<()> {
 /// The cargo profile: a faster binary takes longer to compile.
 #[derive(Clone, Copy)]
 pub(crate) enum Profile {
+    /// Lightly optimised, with assertions. The tests use it.
+    Dev,
     /// Optimised, but without the slow optimisations of a release.
     Quick,
     Release,
@@ -39,20 +41,27 @@ impl Profile {
 
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Self::Dev => "dev",
             Self::Quick => "quick",
             Self::Release => "release",
         }
     }
+
+    /// Returns the name of the profile's folder in the target directory.
+    pub(crate) fn folder(self) -> &'static str {
+        match self {
+            Self::Dev => "debug",
+            Self::Quick | Self::Release => self.name(),
+        }
+    }
 }
 
-/// Builds the binary and everything that it needs. Returns its path.
-pub(crate) fn binary(places: &Places, profile: Profile) -> Result<PathBuf> {
-    packages::ensure_build()?;
-    let binary = places.target.join(profile.name()).join("cairn");
+/// Builds the binary. Returns its path.
+pub(crate) fn binary(places: &Places, rocksdb: &RocksDb, profile: Profile) -> Result<PathBuf> {
+    let binary = places.target.join(profile.folder()).join("cairn");
     if !binary.is_file() {
-        println!("compiling Cairn for the first time (10 to 25 minutes on 2 cores, with RocksDB)");
+        println!("compiling Cairn for the first time (this takes some minutes; later starts take seconds)");
     }
-    let arguments = ["build", "--profile", profile.name(), "--package", "cairn"];
-    rocksdb::ensure_during(places, command::cargo(places).args(arguments))?;
+    rocksdb.build(places, &["build", "--profile", profile.name(), "--package", "cairn"])?;
     Ok(binary)
 }

@@ -1,15 +1,13 @@
 //! `make sim` and `make sim-meta`: run the simulator with a given or random seed. The seed is printed first, because it
 //! is needed to reproduce a failure.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use anyhow::{Result, bail};
 
-use anyhow::{Context, Result, bail};
-
-use crate::command::cargo;
 use crate::packages;
 use crate::places::Places;
-use crate::rocksdb;
-use crate::tally::Tally;
+use crate::rocksdb::RocksDb;
+use crate::seed;
+use crate::tally::{Runner, Tally};
 
 /// Name filter for the tests that run the whole cluster with the seed in `CAIRN_SIM_SEED`.
 const ONE_SEED: &str = "one_seed_keeps_every_promise";
@@ -28,10 +26,11 @@ fn simulate(places: &Places, test: &str, arguments: &[String]) -> Result<()> {
     let seed = seed(arguments)?;
     println!("seed {seed}");
     packages::ensure_build()?;
-    rocksdb::ensure(places)?;
-    let mut tests = cargo(places);
+    let rocksdb = RocksDb::quickest(places)?;
+    rocksdb.ensure(places)?;
+    let mut tests = rocksdb.cargo(places);
     tests.args(["test", "--profile", "sim", "--package", "cairn-tests", "--", "--nocapture", test]);
-    let tally = Tally::of(tests.env("CAIRN_SIM_SEED", seed.to_string()), Tally::from_cargo)?;
+    let tally = Tally::of(tests.env("CAIRN_SIM_SEED", seed.to_string()), Runner::Cargo, &mut Vec::new())?;
     if tally.passed == 0 {
         bail!("no test named {test} passed; seed {seed}");
     }
@@ -43,10 +42,8 @@ fn simulate(places: &Places, test: &str, arguments: &[String]) -> Result<()> {
 
 fn seed(arguments: &[String]) -> Result<u64> {
     match arguments {
-        [] => Ok(u64::from(SystemTime::now().duration_since(UNIX_EPOCH)?.subsec_nanos())),
-        [flag, value] if flag == "--seed" => {
-            value.parse().with_context(|| format!("{value:?} is not a seed: it must be a whole number"))
-        }
+        [] => Ok(seed::random()),
+        [flag, value] if flag == "--seed" => seed::parse(value),
         other => bail!("unknown options {other:?}: only --seed N is possible"),
     }
 }

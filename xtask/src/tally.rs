@@ -1,13 +1,63 @@
-//! Counts passed and failed tests in the output of `cargo test` and of pytest.
+//! Counts passed and failed tests in the output of `cargo test` and of pytest, and notes how long the tests took.
 
 use std::fmt;
 use std::io::{BufRead, BufReader};
 use std::ops::AddAssign;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 
 use anyhow::{Context, Result};
 
 use crate::command::shown;
+
+/// The exit status of pytest when no test was selected.
+const NO_TEST_SELECTED: i32 = 5;
+
+/// A program that runs tests.
+#[derive(Clone, Copy)]
+pub(crate) enum Runner {
+    Cargo,
+    Pytest,
+}
+
+impl Runner {
+    fn tally(self, line: &str) -> Option<Tally> {
+        match self {
+            Self::Cargo => Tally::from_cargo(line),
+            Self::Pytest => Tally::from_pytest(line),
+        }
+    }
+
+    /// Parses a line such as `test a::b ... ok <1.250s>` from cargo, or `1.25s call test_a.py::test_b` from pytest.
+    fn timing(self, line: &str) -> Option<Timing> {
+        let (name, seconds) = match self {
+            Self::Cargo => {
+                let (name, outcome) = line.trim_end().strip_prefix("test ")?.split_once(" ... ")?;
+                (name.to_owned(), outcome.rsplit_once('<')?.1.strip_suffix("s>")?)
+            }
+            Self::Pytest => {
+                let (seconds, rest) = line.trim_end().split_once("s ")?;
+                match rest.split_once(' ')? {
+                    ("call", name) => (name.trim().to_owned(), seconds),
+                    (phase @ ("setup" | "teardown"), name) => (format!("{} ({phase})", name.trim()), seconds),
+                    _ => return None,
+                }
+            }
+        };
+        Some(Timing { name, seconds: seconds.parse().ok()? })
+    }
+
+    /// Returns whether the runner ended normally. A part of the tests may have no test for one of its pytest runs.
+    fn has_succeeded(self, status: ExitStatus) -> bool {
+        status.success() || matches!((self, status.code()), (Self::Pytest, Some(NO_TEST_SELECTED)))
+    }
+}
+
+/// The time that a test or a stage took.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Timing {
+    pub name: String,
+    pub seconds: f64,
+}
 
 /// Counts of passed and failed tests. `Display` gives the last line of `make test`, which CI reads.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -20,12 +70,12 @@ impl Tally {
     /// Stands for a failure outside any test, such as a build error.
     pub(crate) const ONE_FAILURE: Self = Self { passed: 0, failed: 1 };
 
-    /// Runs the command `runner`, such as `cargo test`, and shows its output. Parses the summary lines with the
-    /// function `read`, and adds them up. A runner can fail without any failed test, for example on a build error.
-    /// That counts as one failure.
-    pub(crate) fn of(runner: &mut Command, read: fn(&str) -> Option<Self>) -> Result<Self> {
-        let shown = shown(runner);
-        let mut child = runner.stdout(Stdio::piped()).spawn().with_context(|| format!("cannot start {shown}"))?;
+    /// Runs a command of `runner`, such as `cargo test`, and shows its output. Adds up the summary lines, and appends
+    /// the times of tests to `timings`. A runner can fail without any failed test, for example on a build error. That
+    /// counts as one failure.
+    pub(crate) fn of(command: &mut Command, runner: Runner, timings: &mut Vec<Timing>) -> Result<Self> {
+        let shown = shown(command);
+        let mut child = command.stdout(Stdio::piped()).spawn().with_context(|| format!("cannot start {shown}"))?;
         let stdout = child.stdout.take().context("the output of the runner cannot be read")?;
         let mut tally = Self::default();
         let mut lines = BufReader::new(stdout);
@@ -33,11 +83,12 @@ impl Tally {
         while lines.read_until(b'\n', &mut line)? > 0 {
             let text = String::from_utf8_lossy(&line);
             print!("{text}");
-            tally += read(&text).unwrap_or_default();
+            tally += runner.tally(&text).unwrap_or_default();
+            timings.extend(runner.timing(&text));
             line.clear();
         }
         let status = child.wait()?;
-        if !status.success() && tally.failed == 0 {
+        if !runner.has_succeeded(status) && tally.failed == 0 {
             println!("{shown}: {status}");
             tally += Self::ONE_FAILURE;
         }
@@ -45,13 +96,13 @@ impl Tally {
     }
 
     /// Parses a line such as `test result: ok. 12 passed; 0 failed; 1 ignored; …`.
-    pub(crate) fn from_cargo(line: &str) -> Option<Self> {
+    fn from_cargo(line: &str) -> Option<Self> {
         let counts = line.strip_prefix("test result: ")?.split_once(". ")?.1;
         Some(Self::sum(counts.split(';')))
     }
 
     /// Parses a line such as `==== 12 passed, 1 failed, 1 error in 3.21s ====`. The `=` signs are optional.
-    pub(crate) fn from_pytest(line: &str) -> Option<Self> {
+    fn from_pytest(line: &str) -> Option<Self> {
         let counts = line.trim().trim_matches('=').trim().rsplit_once(" in ")?.0;
         let is_summary = counts.split(',').all(|count| number_and_word(count).is_some());
         is_summary.then(|| Self::sum(counts.split(',')))
@@ -117,7 +168,25 @@ mod tests {
     fn a_runner_that_dies_without_a_summary_counts_as_one_failure() {
         let mut runner = Command::new("sh");
         runner.args(["-c", "echo 'test result: ok. 3 passed; 0 failed; 0 ignored'; exit 101"]);
-        assert_eq!(Tally::of(&mut runner, Tally::from_cargo).unwrap(), tally(3, 1));
+        assert_eq!(Tally::of(&mut runner, Runner::Cargo, &mut Vec::new()).unwrap(), tally(3, 1));
+    }
+
+    #[test]
+    fn pytest_may_select_no_test_but_may_not_be_misused() {
+        let ending_with =
+            |status: &str| Tally::of(Command::new("sh").args(["-c", status]), Runner::Pytest, &mut Vec::new()).unwrap();
+        assert_eq!(ending_with("exit 5"), tally(0, 0));
+        assert_eq!(ending_with("exit 4"), tally(0, 1));
+    }
+
+    #[test]
+    fn the_times_of_tests_are_read_from_both_runners() {
+        let timing = |name: &str, seconds| Some(Timing { name: name.to_owned(), seconds });
+        assert_eq!(Runner::Cargo.timing("test a::b ... ok <1.250s>\n"), timing("a::b", 1.25));
+        assert_eq!(Runner::Cargo.timing("test a::b ... ignored\n"), None);
+        assert_eq!(Runner::Pytest.timing("1.25s call     a.py::b[c d]\n"), timing("a.py::b[c d]", 1.25));
+        assert_eq!(Runner::Pytest.timing("3.00s setup    a.py::b\n"), timing("a.py::b (setup)", 3.0));
+        assert_eq!(Runner::Pytest.timing("tests call a function\n"), None);
     }
 
     #[test]

@@ -2,8 +2,8 @@
 //! operation in `OPERATIONS` must have a row.
 //!
 //! The last column of each table lists test files and test functions, each in backticks. A bare file name (`test_x.py`)
-//! refers to `tests/clients`; a path (`src/…/x.rs`) is relative to the checkout. Every row must name at least one file,
-//! and every named file and function must exist.
+//! refers to `tests/clients`; a path (`chaos/test_x.py`, `src/…/x.rs`) is relative to the checkout. Every row must name
+//! at least one file, and every named file and function must exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -4,12 +4,9 @@
 //! The bytes of an archive depend on the sources, the compilers and Debian's packages. They never depend on the time,
 //! the user, the umask or the name of a folder (`docs/decisions/1000-images.md`).
 
-mod compile;
 mod contents;
 mod debian;
-mod licences;
 mod oci;
-mod tree;
 
 use std::fs;
 use std::path::Path;
@@ -20,6 +17,8 @@ use self::contents::Image;
 use self::debian::{Debian, Download};
 use self::oci::{Compression, Layer};
 use crate::architecture::Architecture;
+use crate::compile;
+use crate::licences;
 use crate::places::Places;
 use crate::run::Profile;
 
@@ -75,7 +74,7 @@ impl Job<'_> {
         let scratch = debian.scratch();
 
         let mut program = contents::program(&debian, self.binary)?;
-        licences::add(&mut program, self.places, self.architecture)?;
+        licences::add(&mut program, Path::new("usr/share/doc/cairn"), self.places, self.architecture)?;
         let shell = contents::shell(&debian, &tools)?;
         let program = Layer::new(&program, self.compression, &scratch)?;
         let shell = Layer::new(&shell, self.compression, &scratch)?;

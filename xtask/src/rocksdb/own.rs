@@ -3,7 +3,7 @@
 //!
 //! The sources come from the `librocksdb-sys` version in our lock file. Its 342 files mostly use the same headers, so
 //! we combine the files into ten compilation units (a unity build). This cuts the build time to a quarter. The result
-//! is a static library, called the archive here. It goes to the user's cache, and every build links it through
+//! is a static library, called the archive here. It goes to the user's cache, and a build links it through
 //! `ROCKSDB_LIB_DIR`. A stamp file next to the archive records the crate version and the `RECIPE` number.
 //!
 //! # Crash
@@ -19,13 +19,12 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use cargo_metadata::{Metadata, MetadataCommand};
 
+use super::{CRATE, LIBRARY_FOLDER, locked_version};
 use crate::architecture::Architecture;
 use crate::command;
 use crate::places::Places;
 
-const CRATE: &str = "librocksdb-sys";
 const ARCHIVE: &str = "librocksdb.a";
-const OWN_LIBRARY: &str = "ROCKSDB_LIB_DIR";
 /// Increase this number when the compiler flags or the units change, so that existing archives are built again.
 const RECIPE: u32 = 3;
 /// Number of compilation units. More units would recompile the shared headers more often. Fewer units would leave cores
@@ -69,38 +68,33 @@ fn folder(places: &Places, architecture: Architecture) -> PathBuf {
 /// Returns the folder that the user has set in `ROCKSDB_LIB_DIR`. Returns `None` if the variable is unset. Also returns
 /// `None` when compiling for another architecture, because we assume that the user's library was built for this
 /// machine.
-fn own_library(architecture: Architecture) -> Option<PathBuf> {
-    std::env::var_os(OWN_LIBRARY).filter(|_| architecture == Architecture::HOST).map(PathBuf::from)
+fn users_library(architecture: Architecture) -> Option<PathBuf> {
+    std::env::var_os(LIBRARY_FOLDER).filter(|_| architecture == Architecture::HOST).map(PathBuf::from)
 }
 
 /// Returns the variables that make `librocksdb-sys` link the prebuilt archive instead of compiling RocksDB.
-pub(crate) fn environment(places: &Places, architecture: Architecture) -> Vec<(&'static str, PathBuf)> {
-    if own_library(architecture).is_some() {
+pub(super) fn environment(places: &Places, architecture: Architecture) -> Vec<(&'static str, PathBuf)> {
+    if users_library(architecture).is_some() {
         return Vec::new();
     }
-    vec![(OWN_LIBRARY, folder(places, architecture)), ("ROCKSDB_STATIC", "1".into()), ("CXXSTDLIB", "stdc++".into())]
+    vec![(LIBRARY_FOLDER, folder(places, architecture)), ("ROCKSDB_STATIC", "1".into()), ("CXXSTDLIB", "stdc++".into())]
 }
 
 /// Builds the archive unless the cache has the right version. Does nothing if `ROCKSDB_LIB_DIR` names another library.
-pub(crate) fn ensure(places: &Places) -> Result<()> {
-    ensure_for(places, Architecture::HOST)
-}
-
-pub(crate) fn ensure_for(places: &Places, architecture: Architecture) -> Result<()> {
+pub(super) fn ensure(places: &Places, architecture: Architecture) -> Result<()> {
     missing_archive(places, architecture)?.map_or(Ok(()), |missing| missing.build(places))
 }
 
 /// Runs a build command of cargo. If the archive is missing, builds it at the same time.
-pub(crate) fn ensure_during(places: &Places, cargo: &mut Command) -> Result<()> {
-    let Some(missing) = missing_archive(places, Architecture::HOST)? else { return command::run(cargo) };
-    // The script `wait-for-rocksdb` wraps rustc, and makes cargo wait when it needs the archive. The script needs
-    // `flock`, and cannot be combined with a wrapper of the user's own, such as sccache. Without the script, build the
+pub(super) fn ensure_during(places: &Places, architecture: Architecture, cargo: &mut Command) -> Result<()> {
+    let Some(missing) = missing_archive(places, architecture)? else { return command::run(cargo) };
+    // The script `rustc-wrapper` makes cargo wait when it needs the archive. Without the script or `flock`, build the
     // archive first.
-    if std::env::var_os("RUSTC_WRAPPER").is_some() || !command::is_installed("flock") {
+    if command::user_wraps_rustc() || !command::is_installed("flock") {
         missing.build(places)?;
         return command::run(cargo);
     }
-    cargo.env("RUSTC_WRAPPER", places.checkout.join("xtask/wait-for-rocksdb"));
+    cargo.env("XTASK_ROCKSDB_LOCK", folder(places, architecture).join("lock"));
     std::thread::scope(|scope| {
         let archive = scope.spawn(|| missing.build(places));
         let compiled = command::run(cargo);
@@ -126,12 +120,11 @@ impl MissingArchive {
 /// has named another library. First waits for any other process that is building the archive.
 fn missing_archive(places: &Places, architecture: Architecture) -> Result<Option<MissingArchive>> {
     let directory = folder(places, architecture);
-    if let Some(own) = own_library(architecture).filter(|own| *own != directory) {
+    if let Some(own) = users_library(architecture).filter(|own| *own != directory) {
         println!("using the RocksDB in {}", own.to_string_lossy());
         return Ok(None);
     }
-    let version = locked_version(&places.checkout.join("Cargo.lock"))?;
-    let stamp = format!("{version} recipe {RECIPE}");
+    let stamp = stamp(&locked_version(&places.checkout.join("Cargo.lock"))?);
     fs::create_dir_all(&directory)?;
     // Two checkouts may start at the same time. The second one waits here, and then finds the archive.
     let lock = File::create(directory.join("lock"))?;
@@ -144,6 +137,15 @@ fn missing_archive(places: &Places, architecture: Architecture) -> Result<Option
     Ok(Some(MissingArchive { architecture, stamp, _lock: lock }))
 }
 
+/// Returns whether the cache has the archive of this version for this machine.
+pub(super) fn is_cached(places: &Places, version: &str) -> bool {
+    is_built(&folder(places, Architecture::HOST), &stamp(version))
+}
+
+fn stamp(version: &str) -> String {
+    format!("{version} recipe {RECIPE}")
+}
+
 fn is_built(directory: &Path, stamp: &str) -> bool {
     let is_stamped = fs::read_to_string(directory.join("version")).is_ok_and(|found| found.trim() == stamp);
     is_stamped && directory.join(ARCHIVE).is_file()
@@ -153,17 +155,6 @@ fn publish(archive: &Path, directory: &Path, stamp: &str) -> Result<()> {
     fs::rename(archive, directory.join(ARCHIVE)).with_context(|| format!("cannot rename {}", archive.display()))?;
     fs::write(directory.join("version"), format!("{stamp}\n"))?;
     Ok(())
-}
-
-/// Returns the version of `librocksdb-sys` in a lock file, with its build metadata.
-fn locked_version(lock: &Path) -> Result<String> {
-    let text = fs::read_to_string(lock).with_context(|| format!("cannot read {}", lock.display()))?;
-    let document: toml::Table = toml::from_str(&text).with_context(|| format!("cannot parse {}", lock.display()))?;
-    let packages =
-        document.get("package").and_then(toml::Value::as_array).context("the lock file lists no packages")?;
-    let is_rocksdb = |package: &&toml::Value| package.get("name").and_then(toml::Value::as_str) == Some(CRATE);
-    let version = packages.iter().find(is_rocksdb).and_then(|package| package.get("version")?.as_str());
-    Ok(version.with_context(|| format!("the lock file does not list {CRATE}"))?.to_owned())
 }
 
 /// Compiles the units and packs them into an archive. Returns a temporary path, which the caller renames into place.
@@ -283,23 +274,6 @@ fn compile_all(sources: &Sources, units: &[PathBuf], architecture: Architecture)
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_version_comes_from_the_lock_file_with_its_build_metadata() {
-        let directory = tempfile::tempdir().unwrap();
-        let lock = directory.path().join("Cargo.lock");
-        fs::write(&lock, "[[package]]\nname = \"a\"\nversion = \"1.0.0\"\n[[package]]\nname = \"librocksdb-sys\"\nversion = \"0.19.0+11.8.1\"\n")
-            .unwrap();
-        assert_eq!(locked_version(&lock).unwrap(), "0.19.0+11.8.1");
-    }
-
-    #[test]
-    fn a_lock_file_without_rocksdb_is_an_error() {
-        let directory = tempfile::tempdir().unwrap();
-        let lock = directory.path().join("Cargo.lock");
-        fs::write(&lock, "[[package]]\nname = \"a\"\nversion = \"1.0.0\"\n").unwrap();
-        assert!(locked_version(&lock).is_err());
-    }
 
     #[test]
     fn an_archive_counts_only_with_the_stamp_of_its_version_and_recipe() {

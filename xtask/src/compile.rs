@@ -1,5 +1,5 @@
-//! Compiles the `cairn` binary for a container image. The build is reproducible: the same sources give the same bytes
-//! in every checkout.
+//! Compiles the `cairn` binary for a container image or a package. The build is reproducible: the same sources give
+//! the same bytes in every checkout.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -8,20 +8,22 @@ use anyhow::Result;
 
 use crate::architecture::Architecture;
 use crate::places::Places;
+use crate::rocksdb::RocksDb;
 use crate::run::Profile;
-use crate::{command, packages, rocksdb};
+use crate::{command, packages};
 
 /// jemalloc is built for a page size, and aborts if the kernel's pages are larger. Kernels for arm64 use pages of 4, 16
 /// or 64 KiB, so we build for 2^16 bytes.
 const ARM64_PAGE_BITS: &str = "16";
 
 /// Builds the binary and everything that it needs. Returns its path.
-pub(super) fn binary(places: &Places, architecture: Architecture, profile: Profile) -> Result<PathBuf> {
+pub(crate) fn binary(places: &Places, architecture: Architecture, profile: Profile) -> Result<PathBuf> {
     packages::ensure_build()?;
     let target = architecture.rust_target();
-    let mut cargo = command::cargo(places);
+    let rocksdb = RocksDb::Own(architecture);
+    let mut cargo = rocksdb.cargo(places);
     cargo.args(["build", "--locked", "--package", "cairn", "--profile", profile.name(), "--target", target]);
-    // The image has no debug information, so producing it would only take time.
+    // Overrule the user's environment. The binary is stripped, and incremental builds are not reproducible.
     cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
     hide_folders(&mut cargo, places);
     if architecture == Architecture::Arm64 {
@@ -33,9 +35,9 @@ pub(super) fn binary(places: &Places, architecture: Architecture, profile: Profi
         cargo.env(linker, architecture.tool("gcc")).env_remove(packages::OWN_JEMALLOC);
         cargo.env("BINDGEN_EXTRA_CLANG_ARGS", format!("--sysroot=/usr/{}", architecture.gnu_target()));
     }
-    rocksdb::ensure_for(places, architecture)?;
-    command::run(cargo.envs(rocksdb::environment(places, architecture)))?;
-    Ok(places.target.join(target).join(profile.name()).join("cairn"))
+    rocksdb.ensure(places)?;
+    command::run(&mut cargo)?;
+    Ok(places.target.join(target).join(profile.folder()).join("cairn"))
 }
 
 /// Keeps this machine's paths out of the binary. Otherwise the messages of panics and assertions would contain them.
@@ -50,7 +52,7 @@ fn hide_folders(cargo: &mut Command, places: &Places) {
 }
 
 /// Returns the folder of the Rust toolchain.
-pub(super) fn toolchain(places: &Places) -> Result<PathBuf> {
+pub(crate) fn toolchain(places: &Places) -> Result<PathBuf> {
     let folder = command::text(Command::new("rustc").args(["--print", "sysroot"]).current_dir(&places.checkout))?;
     Ok(folder.trim().into())
 }

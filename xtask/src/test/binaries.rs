@@ -1,0 +1,74 @@
+//! Does everything that must happen before the first test: builds the binaries, and installs the tools meanwhile.
+//!
+//! Everything is built with cargo's profile `dev`. A second profile would double the time of the first build.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+
+use super::part::Part;
+use crate::architecture::Architecture;
+use crate::places::Places;
+use crate::rocksdb::RocksDb;
+use crate::run::Profile;
+use crate::stage::Stages;
+use crate::{clients, compile, packages};
+
+/// The packages and targets of all builds for tests. With another choice, cargo would choose other features and compile
+/// the crates again.
+pub(super) const TARGETS: [&str; 4] = ["--workspace", "--lib", "--bins", "--tests"];
+
+pub(super) struct Built {
+    pub rocksdb: RocksDb,
+    /// Holds copies of the binaries, for this checkout alone. The target directory is shared, so another checkout could
+    /// overwrite the originals while the tests run.
+    folder: PathBuf,
+}
+
+impl Built {
+    pub(super) fn binary_for(&self, part: Part) -> PathBuf {
+        self.folder.join(if self.needs_second_binary(part) { "self-contained/cairn" } else { "cairn" })
+    }
+
+    fn needs_second_binary(&self, part: Part) -> bool {
+        part.packs_the_binary() && matches!(self.rocksdb, RocksDb::Prebuilt(_))
+    }
+
+    fn compile(&self, places: &Places, parts: &[Part], stages: &mut Stages) -> Result<()> {
+        if let Some(&part) = parts.iter().find(|&&part| !self.needs_second_binary(part)) {
+            stages.run("build", || self.rocksdb.build(places, &[&["build"], &TARGETS[..]].concat()))?;
+            copy(&places.target.join(Profile::Dev.folder()).join("cairn"), &self.binary_for(part))?;
+        }
+        if let Some(&part) = parts.iter().find(|&&part| self.needs_second_binary(part)) {
+            let binary =
+                stages.run("build for images", || compile::binary(places, Architecture::HOST, Profile::Dev))?;
+            copy(&binary, &self.binary_for(part))?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn prepare(places: &Places, parts: &[Part], stages: &mut Stages) -> Result<Built> {
+    let rocksdb = stages.run("system packages", || {
+        packages::ensure_build()?;
+        packages::ensure_python()?;
+        RocksDb::quickest(places)
+    })?;
+    let checkout = places.checkout.to_string_lossy().replace('/', "-");
+    let built = Built { rocksdb, folder: places.cache.join("under-test").join(checkout.trim_start_matches('-')) };
+    let with_tools: Vec<&str> = parts.iter().filter(|&&part| part != Part::Rust).map(|part| part.name()).collect();
+    std::thread::scope(|scope| {
+        let tools = scope.spawn(|| if with_tools.is_empty() { Ok(()) } else { clients::install(places, &with_tools) });
+        built.compile(places, parts, stages)?;
+        stages.run("tools, beyond the build", || tools.join().expect("the installation returns its errors"))
+    })?;
+    Ok(built)
+}
+
+fn copy(original: &Path, copy: &Path) -> Result<()> {
+    fs::create_dir_all(copy.parent().context("the copy of the binary is in no folder")?)?;
+    let unfinished = copy.with_extension("unfinished");
+    fs::copy(original, &unfinished).with_context(|| format!("cannot copy {}", original.display()))?;
+    Ok(fs::rename(&unfinished, copy)?)
+}

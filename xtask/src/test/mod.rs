@@ -1,0 +1,55 @@
+//! `make test`, `make test-all`, and the commands that run some of their parts (`docs/testing.md`).
+//!
+//! Each command ends with the time of its stages, the slowest tests, and one last line with the total. That line is
+//! printed even if a stage before the tests fails.
+
+mod binaries;
+mod part;
+mod plan;
+mod run;
+
+use anyhow::Result;
+
+use self::part::Part;
+use self::plan::{Depth, Form, Plan};
+use self::run::Run;
+use crate::clients;
+use crate::places::Places;
+use crate::stage::Stages;
+
+/// The seed of `make test`. It is fixed, so that CI runs the same cases each time.
+const FIXED_SEED: u64 = 1;
+
+/// Runs the tests that CI runs.
+pub(crate) fn test(places: &Places) -> Result<()> {
+    let plan = Plan { seed: FIXED_SEED, depth: Depth::OneSeed, ..Plan::of(&[Part::Rust, Part::Core]) };
+    Run::to_end(places, &plan)
+}
+
+/// Runs every test, or the parts that `--only` names.
+pub(crate) fn test_all(places: &Places, arguments: &[String]) -> Result<()> {
+    Run::to_end(places, &Plan::of(&Part::ALL).with_options(arguments)?)
+}
+
+/// Runs the client suites, without the faults and Kubernetes.
+pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()> {
+    let is_left_out = |part: &Part| matches!(part, Part::Rust | Part::Faults | Part::Kubernetes);
+    let parts: Vec<Part> = Part::ALL.into_iter().filter(|part| !is_left_out(part)).collect();
+    Run::to_end(places, &Plan::of(&parts).with_options(arguments)?)
+}
+
+/// Runs the fault tests only.
+pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
+    Run::to_end(places, &Plan::of(&[Part::Faults]).with_options(arguments)?)
+}
+
+/// Runs only the tests of the Helm chart, including the slow ones.
+pub(crate) fn kubernetes_alone(places: &Places) -> Result<()> {
+    Run::to_end(places, &Plan { form: Form::Full, ..Plan::of(&[Part::Kubernetes]) })
+}
+
+/// Starts a local Kubernetes cluster like the one that the tests use, and opens a shell for working with it.
+pub(crate) fn kubernetes_shell(places: &Places, arguments: &[String]) -> Result<()> {
+    let built = binaries::prepare(places, &[Part::Kubernetes], &mut Stages::default())?;
+    clients::run_kubernetes_shell(places, &built.binary_for(Part::Kubernetes), arguments)
+}

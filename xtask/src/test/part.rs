@@ -1,0 +1,54 @@
+//! The parts of `make test-all`. `tests/clients/harness/parts.py` assigns each Python test to one of them.
+
+use anyhow::{Context, Result};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    Rust,
+    Core,
+    Cluster,
+    Regions,
+    Sdks,
+    Floods,
+    Faults,
+    Containers,
+    Kubernetes,
+}
+
+impl Part {
+    pub(super) const ALL: [Self; 9] = [
+        Self::Rust,
+        Self::Core,
+        Self::Cluster,
+        Self::Regions,
+        Self::Sdks,
+        Self::Floods,
+        Self::Faults,
+        Self::Containers,
+        Self::Kubernetes,
+    ];
+
+    pub(super) fn parse(name: &str) -> Result<Self> {
+        let known = Self::ALL.into_iter().find(|part| part.name() == name);
+        known.with_context(|| format!("unknown part {name:?}: choose from {}", Self::ALL.map(Self::name).join(", ")))
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Rust => "rust",
+            Self::Core => "core",
+            Self::Cluster => "cluster",
+            Self::Regions => "regions",
+            Self::Sdks => "sdks",
+            Self::Floods => "floods",
+            Self::Faults => "faults",
+            Self::Containers => "containers",
+            Self::Kubernetes => "kubernetes",
+        }
+    }
+
+    /// Returns whether the part packs the tested binary into images and packages. These have our own RocksDB.
+    pub(super) fn packs_the_binary(self) -> bool {
+        matches!(self, Self::Containers | Self::Kubernetes)
+    }
+}

@@ -1,0 +1,137 @@
+//! Runs the parts of a plan one after the other, and prints the summary.
+
+use std::process::Command;
+
+use anyhow::{Result, bail};
+
+use super::binaries::{self, Built, TARGETS};
+use super::part::Part;
+use super::plan::{Depth, Form, Plan};
+use crate::clients;
+use crate::places::Places;
+use crate::stage::Stages;
+use crate::tally::{Runner, Tally, Timing};
+
+/// Number of pytest workers. Each runs servers or a whole cluster, and more of those starve each other on two cores.
+const WORKERS: &str = "2";
+/// The pytest mark of load tests. Nothing runs beside them.
+const ALONE: &str = "alone";
+/// Name filters for the simulations that search many seeds for a planted bug.
+const PLANTED_BUGS: [&str; 2] = ["planted_seed::", "simulation::planted::"];
+/// Name filters for the simulations of whole clusters and regions, which must hold with any seed.
+const WITH_ANY_SEED: [&str; 2] = ["one_seed_keeps_every_promise", "two_regions_keep_every_promise"];
+/// Number of seeds that these simulations run beyond their usual ones.
+const MORE_SEEDS: u64 = 3;
+/// Number of tests that the summary names.
+const SLOWEST: usize = 10;
+
+pub(super) struct Run<'a> {
+    places: &'a Places,
+    plan: &'a Plan,
+    stages: Stages,
+    tests: Vec<Timing>,
+    tally: Tally,
+    failed_stages: Vec<String>,
+}
+
+impl<'a> Run<'a> {
+    /// Runs every part, even after one has failed. Fails if a test has failed, or if none has passed.
+    pub(super) fn to_end(places: &'a Places, plan: &'a Plan) -> Result<()> {
+        println!("seed {}", plan.seed);
+        let (stages, tally) = (Stages::default(), Tally::default());
+        let mut run = Self { places, plan, stages, tests: Vec::new(), tally, failed_stages: Vec::new() };
+        if let Err(error) = run.all_parts() {
+            println!("error: {error:#}");
+            run.tally += Tally::ONE_FAILURE;
+        }
+        run.print_summary();
+        match (run.tally, run.failed_stages.join("; ")) {
+            (Tally { passed: 0, failed: 0 }, _) => bail!("no test was selected"),
+            (Tally { failed: 0, .. }, _) => Ok(()),
+            (_, stages) if stages.is_empty() => bail!("the tests could not be run"),
+            (_, stages) => bail!("tests failed with SEED={} in these stages: {stages}", plan.seed),
+        }
+    }
+
+    fn all_parts(&mut self) -> Result<()> {
+        let plan = self.plan;
+        let built = binaries::prepare(self.places, &plan.parts, &mut self.stages)?;
+        plan.parts.iter().try_for_each(|&part| match part {
+            Part::Rust => self.rust_tests(&built),
+            _ => self.python_tests(&built, part),
+        })
+    }
+
+    fn rust_tests(&mut self, built: &Built) -> Result<()> {
+        let mut usual = self.cargo_test(built);
+        match self.plan.depth {
+            Depth::OneSeed => {
+                usual.env("CAIRN_SIM_SEED", "first").args(PLANTED_BUGS.iter().flat_map(|name| ["--skip", name]));
+                self.stage("rust", &mut usual, Runner::Cargo)
+            }
+            Depth::ManySeeds => {
+                self.stage("rust", usual.env_remove("CAIRN_SIM_SEED"), Runner::Cargo)?;
+                let seeds = format!("{}..{}", self.plan.seed, self.plan.seed.saturating_add(MORE_SEEDS));
+                let mut more = self.cargo_test(built);
+                self.stage("rust, more seeds", more.env("CAIRN_SIM_SEED", seeds).args(WITH_ANY_SEED), Runner::Cargo)
+            }
+        }
+    }
+
+    /// Returns `cargo test`. Further arguments go to the test programs. Documentation tests are left out: there are
+    /// none, and cargo would need half a minute to find that out.
+    fn cargo_test(&self, built: &Built) -> Command {
+        let mut tests = built.rocksdb.cargo(self.places);
+        tests.args(["test", "--no-fail-fast"]).args(TARGETS);
+        // Test programs report the time of each test only if they see this variable. Cargo itself must not see it,
+        // or it would compile crates again.
+        tests.args(["--config", "target.'cfg(all())'.runner = ['env', 'RUSTC_BOOTSTRAP=1']"]);
+        tests.args(["--", "-Zunstable-options", "--report-time"]);
+        tests.env("CAIRN_BIN", built.binary_for(Part::Rust)).env("PROPTEST_RNG_SEED", self.plan.seed.to_string());
+        tests
+    }
+
+    fn python_tests(&mut self, built: &Built, part: Part) -> Result<()> {
+        // The local Kubernetes keeps two cores busy. The full forms send requests at a fixed rate, and need the CPU to
+        // hold that rate.
+        if part == Part::Kubernetes || self.plan.form == Form::Full {
+            return self.stage(part.name(), &mut self.pytest(built, part)?, Runner::Pytest);
+        }
+        let mut together = self.pytest(built, part)?;
+        together.args(["--numprocesses", WORKERS, "--dist", "loadgroup", "-m", &format!("not {ALONE}")]);
+        self.stage(part.name(), &mut together, Runner::Pytest)?;
+        let mut alone = self.pytest(built, part)?;
+        self.stage(&format!("{}, load tests", part.name()), alone.args(["-m", ALONE]), Runner::Pytest)
+    }
+
+    fn pytest(&self, built: &Built, part: Part) -> Result<Command> {
+        let mut pytest = clients::pytest(self.places, &built.binary_for(part))?;
+        pytest.args(["--part", part.name(), "--seed", &self.plan.seed.to_string()]);
+        pytest.args(self.plan.scenario.iter().flat_map(|names| ["-k", names]));
+        pytest.args((self.plan.form == Form::Full).then_some("--full-form"));
+        Ok(pytest)
+    }
+
+    fn stage(&mut self, name: &str, command: &mut Command, runner: Runner) -> Result<()> {
+        let tally = self.stages.run(name, || Tally::of(command, runner, &mut self.tests))?;
+        if tally.failed > 0 {
+            self.failed_stages.push(name.to_owned());
+        }
+        self.tally += tally;
+        Ok(())
+    }
+
+    fn print_summary(&mut self) {
+        let print = |timing: &Timing| println!("{:7.0} s  {}", timing.seconds, timing.name);
+        println!("== time of each stage");
+        self.stages.timings.iter().for_each(print);
+        print(&Timing {
+            name: "in all".to_owned(),
+            seconds: self.stages.timings.iter().map(|stage| stage.seconds).sum(),
+        });
+        println!("== slowest tests");
+        self.tests.sort_by(|one, other| other.seconds.total_cmp(&one.seconds));
+        self.tests.iter().take(SLOWEST).for_each(print);
+        println!("{}", self.tally);
+    }
+}
