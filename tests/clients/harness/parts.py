@@ -1,7 +1,7 @@
 """Puts each test into exactly one part. `make test` runs the part `core`, and `make test-all` runs every part.
 
 A new test needs no entry here: `part_of` goes by its folder, marks, fixtures and parameters. The tables hold the
-exceptions. An entry is a file, or `file::function`. install.py knows which tools each part needs.
+exceptions. An entry is a file, `file::function` or `file::function[case]`. install.py knows each part's tools.
 """
 
 from collections.abc import Iterable
@@ -30,7 +30,7 @@ FOLDERS = (CHECKOUT / "tests" / "clients", CHAOS)
 CORE_SCENARIOS = {
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
-    "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole",
+    "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
     "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
     "test_regions.py::test_the_five_commands_of_the_manual_link_two_fresh_servers",
     "test_regions.py::test_a_version_arrives_with_everything_that_it_has",
@@ -103,8 +103,9 @@ def part_of(test: pytest.Function) -> Part:
 
 
 def names_of(test: pytest.Function) -> set[str]:
-    """Returns the names by which a table can refer to a test: its file, function, fixtures and clients."""
-    return {test.path.name, f"{test.path.name}::{test.originalname}", *test.fixturenames, *clients_of(test)}
+    """Returns the names by which a table can refer to a test: its file, function, case, fixtures and clients."""
+    file = test.path.name
+    return {file, f"{file}::{test.originalname}", f"{file}::{test.name}", *test.fixturenames, *clients_of(test)}
 
 
 def kind_of(test: pytest.Function) -> str:
