@@ -7,13 +7,18 @@ import sys
 
 from awscli.clidriver import create_clidriver
 
+# The loader keeps the parsed descriptions of the API. Parsing them again would take three quarters of a command's time.
+LOADER = create_clidriver().session.get_component("data_loader")
+
 
 def call(arguments):
     """Runs one command as `aws` would, and captures its output."""
     out, err = CapturedOutput(), CapturedOutput()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err):
         try:
-            status = create_clidriver().main(arguments)
+            driver = create_clidriver()
+            driver.session.register_component("data_loader", LOADER)
+            status = driver.main(arguments)
         except SystemExit as end:
             status = end.code
     return {"status": status or 0, "out": out.text(), "err": err.text()}
