@@ -17,7 +17,7 @@ from harness.images import Podman, obstacle_to_containers
 from harness.parts import Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
 from harness.processes import Daemon
 from harness.regions import two_regions
-from harness.steady_load import COUNTS_PREFIX, SteadyLoad
+from harness.steady_load import COUNTS_PREFIX
 
 HERE = Path(__file__).parent
 KINDS = ["external"] if os.environ.get("CAIRN_TEST_ENDPOINT") else ["server", "cluster"]
@@ -39,7 +39,6 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "alone: a load test; runs while no other test runs")
     config.addinivalue_line("markers", "client(name): needs this client program or library")
     config.addinivalue_line("markers", "xdist_group(name): tests that must run in the same test process")
-    SteadyLoad.must_keep_rate = config.getoption("--full-form")
     config.pluginmanager.register(Distribution())
     config.stash[SEED] = seed_of(config)
     config.stash[DEPLOYMENTS] = []

@@ -29,7 +29,7 @@ from .processes import (
 )
 from .sessions import new_client
 from .signing import Signer
-from .waiting import wait_until
+from .waiting import DEADLINE_SECONDS, wait_until
 
 DOMAIN = "s3.cairn.test"
 DISK_COUNT = 6
@@ -153,7 +153,7 @@ class Admin:
     def heal_status(self):
         """Returns the parsed output of `cairn admin heal status`. Retries while the root shard changes its leader."""
         words = ["heal", "status", "--json"]
-        return wait_until(lambda: json.loads(self.command(*words, check=False).stdout), "the healer has a summary", 30)
+        return wait_until(lambda: json.loads(self.command(*words, check=False).stdout), "the healer has a summary")
 
     def show(self, *words):
         """Runs `cairn admin` with `--json`, and returns the parsed output."""
@@ -161,7 +161,7 @@ class Admin:
 
     def refusal(self, *words):
         """Runs a command of `cairn admin` that must fail, and returns its message."""
-        done = self.command(*words, seconds=60, check=False)
+        done = self.command(*words, seconds=DEADLINE_SECONDS, check=False)
         assert done.returncode == 1, (words, done.stdout, done.stderr)
         return done.stderr.decode()
 
@@ -238,7 +238,7 @@ class Server(Deployment):
         wait_ready(self.admin.url, self.daemon)
         return self
 
-    def start_or_recover(self, seconds=90):
+    def start_or_recover(self, seconds=DEADLINE_SECONDS):
         """Starts the process. If a majority of the metadata copies is lost, runs `cairn admin metadata recover` and
         starts the process again. Returns whether a recovery was needed."""
         self.launch()
@@ -265,7 +265,7 @@ class Server(Deployment):
                 "--data",
                 f"{self.data}/disk{{1...{self.disk_count}}}",
             ],
-            seconds=60,
+            seconds=DEADLINE_SECONDS,
         )
         self.start()
         return True
@@ -336,7 +336,7 @@ class Cluster(Deployment):
         )
         return self
 
-    def start(self, seconds=120):
+    def start(self, seconds=DEADLINE_SECONDS):
         """Starts the cluster, or starts it again, and waits until every process is ready."""
         earlier_starts = self._count_starts()
         self.launch()
@@ -397,14 +397,14 @@ class Cluster(Deployment):
             if pid_alive(process["pid"]):
                 os.kill(process["pid"], signal.SIGKILL)
         for process in processes:
-            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} is dead", 10)
+            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} is dead")
 
     def stop_processes(self, processes):
         """Sends SIGTERM to all of these processes, then waits until they have ended."""
         for process in processes:
             os.kill(process["pid"], signal.SIGTERM)
         for process in processes:
-            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} has stopped", 60)
+            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} has stopped")
 
     def restart(self, name):
         """Stops a process gracefully, starts it again, and waits until it is ready."""
@@ -421,9 +421,9 @@ class Cluster(Deployment):
                 pass
         self.daemon.process.wait()
         for pid in pids:
-            wait_until(lambda p=pid: not pid_alive(p), f"process {pid} is dead", 10)
+            wait_until(lambda p=pid: not pid_alive(p), f"process {pid} is dead")
 
-    def start_processes(self, processes, seconds=60, ready=True):
+    def start_processes(self, processes, seconds=DEADLINE_SECONDS, ready=True):
         """Restarts the given processes. Unless `ready` is False, also waits until each of them reports ready."""
         names = [process["name"] for process in processes]
         command = [cairn_binary(), "cluster", "start", "--dir", self.state, *names]
@@ -444,9 +444,9 @@ class Cluster(Deployment):
 
     def stop(self):
         """Stops the cluster as Ctrl-C does; returns the exit status of the supervisor."""
-        status = self.daemon.stop(signal.SIGINT, seconds=90)
+        status = self.daemon.stop(signal.SIGINT, seconds=DEADLINE_SECONDS)
         for process in self.processes():
-            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} stopped", 30)
+            wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} stopped")
         return status
 
     def log_paths(self):

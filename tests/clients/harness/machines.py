@@ -9,7 +9,7 @@ from pathlib import Path
 from . import manual
 from .processes import cairn_binary
 from .releases import OLD
-from .waiting import wait_until
+from .waiting import DEADLINE_SECONDS, wait_until
 
 UNITS = manual.CHECKOUT / "deploy/systemd"
 SYSTEM_UNITS = Path("/usr/lib/systemd/system")
@@ -80,7 +80,7 @@ class Machine:
         """Finds the code block with `words` under `heading` in docs/operations.md. Runs it and returns the output."""
         return self.run(manual.block(heading, words, replace=replace))
 
-    def wait_for(self, script, printing="", seconds=90):
+    def wait_for(self, script, printing="", seconds=DEADLINE_SECONDS):
         """Repeats commands until they succeed and print the given text."""
 
         def succeeds():

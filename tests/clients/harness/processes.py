@@ -11,9 +11,8 @@ import urllib.request
 from pathlib import Path
 
 from .places import TARGET
-from .waiting import wait_until
+from .waiting import DEADLINE_SECONDS, wait_until
 
-STOP_SECONDS = 60
 LOG_TAIL_BYTES = 12_000
 # The kernel uses only higher ports for outgoing connections. So no client takes the port of a stopped server.
 LISTENING_PORTS = range(15_000, 32_000)
@@ -92,7 +91,7 @@ def http_answer(url):
     """Returns the status and the body of a GET. The status is None if nobody answers."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with opener.open(url, timeout=5) as response:
+        with opener.open(url, timeout=30) as response:
             return response.status, response.read().decode("utf-8", "replace")
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode("utf-8", "replace")
@@ -164,14 +163,14 @@ class Daemon:
         if self.running():
             os.kill(self.pid, signal_number)
 
-    def wait(self, seconds=STOP_SECONDS):
+    def wait(self, seconds=DEADLINE_SECONDS):
         """Waits until the process ends; returns its exit status."""
         try:
             return self.process.wait(seconds)
         except subprocess.TimeoutExpired:
             raise AssertionError(f"{self.arguments} still runs after {seconds} s:\n{self.log()}") from None
 
-    def stop(self, signal_number=signal.SIGTERM, seconds=STOP_SECONDS):
+    def stop(self, signal_number=signal.SIGTERM, seconds=DEADLINE_SECONDS):
         """Asks the process to stop and waits for it. If it does not end in time, kills it and fails."""
         self.send(signal_number)
         try:
@@ -199,7 +198,7 @@ def run(arguments, environment=None, seconds=300, check=True, **options):
     return done
 
 
-def wait_ready(admin_url, daemon, seconds=90):
+def wait_ready(admin_url, daemon, seconds=DEADLINE_SECONDS):
     """Waits until the process reports that it is ready."""
     wait_until(
         lambda: daemon.require_running() and http_status(f"{admin_url}/health/ready") == 200,

@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 
 from .deployment import Server
 from .processes import cairn_binary, root_environment, run
-from .waiting import wait_until
+from .waiting import DEADLINE_SECONDS, wait_until
 from .wire import Wire
 
 
@@ -44,7 +44,7 @@ def versions_of(store, bucket):
     return [tuple(entry.get(field) for field in fields) for entry in entries]
 
 
-def wait_for_object(s3, seconds=30, **request):
+def wait_for_object(s3, seconds=DEADLINE_SECONDS, **request):
     """Waits until HEAD finds an object, and returns the answer."""
 
     def head():
@@ -93,7 +93,7 @@ class Regions:
         (route,) = administer(store or self.east, "replication", "status", bucket)["routes"]
         return route
 
-    def wait_in_step(self, bucket, seconds=60):
+    def wait_in_step(self, bucket, seconds=DEADLINE_SECONDS):
         """Waits until both regions have delivered all changes of the bucket to all its destinations."""
         for store in (self.east, self.west):
             routes = []
@@ -111,7 +111,7 @@ class Regions:
         """Returns the result of `replication verify`, whether or not the buckets are equal."""
         return administer(self.east, "replication", "verify", bucket, *options, check=False)
 
-    def assert_equal(self, bucket, seconds=60):
+    def assert_equal(self, bucket, seconds=DEADLINE_SECONDS):
         """Waits until all changes are delivered. Fails unless both `verify` and the listings show equal buckets."""
         self.wait_in_step(bucket, seconds)
         verified = self.verify(bucket, "--deep")
