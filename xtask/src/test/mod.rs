@@ -38,9 +38,12 @@ pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()>
     Run::to_end(places, &Plan::of(&parts).with_options(arguments)?)
 }
 
-/// Runs the fault tests only.
+/// Runs the fault tests only. A few of them belong to the part `core`.
 pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
-    Run::to_end(places, &Plan::of(&[Part::Faults]).with_options(arguments)?)
+    Run::to_end(
+        places,
+        &Plan { mark: Some("faults"), ..Plan::of(&[Part::Core, Part::Faults]) }.with_options(arguments)?,
+    )
 }
 
 /// Runs only the tests of the Helm chart, including the slow ones.

@@ -13,6 +13,8 @@ pub(super) struct Plan {
     pub form: Form,
     /// Selects Python tests by name, as pytest's `-k` does.
     pub scenario: Option<String>,
+    /// Selects the Python tests that have this mark.
+    pub mark: Option<&'static str>,
 }
 
 /// How much the simulations of the part `rust` run.
@@ -34,7 +36,14 @@ pub(super) enum Form {
 impl Plan {
     /// Returns the plan to run `parts` with a random seed.
     pub(super) fn of(parts: &[Part]) -> Self {
-        Self { parts: parts.to_vec(), seed: seed::random(), depth: Depth::ManySeeds, form: Form::Short, scenario: None }
+        Self {
+            parts: parts.to_vec(),
+            seed: seed::random(),
+            depth: Depth::ManySeeds,
+            form: Form::Short,
+            scenario: None,
+            mark: None,
+        }
     }
 
     pub(super) fn with_options(mut self, arguments: &[String]) -> Result<Self> {

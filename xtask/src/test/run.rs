@@ -95,18 +95,19 @@ impl<'a> Run<'a> {
         // The local Kubernetes keeps two cores busy. The full forms send requests at a fixed rate, and need the CPU to
         // hold that rate.
         if part == Part::Kubernetes || self.plan.form == Form::Full {
-            return self.stage(part.name(), &mut self.pytest(built, part)?, Runner::Pytest);
+            return self.stage(part.name(), &mut self.pytest(built, part, None)?, Runner::Pytest);
         }
-        let mut together = self.pytest(built, part)?;
-        together.args(["--numprocesses", WORKERS, "--dist", "loadgroup", "-m", &format!("not {ALONE}")]);
-        self.stage(part.name(), &mut together, Runner::Pytest)?;
-        let mut alone = self.pytest(built, part)?;
-        self.stage(&format!("{}, load tests", part.name()), alone.args(["-m", ALONE]), Runner::Pytest)
+        let mut together = self.pytest(built, part, Some(&format!("not {ALONE}")))?;
+        self.stage(part.name(), together.args(["--numprocesses", WORKERS, "--dist", "loadgroup"]), Runner::Pytest)?;
+        let mut alone = self.pytest(built, part, Some(ALONE))?;
+        self.stage(&format!("{}, load tests", part.name()), &mut alone, Runner::Pytest)
     }
 
-    fn pytest(&self, built: &Built, part: Part) -> Result<Command> {
+    /// Returns the command for the tests of `part` whose marks fit the expression `marks`.
+    fn pytest(&self, built: &Built, part: Part, marks: Option<&str>) -> Result<Command> {
         let mut pytest = clients::pytest(self.places, &built.binary_for(part))?;
-        pytest.args(["--part", part.name(), "--seed", &self.plan.seed.to_string()]);
+        let marks: Vec<&str> = marks.into_iter().chain(self.plan.mark).collect();
+        pytest.args(["--part", part.name(), "--seed", &self.plan.seed.to_string(), "-m", &marks.join(" and ")]);
         pytest.args(self.plan.scenario.iter().flat_map(|names| ["-k", names]));
         pytest.args((self.plan.form == Form::Full).then_some("--full-form"));
         Ok(pytest)
