@@ -51,11 +51,13 @@ pub const RECEIVE_POOL_BYTES: usize = 64 << 20;
 /// shorter than the idle timeout of most firewalls and load balancers.
 pub const IDLE_CLOSE: Duration = Duration::from_secs(50);
 
-/// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask.
+/// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask. Over gRPC, whose
+/// callers try again, this time includes the TLS handshake. Over HTTP, the handshake may take until the deadline.
 pub const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Longest wait for the TLS handshake of a client. Our own clients give up earlier, after [`CONNECT_WAIT_MAX`].
-pub const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Longest wait for the TLS handshake of a client. A busy process may stall in the middle of a handshake, so this is as
+/// long as a gateway waits for a read (`FRAGMENT_READ_MAX` in `cairn-objects`). [`HANDSHAKES_MAX`] bounds the memory.
+pub const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Maximum number of unfinished TLS handshakes of a server. Anybody can begin a handshake, and each takes up to 128 KiB
 /// of memory.

@@ -6,7 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use cairn_runtime::net::{BoxStream, Net};
+use cairn_runtime::net::BoxStream;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Instant};
 use cairn_tls::{CertificateFacts, CertifiedPeer, Credentials, ExpectedName, Identity, Role, Untrusted};
@@ -95,14 +95,14 @@ impl Security {
         self.0.as_ref().map_or(0, |tls| tls.credentials.version())
     }
 
-    /// Opens a connection to a peer, which must have this role. With TLS, also returns the peer's certificate.
+    /// Makes the handshake on a new connection to a peer, which must have this role. With TLS, also returns the peer's
+    /// certificate. There is no timeout here; the caller must set one.
     pub(crate) async fn connect(
         &self,
-        net: &Net,
+        socket: BoxStream,
         peer: &Peer,
         role: Role,
     ) -> io::Result<(BoxStream, Option<CertificateFacts>)> {
-        let socket = net.connect(&peer.address).await?;
         let Some(tls) = &self.0 else { return Ok((socket, None)) };
         let (stream, certificate) = tls.credentials.connect(socket, role, &peer.name).await?;
         Ok((stream, Some(certificate)))

@@ -78,7 +78,8 @@ impl GrpcTransport {
         let connect = move |_| {
             let (security, net, peer, certificate) = parts.clone();
             async move {
-                let (stream, shown) = security.connect(&net, &peer, Role::Metadata).await?;
+                let socket = net.connect(&peer.address).await?;
+                let (stream, shown) = security.connect(socket, &peer, Role::Metadata).await?;
                 *certificate.lock() = shown;
                 Ok::<_, std::io::Error>(TokioIo::new(stream))
             }

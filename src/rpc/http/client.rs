@@ -63,7 +63,7 @@ impl HttpTransport {
             if !connection.reused {
                 return Err(CallError::Unreachable { peer: peer.address.clone(), reason });
             }
-            connection = self.pool.replace(connection).await?;
+            connection = self.pool.replace(connection, deadline).await?;
             request = unsent;
         }
     }

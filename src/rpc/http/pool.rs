@@ -82,15 +82,13 @@ impl Pool {
                 return Ok(Connection { sender, reused: true, security_version, class_pool, _permit: permit });
             }
         }
-        let connected = self.context.clock.until(deadline, self.connect(peer)).await;
-        let late = |elapsed: cairn_runtime::Elapsed| not_reached(peer, elapsed.to_string());
-        let sender = connected.map_err(late)??;
+        let sender = self.connect(peer, deadline).await?;
         Ok(Connection { sender, reused: false, security_version, class_pool, _permit: permit })
     }
 
     /// Opens a new connection to replace one that the peer has closed.
-    pub(super) async fn replace(&self, gone: Connection) -> Result<Connection, CallError> {
-        let sender = self.connect(&gone.class_pool.peer).await?;
+    pub(super) async fn replace(&self, gone: Connection, deadline: Instant) -> Result<Connection, CallError> {
+        let sender = self.connect(&gone.class_pool.peer, deadline).await?;
         Ok(Connection { sender, reused: false, ..gone })
     }
 
@@ -114,17 +112,25 @@ impl Pool {
         Arc::clone(class_pools.by_class.entry((peer.clone(), class)).or_insert_with(new_pool))
     }
 
-    async fn connect(&self, peer: &Peer) -> Result<SendRequest<Pieces>, CallError> {
-        let connect = self.security.connect(&self.context.net, peer, Role::Storage);
-        let stream = self.context.clock.within(CONNECT_WAIT_MAX, connect).await;
-        let stream = match stream {
+    /// Opens a connection. The peer's host must accept it within [`CONNECT_WAIT_MAX`], but the TLS handshake may take
+    /// until `deadline`.
+    ///
+    /// The handshake needs the peer's process, which may only be busy. So a slow handshake is treated like a slow
+    /// answer on an open connection. Otherwise all busy peers would seem dead at once after a change of certificates,
+    /// because such a change replaces every connection.
+    async fn connect(&self, peer: &Peer, deadline: Instant) -> Result<SendRequest<Pieces>, CallError> {
+        let Context { clock, net, .. } = &self.context;
+        let socket = clock.until(deadline.min(clock.now() + CONNECT_WAIT_MAX), net.connect(&peer.address)).await;
+        let socket = socket.map_err(|elapsed| not_reached(peer, elapsed.to_string()))?;
+        let socket = socket.map_err(|error| not_reached(peer, error.to_string()))?;
+        let stream = match clock.until(deadline, self.security.connect(socket, peer, Role::Storage)).await {
             Ok(Ok((stream, _))) => stream,
             Ok(Err(error)) => {
                 let failure = refused_server(&error).ok_or_else(|| not_reached(peer, error.to_string()))?;
                 self.security.log_distrust(peer, &failure);
                 return Err(CallError::Failed(failure));
             }
-            Err(elapsed) => return Err(not_reached(peer, elapsed.to_string())),
+            Err(_) => return Err(CallError::Deadline { peer: peer.address.clone() }),
         };
         let (sender, connection) =
             handshake(TokioIo::new(stream)).await.map_err(|error| not_reached(peer, error.to_string()))?;

@@ -1,5 +1,6 @@
 //! Tests of the HTTP transport on the simulated network.
 
+mod handshakes;
 mod server;
 mod support;
 mod transport;

@@ -1,0 +1,68 @@
+//! Tests of calls that must wait for a TLS handshake. Every call does so after a certificate was replaced or revoked.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_runtime::Context;
+use cairn_runtime::sim::SimWorld;
+use cairn_tls::{
+    AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Credentials, Identity, KEY_FILE, Role,
+};
+
+use super::support::{Scripted, call};
+use crate::limits::CONNECT_WAIT_MAX;
+use crate::{CallError, HttpTransport, Message, MethodRight, Router, Security, Transport, serve_http};
+
+const RIGHTS: &[MethodRight] =
+    &[MethodRight { method: "script/echo", roles: &[Role::Gateway], roles_after_removal: &[] }];
+
+/// Time for which the server is too busy to answer. Its kernel still accepts connections.
+const BUSY_FOR: Duration = CONNECT_WAIT_MAX.saturating_mul(2);
+
+#[allow(clippy::disallowed_methods, reason = "credentials are read from real files only")]
+fn security(context: &Context, authority: &Authority, role: Role) -> Security {
+    let identity = Identity::new(role, "one").unwrap();
+    let order = CertificateOrder { identity, hosts: Vec::new(), lifetime: Duration::from_secs(3_600) };
+    let issued = authority.issue(&order).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join(CERTIFICATE_FILE), &issued.certificate_pem).unwrap();
+    std::fs::write(directory.path().join(KEY_FILE), &issued.key_pem).unwrap();
+    std::fs::write(directory.path().join(AUTHORITIES_FILE), authority.certificate_pem()).unwrap();
+    let credentials = Credentials::read(directory.path(), role).unwrap();
+    Security::tls(context.clock.clone(), credentials, RIGHTS)
+}
+
+/// Starts a server that is silent for [`BUSY_FOR`]. Returns a client and the server's address.
+async fn busy_server(world: &SimWorld) -> (HttpTransport, SocketAddr) {
+    let (authority, node) = (Authority::generate().unwrap(), world.add_node("server"));
+    let (context, address) = (node.context(), SocketAddr::new(node.address(), 7_000));
+    let listener = context.net.listen(address).await.unwrap();
+    let router = Router::new(security(&context, &authority, Role::Storage)).with("script", Arc::<Scripted>::default());
+    node.spawn("serve", async move {
+        context.clock.sleep(BUSY_FOR).await;
+        serve_http(context, listener, router).await;
+    });
+    let here = Context::current();
+    (HttpTransport::new(here.clone(), security(&here, &authority, Role::Gateway)), address)
+}
+
+#[test]
+fn a_call_waits_for_the_handshake_of_a_busy_server() {
+    SimWorld::run(1, |world| async move {
+        let (transport, address) = busy_server(&world).await;
+        call(&transport, address, "script/echo", Message::default()).await.unwrap();
+    });
+}
+
+#[test]
+fn a_server_whose_handshake_misses_the_deadline_is_late_and_not_unreachable() {
+    SimWorld::run(2, |world| async move {
+        let (transport, address) = busy_server(&world).await;
+        let clock = Context::current().clock;
+        let deadline = clock.now() + CONNECT_WAIT_MAX / 2;
+        let late = transport.call(&address.into(), "script/echo", Message::default(), deadline).await;
+        assert_eq!(late, Err(CallError::Deadline { peer: address.into() }));
+        assert_eq!(clock.now(), deadline);
+    });
+}
