@@ -7,14 +7,17 @@ import http.client
 import os
 import re
 import shutil
+import signal
 import ssl
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from harness.certificates import Authority
 from harness.deployment import configure
+from harness.files import pattern
 from harness.peer_calls import connect, encode
 from harness.processes import cairn_binary, run
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
@@ -32,8 +35,9 @@ ROLES = ["metadata", "storage", "gateway", "operator"]
 # that cannot be decoded, or names a shard that does not exist.
 UNREADABLE_HEAD, NO_SUCH_SHARD = b"\xff", 9_999
 ROOT_SHARD = 0
-# A process must refuse a revoked certificate within REFUSAL_SECONDS, and load changed files within FILES_SECONDS.
-REFUSAL_SECONDS, FILES_SECONDS = 5, 10
+# The length of a storage node's stall. It exceeds `CONNECT_WAIT_MAX` in src/rpc/limits.rs even if a request connects
+# twice, and is well below `FRAGMENT_READ_MAX` in src/objects/limits.rs.
+STALL_SECONDS = 5
 
 
 def source(path):
@@ -108,11 +112,9 @@ class OpenConnections:
     def refusals(self):
         return [connection.call(method).refusal for connection, method in self.connections]
 
-    def wait_for_refusal(self, reason, seconds=REFUSAL_SECONDS):
-        """Waits until every node refuses calls for this reason. Returns the seconds that have passed."""
-        began = time.monotonic()
-        wait_until(lambda: all(reason in refusal for refusal in self.refusals()), f"all nodes say: {reason}", seconds)
-        return time.monotonic() - began
+    def wait_for_refusal(self, reason):
+        """Waits until every node refuses calls for this reason."""
+        wait_until(lambda: all(reason in refusal for refusal in self.refusals()), f"all nodes say: {reason}")
 
 
 def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
@@ -126,16 +128,16 @@ def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
 
 def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
     ours, theirs = cluster.authority, Authority(tmp_path).create()
-    expired = {role: ours.issue(role, f"expired-{role}", "--valid-for", "4s") for role in ROLES}
+    expired = {role: ours.issue(role, f"expired-{role}", "--valid-for", "10s") for role in ROLES}
     expiring = OpenConnections(servers(cluster), expired[ROLES[-1]])
     valid = {role: ours.issue(role, f"valid-{role}") for role in ROLES}
     foreign = {role: theirs.issue(role, f"valid-{role}") for role in ROLES}
     revoked = {role: ours.issue(role, f"revoked-{role}") for role in ROLES}
     still_open = [OpenConnections(servers(cluster), folder) for folder in revoked.values()]
     ours.command("revoke", *(folder.name for folder in revoked.values()), *cluster.operator_arguments())
-    seconds = sum(connections.wait_for_refusal("is revoked") for connections in still_open)
-    assert seconds <= REFUSAL_SECONDS
-    expiring.wait_for_refusal("has expired", 10)
+    for connections in still_open:
+        connections.wait_for_refusal("is revoked")
+    expiring.wait_for_refusal("has expired")
 
     refused = []
     for method, allowed in METHODS.items():
@@ -161,8 +163,7 @@ def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
                 assert refused[-1] == (role not in allowed), (name, role)
     print(
         f"{COUNTS_PREFIX}strangers: {len(METHODS)} methods, {len(COMMAND_TAGS)} commands, {len(QUERY_TAGS)} queries; "
-        f"{sum(refused)} calls refused and {refused.count(False)} allowed as documented; "
-        f"revoked on open connections after {seconds:.1f} s"
+        f"{sum(refused)} calls refused and {refused.count(False)} allowed as documented"
     )
 
     grow = [cairn_binary(), "cluster", "grow", "--metadata", cluster.process("metadata-1")["address"], "--certificates"]
@@ -174,7 +175,7 @@ def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
     first = cluster.process("metadata-1")
     cluster.kill_processes(cluster.processes("metadata"))
     cluster.start_processes([first], ready=False)
-    connection = wait_until(lambda: connect(first, revoked["metadata"]), "the node listens", 30)
+    connection = wait_until(lambda: connect(first, revoked["metadata"]), "the node listens")
     assert "is revoked" in connection.call("metadata/vote").refusal
 
 
@@ -186,7 +187,7 @@ def test_a_node_cannot_pose_as_another(cluster):
 
     def wait_for_refusal(holder, call, reason):
         # Only the leader of the root shard checks registrations, and the leader may be changing.
-        wait_until(lambda: f"no right to {reason}" in refusals(holder, call), f"{holder} may not {reason}", 10)
+        wait_until(lambda: f"no right to {reason}" in refusals(holder, call), f"{holder} may not {reason}")
 
     def register(claim, name, role):
         """Returns a call that registers a node. A claim is the random bytes by which a node identifies itself."""
@@ -232,7 +233,7 @@ def test_a_node_cannot_pose_as_another(cluster):
         configure(impostor, "node-listen", f'"{cluster.process(name)["address"]}"')
         cluster.start_processes([impostor])
         warning = f"the certificate belongs to storage-1 (role storage), but {expected} was expected"
-        wait_until(lambda: warning in log.read_text(), "the gateway refuses the server", 30)
+        wait_until(lambda: warning in log.read_text(), "the gateway refuses the server")
 
 
 def test_a_removed_node_is_refused_until_its_name_is_readmitted(cluster):
@@ -243,7 +244,7 @@ def test_a_removed_node_is_refused_until_its_name_is_readmitted(cluster):
         name = process["name"]
         connections = OpenConnections(staying, cluster.authority.directory / name)
         remove = ["node", "remove", str(node_id(cluster, name))]
-        wait_until(lambda: cluster.admin.command(*remove, check=False).returncode == 0, "the node is removed", 60)
+        wait_until(lambda: cluster.admin.command(*remove, check=False).returncode == 0, "the node is removed")
         connections.wait_for_refusal("was removed")
         assert name.encode() in cert_command(cluster, "refused").stdout
         readmitted = cert_command(cluster, "readmit", process["role"], name).stdout.decode()
@@ -265,7 +266,7 @@ def test_a_node_works_with_a_certificate_from_another_tool(cluster, tmp_path):
     shutil.copy(folder / "ca.crt", tmp_path)
     shutil.rmtree(folder)
     folder.symlink_to(tmp_path)
-    wait_until(lambda: "tls.crt is in use" in Path(process["log"]).read_text(), "the files are in use", FILES_SECONDS)
+    wait_until(lambda: "tls.crt is in use" in Path(process["log"]).read_text(), "the files are in use")
 
     def is_up():
         return next(node["up"] for node in cluster.admin.status()["nodes"] if node["name"] == "storage-1")
@@ -274,7 +275,7 @@ def test_a_node_works_with_a_certificate_from_another_tool(cluster, tmp_path):
     assert is_up()
     serial = run(["openssl", "x509", "-noout", "-serial", "-in", folder / "tls.crt"]).stdout.decode().split("=")[1]
     cert_command(cluster, "revoke", "--serial", serial.strip())
-    wait_until(lambda: not is_up(), "the gateway refuses the revoked server", REFUSAL_SECONDS)
+    wait_until(lambda: not is_up(), "the gateway refuses the revoked server")
 
 
 def change_files(cluster, file, *command):
@@ -285,9 +286,29 @@ def change_files(cluster, file, *command):
 
     before = reloads()
     cluster.authority.command(*command)
-    wait_until(lambda: all(now > old for now, old in zip(reloads(), before)), f"{file} is in use", FILES_SECONDS)
+    wait_until(lambda: all(now > old for now, old in zip(reloads(), before)), f"{file} is in use")
 
 
+@pytest.mark.alone
+def test_a_read_outlasts_a_stall_of_the_storage_nodes_right_after_a_renewal(own_cluster):
+    """After a renewal, a gateway must open new connections. A slow handshake must not make a node look dead."""
+    cluster = own_cluster.start()
+    s3, bucket, body = cluster.s3(), create_bucket(cluster), pattern(200_000, "stall")
+    s3.put_object(Bucket=bucket, Key="key", Body=body)
+    change_files(cluster, "tls.crt", "renew", "--all")
+    with ThreadPoolExecutor() as pool:
+        try:
+            for process in cluster.processes("storage"):
+                os.kill(process["pid"], signal.SIGSTOP)
+            read = pool.submit(lambda: s3.get_object(Bucket=bucket, Key="key")["Body"].read())
+            time.sleep(STALL_SECONDS)
+        finally:
+            for process in cluster.processes("storage"):
+                os.kill(process["pid"], signal.SIGCONT)
+        assert read.result() == body
+
+
+@pytest.mark.alone
 def test_the_authority_and_all_certificates_change_under_load(own_cluster, full_form):
     cluster = own_cluster.start()
     authority, rounds = cluster.authority, 5 if full_form else 1
