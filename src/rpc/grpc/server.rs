@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::trace::Span;
-use cairn_runtime::{Clock, Context};
+use cairn_runtime::{Clock, Context, boxed};
 use futures::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::body::Body;
@@ -30,6 +30,7 @@ use crate::message::Message;
 use crate::security::{Caller, Security};
 
 /// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
+#[boxed]
 pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: Router) {
     let incoming = connections(context.clock.clone(), listener, router.security.clone());
     let service =

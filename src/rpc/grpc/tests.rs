@@ -218,7 +218,7 @@ fn shutdown_finishes_calls_under_way() {
 }
 
 #[test]
-fn a_connection_that_an_outage_has_silenced_is_replaced_within_seconds() {
+fn a_connection_that_an_outage_has_silenced_is_replaced() {
     run(|context| async move {
         let outages = Arc::<AtomicU64>::default();
         let net = Arc::new(Silenceable { inner: Arc::clone(&context.net), outages: Arc::clone(&outages) });
@@ -229,7 +229,7 @@ fn a_connection_that_an_outage_has_silenced_is_replaced_within_seconds() {
         let patience = Duration::from_millis(200);
         while served.call("script/echo", Message::default(), patience).await.is_err() {
             let passed = Context::current().clock.now() - silent;
-            assert!(passed < 2 * (PING_AFTER + PING_WAIT_MAX), "the connection is still used after {passed:?}");
+            assert!(passed < PING_AFTER + PING_WAIT_MAX + PATIENCE, "the connection is still used after {passed:?}");
         }
     });
 }

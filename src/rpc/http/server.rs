@@ -11,7 +11,7 @@ use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::trace::{Span, TRACEPARENT};
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::{Context, OnExit, boxed};
 use cairn_types::ErrorKind;
 use http::header::CONTENT_LENGTH;
 use http::{Request, Response, StatusCode};
@@ -30,11 +30,13 @@ use crate::message::{Failure, Message};
 use crate::security::Caller;
 
 /// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
+#[boxed]
 pub async fn serve_http(context: Context, listener: Arc<dyn Listener>, router: Router) {
     serve_within(context, listener, router, ByteBudget::new(RECEIVING_BYTES_MAX)).await;
 }
 
 /// Like [`serve_http`], but with `receiving` as the budget for request bytes held in memory.
+#[boxed]
 pub async fn serve_within(context: Context, listener: Arc<dyn Listener>, router: Router, receiving: ByteBudget) {
     let receiving = receiving.shown_as("received_call_bytes");
     let buffers = BufferPool::new(RECEIVE_POOL_BYTES);
