@@ -18,6 +18,8 @@ mod http;
 pub mod limits;
 mod message;
 mod security;
+#[cfg(test)]
+mod test_security;
 mod transport;
 
 pub use grpc::{GrpcTransport, serve_grpc};

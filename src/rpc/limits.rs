@@ -51,8 +51,8 @@ pub const RECEIVE_POOL_BYTES: usize = 64 << 20;
 /// shorter than the idle timeout of most firewalls and load balancers.
 pub const IDLE_CLOSE: Duration = Duration::from_secs(50);
 
-/// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask. Over gRPC, whose
-/// callers try again, this time includes the TLS handshake. Over HTTP, the handshake may take until the deadline.
+/// Longest wait for a connection. A dead host never answers, and the caller has other hosts to ask. The TLS handshake
+/// has more time, because it needs the peer's process, which may only be busy.
 pub const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Longest wait for the TLS handshake of a client. A busy process may stall in the middle of a handshake, so this is as
@@ -87,6 +87,14 @@ pub const PING_AFTER: Duration = Duration::from_secs(2);
 /// seconds: `PING_AFTER` plus this time. This leaves time for an election: every shard must have a leader again within
 /// ten seconds.
 pub const PING_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// Longest wait of a gRPC client for the TLS handshake: as long as an open connection may be silent.
+pub(crate) const CONTROL_HANDSHAKE_WAIT_MAX: Duration = PING_AFTER.saturating_add(PING_WAIT_MAX);
+
+/// Maximum number of calls on a gRPC connection that the caller has given up before the server has read them. One more
+/// closes the connection. A server that stalls for a second finds dozens of such calls, such as the heartbeats of all
+/// shards, and the library's limit of 20 would then fail the other calls too.
+pub(crate) const ABANDONED_CALLS_MAX: usize = 4_096;
 
 /// Longest time that a peer may take to send a request's body.
 pub const RECEIVE_WAIT_MAX: Duration = Duration::from_secs(60);

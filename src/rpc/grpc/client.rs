@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::io;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use cairn_runtime::trace::Span;
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::{Context, Elapsed, Instant};
 use cairn_tls::{CertificateFacts, Role};
 use cairn_types::ErrorKind;
 use hyper_util::rt::TokioIo;
@@ -17,7 +18,9 @@ use tonic::{Code, Status};
 use super::proto;
 use super::proto::call_response::Outcome;
 use super::proto::peer_client::PeerClient;
-use crate::limits::{CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, CONTROL_PEERS_MAX, PING_AFTER, PING_WAIT_MAX};
+use crate::limits::{
+    CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, CONTROL_HANDSHAKE_WAIT_MAX, CONTROL_PEERS_MAX, PING_AFTER, PING_WAIT_MAX,
+};
 use crate::message::{Failure, Message, Method};
 use crate::security::{Peer, Security, refused_server};
 use crate::transport::{CallError, Transport};
@@ -74,20 +77,21 @@ impl GrpcTransport {
 
     fn client(&self, peer: &Peer) -> Client {
         let certificate = Arc::new(Mutex::new(None));
-        let parts = (self.security.clone(), self.context.net.clone(), peer.clone(), Arc::clone(&certificate));
+        let parts = (self.security.clone(), self.context.clone(), peer.clone(), Arc::clone(&certificate));
         let connect = move |_| {
-            let (security, net, peer, certificate) = parts.clone();
+            let (security, Context { clock, net, .. }, peer, certificate) = parts.clone();
             async move {
-                let socket = net.connect(&peer.address).await?;
-                let (stream, shown) = security.connect(socket, &peer, Role::Metadata).await?;
+                let late = |elapsed: Elapsed| io::Error::new(io::ErrorKind::TimedOut, elapsed.to_string());
+                let socket = clock.within(CONNECT_WAIT_MAX, net.connect(&peer.address)).await.map_err(late)??;
+                let handshake = security.connect(socket, &peer, Role::Metadata);
+                let (stream, shown) = clock.within(CONTROL_HANDSHAKE_WAIT_MAX, handshake).await.map_err(late)??;
                 *certificate.lock() = shown;
-                Ok::<_, std::io::Error>(TokioIo::new(stream))
+                Ok::<_, io::Error>(TokioIo::new(stream))
             }
         };
         // The scheme is `http` because tonic gets a stream that is already encrypted.
         let endpoint = Endpoint::from_shared(format!("http://{peer}"))
             .expect("an address makes a valid URI")
-            .connect_timeout(CONNECT_WAIT_MAX)
             .http2_keep_alive_interval(PING_AFTER)
             .keep_alive_timeout(PING_WAIT_MAX)
             .keep_alive_while_idle(true)

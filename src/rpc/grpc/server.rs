@@ -24,7 +24,8 @@ use super::proto::call_response::Outcome;
 use super::proto::peer_server::{Peer, PeerServer};
 use crate::handler::Router;
 use crate::limits::{
-    ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX, HANDSHAKES_MAX, SMALL_CALL_BYTES_MAX, TRUST_CHECK_BYTES,
+    ABANDONED_CALLS_MAX, ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX, HANDSHAKES_MAX, SMALL_CALL_BYTES_MAX,
+    TRUST_CHECK_BYTES,
 };
 use crate::message::Message;
 use crate::security::{Caller, Security};
@@ -42,6 +43,7 @@ pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: R
     let served = Server::builder()
         .initial_stream_window_size(8 << 20)
         .initial_connection_window_size(16 << 20)
+        .http2_max_pending_accept_reset_streams(Some(ABANDONED_CALLS_MAX))
         .tcp_nodelay(true)
         .add_service(SizeGuard(service))
         .serve_with_incoming_shutdown(incoming, shutdown)

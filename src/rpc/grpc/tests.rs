@@ -14,11 +14,14 @@ use bytes::Bytes;
 use cairn_runtime::net::{BoxStream, Listener, Net, Network};
 use cairn_runtime::production::ProductionRuntime;
 use cairn_runtime::{Context, Instant, OnExit};
+use cairn_tls::{Authority, Role};
 use cairn_types::{Address, ErrorKind, HasKind};
+use futures::future::{join, join_all};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 
-use crate::limits::{CONTROL_BYTES_MAX, PING_AFTER, PING_WAIT_MAX};
+use crate::limits::{CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, PING_AFTER, PING_WAIT_MAX};
+use crate::test_security::security;
 use crate::{CallError, Caller, Failure, GrpcTransport, Handler, Message, Router, Security, Transport, serve_grpc};
 
 /// A service whose answer depends on the method's name.
@@ -231,5 +234,57 @@ fn a_connection_that_an_outage_has_silenced_is_replaced() {
             let passed = Context::current().clock.now() - silent;
             assert!(passed < PING_AFTER + PING_WAIT_MAX + PATIENCE, "the connection is still used after {passed:?}");
         }
+    });
+}
+
+/// A server whose kernel accepts connections, while the process is too busy to read from them.
+struct Stalled {
+    context: Context,
+    listener: Arc<dyn Listener>,
+    transport: GrpcTransport,
+}
+
+impl Stalled {
+    async fn new(context: Context, of_client: Security) -> Self {
+        let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a port is free");
+        Self { transport: GrpcTransport::new(context.clone(), of_client), context, listener }
+    }
+
+    async fn echo(&self, patience: Duration) -> Result<Message, CallError> {
+        let peer = self.listener.local_address().expect("it is bound").into();
+        self.transport.call(&peer, "script/echo", Message::default(), self.context.clock.now() + patience).await
+    }
+
+    fn resume(&self, of_server: Security) {
+        let router = Router::new(of_server).with("script", Arc::<Scripted>::default());
+        let serve = serve_grpc(self.context.clone(), Arc::clone(&self.listener), router);
+        self.context.tasks.spawn("serve", OnExit::Ignore, serve);
+    }
+}
+
+#[test]
+fn calls_that_gave_up_on_a_busy_server_do_not_break_the_connection_of_the_others() {
+    run(|context| async move {
+        let server = Stalled::new(context, Security::NONE).await;
+        let impatient = async {
+            join_all((0..60).map(|_| server.echo(Duration::from_millis(200)))).await;
+            server.context.clock.sleep(Duration::from_millis(50)).await;
+            server.resume(Security::NONE);
+        };
+        join(server.echo(PATIENCE), impatient).await.0.unwrap();
+    });
+}
+
+#[test]
+fn a_call_waits_for_the_handshake_of_a_busy_server() {
+    run(|context| async move {
+        let authority = Authority::generate().unwrap();
+        let of_server = security(&context, &authority, Role::Metadata);
+        let server = Stalled::new(context.clone(), security(&context, &authority, Role::Gateway)).await;
+        let resume = async {
+            context.clock.sleep(CONNECT_WAIT_MAX + Duration::from_millis(200)).await;
+            server.resume(of_server);
+        };
+        join(server.echo(PATIENCE), resume).await.0.unwrap();
     });
 }

@@ -6,32 +6,15 @@ use std::time::Duration;
 
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
-use cairn_tls::{
-    AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Credentials, Identity, KEY_FILE, Role,
-};
+use cairn_tls::{Authority, Role};
 
 use super::support::{Scripted, call};
 use crate::limits::CONNECT_WAIT_MAX;
-use crate::{CallError, HttpTransport, Message, MethodRight, Router, Security, Transport, serve_http};
-
-const RIGHTS: &[MethodRight] =
-    &[MethodRight { method: "script/echo", roles: &[Role::Gateway], roles_after_removal: &[] }];
+use crate::test_security::security;
+use crate::{CallError, HttpTransport, Message, Router, Transport, serve_http};
 
 /// Time for which the server is too busy to answer. Its kernel still accepts connections.
 const BUSY_FOR: Duration = CONNECT_WAIT_MAX.saturating_mul(2);
-
-#[allow(clippy::disallowed_methods, reason = "credentials are read from real files only")]
-fn security(context: &Context, authority: &Authority, role: Role) -> Security {
-    let identity = Identity::new(role, "one").unwrap();
-    let order = CertificateOrder { identity, hosts: Vec::new(), lifetime: Duration::from_secs(3_600) };
-    let issued = authority.issue(&order).unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join(CERTIFICATE_FILE), &issued.certificate_pem).unwrap();
-    std::fs::write(directory.path().join(KEY_FILE), &issued.key_pem).unwrap();
-    std::fs::write(directory.path().join(AUTHORITIES_FILE), authority.certificate_pem()).unwrap();
-    let credentials = Credentials::read(directory.path(), role).unwrap();
-    Security::tls(context.clock.clone(), credentials, RIGHTS)
-}
 
 /// Starts a server that is silent for [`BUSY_FOR`]. Returns a client and the server's address.
 async fn busy_server(world: &SimWorld) -> (HttpTransport, SocketAddr) {

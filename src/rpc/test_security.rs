@@ -1,0 +1,27 @@
+//! Makes certificates for the tests of both transports.
+
+use std::time::Duration;
+
+use cairn_runtime::Context;
+use cairn_tls::{
+    AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Credentials, Identity, KEY_FILE, Role,
+};
+
+use crate::{MethodRight, Security};
+
+const RIGHTS: &[MethodRight] =
+    &[MethodRight { method: "script/echo", roles: &[Role::Gateway], roles_after_removal: &[] }];
+
+/// Returns the security of a process that has a new certificate with this role.
+#[allow(clippy::disallowed_methods, reason = "credentials are read from real files only")]
+pub(crate) fn security(context: &Context, authority: &Authority, role: Role) -> Security {
+    let identity = Identity::new(role, "one").unwrap();
+    let order = CertificateOrder { identity, hosts: Vec::new(), lifetime: Duration::from_secs(3_600) };
+    let issued = authority.issue(&order).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join(CERTIFICATE_FILE), &issued.certificate_pem).unwrap();
+    std::fs::write(directory.path().join(KEY_FILE), &issued.key_pem).unwrap();
+    std::fs::write(directory.path().join(AUTHORITIES_FILE), authority.certificate_pem()).unwrap();
+    let credentials = Credentials::read(directory.path(), role).unwrap();
+    Security::tls(context.clock.clone(), credentials, RIGHTS)
+}
