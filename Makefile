@@ -22,7 +22,7 @@ XTASK := sh xtask/bootstrap
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run test check fix bench package kubernetes:
+run check fix bench package kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:
@@ -31,7 +31,7 @@ sim sim-meta:
 kubernetes-shell:
 	@$(XTASK) $@ $(NODES)
 
-test-all s3 chaos:
+test test-all s3 chaos:
 	@$(XTASK) $@ $(if $(ONLY),--only '$(ONLY)') $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(SEED),--seed $(SEED)) $(if $(FORM),--form $(FORM))
 
 image:

@@ -54,7 +54,7 @@ def wait_for_three_voters(store, without=None):
 def wait_until_served(store, bucket, expected):
     """Waits until all objects can be read and a new one can be stored. Adds the new object to `expected`."""
     wait_until(lambda: not wrong_or_missing(store, bucket, expected), "everything reads")
-    expected |= put_when_possible(store, bucket, [(f"later/{len(expected)}", 300_000)], 60)
+    expected |= put_when_possible(store, bucket, [(f"later/{len(expected)}", 300_000)])
 
 
 @pytest.fixture

@@ -46,8 +46,8 @@ def pytest_configure(config):
 
 def seed_of(config):
     """Returns the seed given by the pytest-xdist controller, by `--seed` or by $SEED, or else a random seed."""
-    distributed = getattr(config, "workerinput", {}).get("seed", 0)
-    return distributed or config.getoption("--seed") or int(os.environ.get("SEED", 0)) or random.randrange(1, 2**32)
+    given = getattr(config, "workerinput", {}).get("seed", config.getoption("--seed"))
+    return given if given is not None else int(os.environ.get("SEED") or 0) or random.randrange(1, 2**32)
 
 
 class Distribution:

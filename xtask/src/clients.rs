@@ -11,11 +11,11 @@ use crate::command::{run, run_quietly};
 use crate::places::Places;
 use crate::python::Environment;
 
-/// Installs the missing tools of some parts of the tests. Prints nothing, so that it can run beside the compiler.
-pub(crate) fn install(places: &Places, parts: &[&str]) -> Result<()> {
+/// Installs the missing tools of a part of the tests. Prints nothing, so that it can run beside the compiler.
+pub(crate) fn install(places: &Places, part: &str) -> Result<()> {
     let environment = Environment::of_tests(places);
     environment.ensure()?;
-    run_quietly(environment.python().arg("tests/clients/install.py").args(parts))
+    run_quietly(environment.python().arg("tests/clients/install.py").arg(part))
 }
 
 pub(crate) fn run_kubernetes_shell(places: &Places, binary: &Path, arguments: &[String]) -> Result<()> {

@@ -73,7 +73,7 @@ fn dispatch(arguments: &[String]) -> Result<()> {
     };
     match command {
         "run" => run::run(&places, rest),
-        "test" => test::test(&places),
+        "test" => test::test(&places, rest),
         "test-all" => test::test_all(&places, rest),
         "check" => check::check(&places),
         "fix" => check::fix(&places),

@@ -21,6 +21,8 @@ pub(super) const TARGETS: [&str; 4] = ["--workspace", "--lib", "--bins", "--test
 
 pub(super) struct Built {
     pub rocksdb: RocksDb,
+    /// The parts whose tools could not be installed.
+    pub without_tools: Vec<Part>,
     /// Holds copies of the binaries, for this checkout alone. The target directory is shared, so another checkout could
     /// overwrite the originals while the tests run.
     folder: PathBuf,
@@ -56,14 +58,25 @@ pub(super) fn prepare(places: &Places, parts: &[Part], stages: &mut Stages) -> R
         RocksDb::quickest(places)
     })?;
     let checkout = places.checkout.to_string_lossy().replace('/', "-");
-    let built = Built { rocksdb, folder: places.cache.join("under-test").join(checkout.trim_start_matches('-')) };
-    let with_tools: Vec<&str> = parts.iter().filter(|&&part| part != Part::Rust).map(|part| part.name()).collect();
-    std::thread::scope(|scope| {
-        let tools = scope.spawn(|| if with_tools.is_empty() { Ok(()) } else { clients::install(places, &with_tools) });
+    let folder = places.cache.join("under-test").join(checkout.trim_start_matches('-'));
+    let mut built = Built { rocksdb, without_tools: Vec::new(), folder };
+    built.without_tools = std::thread::scope(|scope| {
+        let failed = scope.spawn(|| install_tools(places, parts));
         built.compile(places, parts, stages)?;
-        stages.run("tools, beyond the build", || tools.join().expect("the installation returns its errors"))
+        stages.run("tools, beyond the build", || Ok(failed.join().expect("the installation prints its errors")))
     })?;
     Ok(built)
+}
+
+/// Installs the tools of each part, and returns the parts for which that has failed.
+fn install_tools(places: &Places, parts: &[Part]) -> Vec<Part> {
+    let has_failed = |part: &Part| {
+        let name = part.name();
+        clients::install(places, name)
+            .inspect_err(|error| println!("error: tools of the part {name}: {error:#}"))
+            .is_err()
+    };
+    parts.iter().copied().filter(|part| *part != Part::Rust).filter(has_failed).collect()
 }
 
 fn copy(original: &Path, copy: &Path) -> Result<()> {

@@ -8,7 +8,7 @@ mod part;
 mod plan;
 mod run;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use self::part::Part;
 use self::plan::{Depth, Form, Plan};
@@ -20,10 +20,10 @@ use crate::stage::Stages;
 /// The seed of `make test`. It is fixed, so that CI runs the same cases each time.
 const FIXED_SEED: u64 = 1;
 
-/// Runs the tests that CI runs.
-pub(crate) fn test(places: &Places) -> Result<()> {
+/// Runs the tests that CI runs. Takes the options of `test_all`.
+pub(crate) fn test(places: &Places, arguments: &[String]) -> Result<()> {
     let plan = Plan { seed: FIXED_SEED, depth: Depth::OneSeed, ..Plan::of(&[Part::Rust, Part::Core]) };
-    Run::to_end(places, &plan)
+    Run::to_end(places, &plan.with_options(arguments)?)
 }
 
 /// Runs every test, or the parts that `--only` names.
@@ -38,12 +38,10 @@ pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()>
     Run::to_end(places, &Plan::of(&parts).with_options(arguments)?)
 }
 
-/// Runs the fault tests only. A few of them belong to the part `core`.
+/// Runs the fault tests only. A few of them belong to other parts than `faults`.
 pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
-    Run::to_end(
-        places,
-        &Plan { mark: Some("faults"), ..Plan::of(&[Part::Core, Part::Faults]) }.with_options(arguments)?,
-    )
+    let parts = [Part::Core, Part::Sdks, Part::Faults, Part::Containers];
+    Run::to_end(places, &Plan { mark: Some("faults"), ..Plan::of(&parts) }.with_options(arguments)?)
 }
 
 /// Runs only the tests of the Helm chart, including the slow ones.
@@ -54,5 +52,6 @@ pub(crate) fn kubernetes_alone(places: &Places) -> Result<()> {
 /// Starts a local Kubernetes cluster like the one that the tests use, and opens a shell for working with it.
 pub(crate) fn kubernetes_shell(places: &Places, arguments: &[String]) -> Result<()> {
     let built = binaries::prepare(places, &[Part::Kubernetes], &mut Stages::default())?;
+    ensure!(built.without_tools.is_empty(), "the tools of Kubernetes could not be installed");
     clients::run_kubernetes_shell(places, &built.binary_for(Part::Kubernetes), arguments)
 }

@@ -56,10 +56,30 @@ impl<'a> Run<'a> {
     fn all_parts(&mut self) -> Result<()> {
         let plan = self.plan;
         let built = binaries::prepare(self.places, &plan.parts, &mut self.stages)?;
-        plan.parts.iter().try_for_each(|&part| match part {
-            Part::Rust => self.rust_tests(&built),
-            _ => self.python_tests(&built, part),
-        })
+        for &part in &plan.parts {
+            match part {
+                _ if built.without_tools.contains(&part) => self.fail(part.name(), "its tools could not be installed"),
+                Part::Rust => self.rust_tests(&built)?,
+                _ => self.expecting_tests(part.name(), |run| run.python_tests(&built, part))?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts a failure if `work` runs no test, unless the user has asked for some tests only.
+    fn expecting_tests(&mut self, name: &str, work: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+        let before = self.tally;
+        work(self)?;
+        if self.tally == before && self.plan.scenario.is_none() {
+            self.fail(name, "it has run no test");
+        }
+        Ok(())
+    }
+
+    fn fail(&mut self, name: &str, reason: &str) {
+        println!("error: {name} has failed: {reason}");
+        self.failed_stages.push(name.to_owned());
+        self.tally += Tally::ONE_FAILURE;
     }
 
     fn rust_tests(&mut self, built: &Built) -> Result<()> {
@@ -67,15 +87,19 @@ impl<'a> Run<'a> {
         match self.plan.depth {
             Depth::OneSeed => {
                 usual.env("CAIRN_SIM_SEED", "first").args(PLANTED_BUGS.iter().flat_map(|name| ["--skip", name]));
-                self.stage("rust", &mut usual, Runner::Cargo)
+                self.rust_stage("rust", &mut usual)
             }
             Depth::ManySeeds => {
-                self.stage("rust", usual.env_remove("CAIRN_SIM_SEED"), Runner::Cargo)?;
+                self.rust_stage("rust", usual.env_remove("CAIRN_SIM_SEED"))?;
                 let seeds = format!("{}..{}", self.plan.seed, self.plan.seed.saturating_add(MORE_SEEDS));
                 let mut more = self.cargo_test(built);
-                self.stage("rust, more seeds", more.env("CAIRN_SIM_SEED", seeds).args(WITH_ANY_SEED), Runner::Cargo)
+                self.rust_stage("rust, more seeds", more.env("CAIRN_SIM_SEED", seeds).args(WITH_ANY_SEED))
             }
         }
+    }
+
+    fn rust_stage(&mut self, name: &str, command: &mut Command) -> Result<()> {
+        self.expecting_tests(name, |run| run.stage(name, command, Runner::Cargo))
     }
 
     /// Returns `cargo test`. Further arguments go to the test programs. Documentation tests are left out: there are
