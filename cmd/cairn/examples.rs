@@ -109,6 +109,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench table --dir /srv/bench",
     "cairn bench healing --dir /srv/bench",
     "cairn bench replication --dir /srv/bench",
+    "cairn bench delays --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",
     "cairn bench floor --dir /srv/bench",
     "cairn completions bash",

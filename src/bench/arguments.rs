@@ -31,6 +31,8 @@ pub(crate) enum BenchCommand {
     Healing(HealingArguments),
     /// Start two servers, link them as regions, and measure replication between them.
     Replication(ReplicationArguments),
+    /// Measure how long a stop, a failover, a revocation and a renewal take.
+    Delays(DelaysArguments),
     /// Measure the same loads with and without TLS, for S3 and between processes.
     Tls(TlsArguments),
     /// Measure the best rates of this machine's cores and disk.
@@ -162,6 +164,17 @@ pub(crate) struct ReplicationArguments {
     pub(crate) only: Vec<String>,
 }
 
+/// Measure how long a stop, a failover, a revocation and a renewal take.
+#[derive(Args)]
+pub(crate) struct DelaysArguments {
+    /// Directory in which the servers' data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub(crate) dir: PathBuf,
+    /// The servers' binary. By default, the running one.
+    #[arg(long)]
+    pub(crate) binary: Option<PathBuf>,
+}
+
 /// Measure the same loads with and without TLS, for S3 and between processes.
 #[derive(Args)]
 pub(crate) struct TlsArguments {
@@ -199,6 +212,15 @@ mod tests {
                 let parsed = BenchArguments::augment_args(Command::new("bench")).try_get_matches_from(line.split(' '));
                 assert_eq!(parsed.is_ok(), seconds == "0.5", "{line}");
             }
+        }
+    }
+
+    #[test]
+    fn delays_needs_a_directory_and_may_take_a_binary() {
+        for (options, is_valid) in [("--dir d", true), ("--dir d --binary b", true), ("--binary b", false)] {
+            let line = format!("bench delays {options}");
+            let parsed = BenchArguments::augment_args(Command::new("bench")).try_get_matches_from(line.split(' '));
+            assert_eq!(parsed.is_ok(), is_valid, "{line}");
         }
     }
 }

@@ -59,6 +59,11 @@ impl Connection {
         Self { endpoint: endpoint.clone(), socket: None }
     }
 
+    /// Creates a connection from a stream that is already open to this endpoint.
+    pub(crate) fn over(stream: BoxStream, endpoint: &Endpoint) -> Self {
+        Self { endpoint: endpoint.clone(), socket: Some(Socket::new(stream)) }
+    }
+
     /// Opens the connection, so that the first exchange does not include a handshake.
     pub(crate) async fn open(&mut self) -> Result<()> {
         if self.socket.is_none() {
@@ -107,7 +112,11 @@ impl Socket {
     async fn connect(endpoint: &Endpoint) -> Result<Self> {
         let stream =
             endpoint.connect().await.with_context(|| format!("could not connect to {}", endpoint.address()))?;
-        Ok(Self { stream, ahead: BytesMut::with_capacity(READ_BYTES), scratch: Vec::new() })
+        Ok(Self::new(stream))
+    }
+
+    fn new(stream: BoxStream) -> Self {
+        Self { stream, ahead: BytesMut::with_capacity(READ_BYTES), scratch: Vec::new() }
     }
 
     /// Returns the response's head (status line and headers), both parsed and as bytes. Skips `100 Continue`.

@@ -20,6 +20,7 @@
 mod arguments;
 mod command;
 mod connection;
+mod delays;
 mod drive;
 #[cfg(test)]
 mod fake_server;

@@ -29,6 +29,8 @@ pub const DELETE_KEYS: u64 = 1_000;
 pub const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait for a server to stop before it is killed.
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Longest wait in `cairn bench delays`: four times the longest promise, so that a slow result is still printed.
+pub const DELAY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Longest wait until a server has healed.
 pub const HEAL_TIMEOUT: Duration = Duration::from_secs(900);
 /// Longest wait until a region has delivered all its changes. There may be a million of them.

@@ -5,13 +5,14 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use cairn_s3::auth::SecretKey;
 use cairn_tls::CertificateFiles;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::limits::{START_TIMEOUT, STOP_TIMEOUT};
+use crate::limits::{DELAY_TIMEOUT, START_TIMEOUT, STOP_TIMEOUT};
 use crate::server_use::{ServerProbe, http_get, wait_until};
 use crate::target::{BenchTarget, Endpoint};
 
@@ -84,38 +85,97 @@ impl ServerProcess {
         command.env_remove("CAIRN_CERTIFICATES");
         Ok(command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?)
     }
+
+    /// Stops the server with SIGTERM, and returns the time until it has ended.
+    pub(crate) fn time_stop(self) -> Result<Duration> {
+        self.process.time_stop()
+    }
 }
 
-/// A running cluster of three metadata nodes, six storage nodes and one gateway. Stopped when dropped.
+/// A running cluster of three metadata nodes, six storage nodes and its gateways. Stopped when dropped.
 pub(crate) struct ClusterProcesses {
-    _supervisor: Process,
-    pub(crate) target: BenchTarget,
-    /// One probe for each process.
-    pub(crate) probes: Vec<ServerProbe>,
+    supervisor: Process,
+    binary: PathBuf,
+    processes: Vec<ProcessEntry>,
+    /// The directory of the authority, with one folder for each certificate.
+    pub(crate) certificates: PathBuf,
+}
+
+/// One process in the file `cluster.json`.
+#[derive(serde::Deserialize)]
+pub(crate) struct ProcessEntry {
+    pub(crate) name: String,
+    role: String,
+    /// The S3 address of a gateway, or the address at which a node serves other processes.
+    pub(crate) address: String,
+    admin_address: String,
+    pid: u32,
 }
 
 impl ClusterProcesses {
     /// Starts `binary cluster up` below `directory` and waits until it is ready.
-    pub(crate) fn start(binary: &Path, directory: &Path) -> Result<Self> {
+    pub(crate) fn start(binary: &Path, directory: &Path, gateways: usize) -> Result<Self> {
         #[derive(serde::Deserialize)]
         struct ClusterFile {
-            endpoints: [String; 1],
             processes: Vec<ProcessEntry>,
-        }
-        #[derive(serde::Deserialize)]
-        struct ProcessEntry {
-            pid: u32,
         }
 
         let state = directory.join("cluster");
         let mut command = Command::new(binary);
-        command.args(["cluster", "up", "--metadata", "3", "--storage", "6", "--gateways", "1", "--dir"]).arg(&state);
+        command.args(["cluster", "up", "--metadata", "3", "--storage", "6", "--gateways", &gateways.to_string()]);
+        command.arg("--dir").arg(&state);
         let supervisor = Process::start(command, directory, || end_of_log(directory).contains("S3 is served"))?;
-        let ClusterFile { endpoints: [endpoint], processes } =
-            serde_json::from_slice(&fs::read(state.join("cluster.json"))?)?;
-        let probes = processes.iter().map(|entry| ServerProbe { pid: Some(entry.pid), metrics: None }).collect();
-        Ok(Self { _supervisor: supervisor, target: target_at(endpoint.parse()?), probes })
+        let ClusterFile { processes } = serde_json::from_slice(&fs::read(state.join("cluster.json"))?)?;
+        Ok(Self { supervisor, binary: binary.to_owned(), processes, certificates: state.join("certificates") })
     }
+
+    /// Returns the address of a gateway (the first is 0), the root key pair and the bucket of the benchmark.
+    pub(crate) fn target(&self, gateway: usize) -> Result<BenchTarget> {
+        Ok(target_at(self.gateway(gateway)?.endpoint()?))
+    }
+
+    /// Returns one probe for each process.
+    pub(crate) fn probes(&self) -> Vec<ServerProbe> {
+        self.processes.iter().map(|entry| ServerProbe { pid: Some(entry.pid), metrics: None }).collect()
+    }
+
+    pub(crate) fn with_role(&self, role: &str) -> impl Iterator<Item = &ProcessEntry> {
+        self.processes.iter().filter(move |entry| entry.role == role)
+    }
+
+    /// Returns a command of the cluster's binary. `cairn admin` talks to the first gateway, with the root key pair.
+    pub(crate) fn command(&self, words: &[&str]) -> Result<Command> {
+        let mut command = Command::new(&self.binary);
+        command.args(words).env("CAIRN_ADMIN_ENDPOINT", format!("http://{}", self.gateway(0)?.admin_address));
+        command.env("CAIRN_ADMIN_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ADMIN_SECRET_KEY", SECRET_KEY);
+        command.env_remove("CAIRN_CERTIFICATES").env_remove("CAIRN_METADATA");
+        Ok(command)
+    }
+
+    /// Stops the cluster with SIGTERM, and returns the time until its supervisor has ended.
+    pub(crate) fn time_stop(self) -> Result<Duration> {
+        self.supervisor.time_stop()
+    }
+
+    fn gateway(&self, number: usize) -> Result<&ProcessEntry> {
+        self.with_role("gateway").nth(number).context("the cluster has too few gateways")
+    }
+}
+
+impl ProcessEntry {
+    pub(crate) fn endpoint(&self) -> Result<Endpoint> {
+        format!("http://{}", self.address).parse()
+    }
+
+    /// Sends SIGKILL to the process.
+    pub(crate) fn kill(&self) -> Result<()> {
+        signal(self.pid, Signal::KILL)
+    }
+}
+
+fn signal(pid: u32, signal: Signal) -> Result<()> {
+    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).with_context(|| format!("{pid} is not a process id"))?;
+    Ok(kill_process(pid, signal)?)
 }
 
 fn target_at(endpoint: Endpoint) -> BenchTarget {
@@ -150,12 +210,25 @@ impl Process {
     }
 
     fn stop(&mut self) -> Result<()> {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).context("a child has a process id")?;
         if self.child.try_wait()?.is_some() {
             return Ok(());
         }
-        kill_process(pid, Signal::TERM)?;
-        wait_until(STOP_TIMEOUT, || Ok(self.child.try_wait()?.is_some()))
+        self.terminate(STOP_TIMEOUT)
+    }
+
+    /// Returns the time from SIGTERM to the end of the process. The process must still run, and must exit with 0.
+    fn time_stop(mut self) -> Result<Duration> {
+        ensure!(self.child.try_wait()?.is_none(), "the server ended before it was told to stop");
+        let start = Instant::now();
+        self.terminate(DELAY_TIMEOUT).context("the server did not stop")?;
+        let status = self.child.wait()?;
+        ensure!(status.success(), "the server stopped with {status}");
+        Ok(start.elapsed())
+    }
+
+    fn terminate(&mut self, limit: Duration) -> Result<()> {
+        signal(self.child.id(), Signal::TERM)?;
+        wait_until(limit, || Ok(self.child.try_wait()?.is_some()))
     }
 }
 

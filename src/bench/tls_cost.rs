@@ -81,8 +81,8 @@ impl Bench {
 
     fn cluster(&self, binary: &Path, label: &str) -> Result<Vec<TableRow>> {
         let directory = self.new_directory()?;
-        let cluster = ClusterProcesses::start(binary, directory.path())?;
-        self.measure(label, &cluster.target, &cluster.probes)
+        let cluster = ClusterProcesses::start(binary, directory.path(), 1)?;
+        self.measure(label, &cluster.target(0)?, &cluster.probes())
     }
 
     fn new_directory(&self) -> Result<TempDir> {
