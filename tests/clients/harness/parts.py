@@ -32,6 +32,8 @@ CORE_SCENARIOS = {
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
     "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
+    "test_certificates.py::test_a_removed_node_is_refused_until_its_name_is_readmitted",
+    "test_upgrade.py::test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself",
     "test_regions.py::test_the_five_commands_of_the_manual_link_two_fresh_servers",
     "test_regions.py::test_a_version_arrives_with_everything_that_it_has",
     "test_regions.py::test_later_changes_follow_in_both_directions",
