@@ -64,11 +64,13 @@ pub(crate) struct Timing {
 pub(crate) struct Tally {
     pub passed: u64,
     pub failed: u64,
+    /// Python tests that this machine cannot run.
+    pub skipped: u64,
 }
 
 impl Tally {
     /// Stands for a failure outside any test, such as a build error.
-    pub(crate) const ONE_FAILURE: Self = Self { passed: 0, failed: 1 };
+    pub(crate) const ONE_FAILURE: Self = Self { passed: 0, failed: 1, skipped: 0 };
 
     /// Runs a command of `runner`, such as `cargo test`, and shows its output. Adds up the summary lines, and appends
     /// the times of tests to `timings`. A runner can fail without any failed test, for example on a build error. That
@@ -114,6 +116,7 @@ impl Tally {
             match word {
                 "passed" | "xpassed" => tally.passed += number,
                 "failed" | "error" | "errors" => tally.failed += number,
+                "skipped" => tally.skipped += number,
                 _ => {}
             }
         }
@@ -130,6 +133,7 @@ impl AddAssign for Tally {
     fn add_assign(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
+        self.skipped += other.skipped;
     }
 }
 
@@ -144,7 +148,7 @@ mod tests {
     use super::*;
 
     fn tally(passed: u64, failed: u64) -> Tally {
-        Tally { passed, failed }
+        Tally { passed, failed, skipped: 0 }
     }
 
     #[test]
@@ -158,7 +162,7 @@ mod tests {
     #[test]
     fn summaries_of_pytest_are_counted_with_errors_as_failures() {
         let line = "===== 1 failed, 12 passed, 3 skipped, 2 warnings, 1 error in 3.21s (0:00:03) =====\n";
-        assert_eq!(Tally::from_pytest(line), Some(tally(12, 2)));
+        assert_eq!(Tally::from_pytest(line), Some(Tally { skipped: 3, ..tally(12, 2) }));
         assert_eq!(Tally::from_pytest("7 passed in 0.10s"), Some(tally(7, 0)));
         assert_eq!(Tally::from_pytest("tests in a line"), None);
         assert_eq!(Tally::from_pytest("5 files found in 3 places"), Some(tally(0, 0)));

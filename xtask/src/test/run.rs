@@ -46,7 +46,7 @@ impl<'a> Run<'a> {
         }
         run.print_summary();
         match (run.tally, run.failed_stages.join("; ")) {
-            (Tally { passed: 0, failed: 0 }, _) => bail!("no test was selected"),
+            (Tally { passed: 0, failed: 0, .. }, _) => bail!("no test has run"),
             (Tally { failed: 0, .. }, _) => Ok(()),
             (_, stages) if stages.is_empty() => bail!("the tests could not be run"),
             (_, stages) => bail!("tests failed with SEED={} in these stages: {stages}", plan.seed),
@@ -66,12 +66,12 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Counts a failure if `work` runs no test, unless the user has asked for some tests only.
+    /// Counts a failure if `work` selects no test, unless the user has asked for some tests only.
     fn expecting_tests(&mut self, name: &str, work: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
         let before = self.tally;
         work(self)?;
         if self.tally == before && self.plan.scenario.is_none() {
-            self.fail(name, "it has run no test");
+            self.fail(name, "it has selected no test");
         }
         Ok(())
     }
