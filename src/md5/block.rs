@@ -84,8 +84,8 @@ const SINES: [u32; 64] = [
 /// number of its row four times.
 const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
 
-/// Adds the first `blocks` blocks of each body to its state. The loops over lanes have a constant length, so that the
-/// compiler can turn each of them into one vector instruction.
+/// Adds the first `blocks` blocks of each body to its state. One loop over the lanes holds all 64 steps, so that the
+/// compiler turns each operation into one vector instruction. With a loop in each step, it would do so only under LTO.
 ///
 /// # Panics
 /// If a body has fewer blocks.
@@ -100,83 +100,47 @@ pub(crate) fn compress<const L: usize>(state: &mut State<L>, bodies: &[&[u8]; L]
                 words[lane] = u32::from_le_bytes(*bytes);
             }
         }
-        take_block(state, &message);
+        for lane in 0..L {
+            take_block(state, &message, lane);
+        }
     }
 }
 
 /// Unrolls the sixteen steps of a round. The compiler keeps the words in registers only if every index is a constant.
 /// Each round reads the words of the message in its own order: a step reads word `(factor * step + first) % 16`.
 macro_rules! round {
-    ($state:ident, $message:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
-        round!(@four 0, $state, $message, $number, ($factor, $first), $mix);
-        round!(@four 4, $state, $message, $number, ($factor, $first), $mix);
-        round!(@four 8, $state, $message, $number, ($factor, $first), $mix);
-        round!(@four 12, $state, $message, $number, ($factor, $first), $mix);
+    ($state:ident, $word_at:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
+        round!(@four 0, $state, $word_at, $number, ($factor, $first), $mix);
+        round!(@four 4, $state, $word_at, $number, ($factor, $first), $mix);
+        round!(@four 8, $state, $word_at, $number, ($factor, $first), $mix);
+        round!(@four 12, $state, $word_at, $number, ($factor, $first), $mix);
     };
-    (@four $step:literal, $state:ident, $message:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
+    (@four $step:literal, $state:ident, $word_at:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
         let [a, b, c, d] = &mut $state;
-        let word = |step: usize| &$message[($factor * step + $first) % 16];
+        let word = |step: usize| $word_at(($factor * step + $first) % 16);
         let [first, second, third, fourth] = SHIFTS[$number];
-        step(a, [b, c, d], word($step), SINES[$number * 16 + $step], first, $mix);
-        step(d, [a, b, c], word($step + 1), SINES[$number * 16 + $step + 1], second, $mix);
-        step(c, [d, a, b], word($step + 2), SINES[$number * 16 + $step + 2], third, $mix);
-        step(b, [c, d, a], word($step + 3), SINES[$number * 16 + $step + 3], fourth, $mix);
+        step(a, [*b, *c, *d], word($step), SINES[$number * 16 + $step], first, $mix);
+        step(d, [*a, *b, *c], word($step + 1), SINES[$number * 16 + $step + 1], second, $mix);
+        step(c, [*d, *a, *b], word($step + 2), SINES[$number * 16 + $step + 2], third, $mix);
+        step(b, [*c, *d, *a], word($step + 3), SINES[$number * 16 + $step + 3], fourth, $mix);
     };
 }
 
 #[inline(always)]
-fn take_block<const L: usize>(state: &mut State<L>, message: &[Words<L>; 16]) {
-    let mut next = *state;
-    round!(
-        next,
-        message,
-        0,
-        (1, 0),
-        #[inline(always)]
-        |b, c, d| d ^ (b & (c ^ d))
-    );
-    round!(
-        next,
-        message,
-        1,
-        (5, 1),
-        #[inline(always)]
-        |b, c, d| c ^ (d & (b ^ c))
-    );
-    round!(
-        next,
-        message,
-        2,
-        (3, 5),
-        #[inline(always)]
-        |b, c, d| b ^ c ^ d
-    );
-    round!(
-        next,
-        message,
-        3,
-        (7, 0),
-        #[inline(always)]
-        |b, c, d| c ^ (b | !d)
-    );
+fn take_block<const L: usize>(state: &mut State<L>, message: &[Words<L>; 16], lane: usize) {
+    let mut next = [state[0][lane], state[1][lane], state[2][lane], state[3][lane]];
+    let word = |number: usize| message[number][lane];
+    round!(next, word, 0, (1, 0), |b, c, d| d ^ (b & (c ^ d)));
+    round!(next, word, 1, (5, 1), |b, c, d| c ^ (d & (b ^ c)));
+    round!(next, word, 2, (3, 5), |b, c, d| b ^ c ^ d);
+    round!(next, word, 3, (7, 0), |b, c, d| c ^ (b | !d));
     for (words, added) in state.iter_mut().zip(next) {
-        for (word, added) in words.iter_mut().zip(added) {
-            *word = word.wrapping_add(added);
-        }
+        words[lane] = words[lane].wrapping_add(added);
     }
 }
 
 #[inline(always)]
-fn step<const L: usize>(
-    a: &mut Words<L>,
-    [b, c, d]: [&Words<L>; 3],
-    message: &Words<L>,
-    sine: u32,
-    shift: u32,
-    mix: impl Fn(u32, u32, u32) -> u32,
-) {
-    for lane in 0..L {
-        let sum = a[lane].wrapping_add(mix(b[lane], c[lane], d[lane])).wrapping_add(sine).wrapping_add(message[lane]);
-        a[lane] = b[lane].wrapping_add(sum.rotate_left(shift));
-    }
+fn step(a: &mut u32, [b, c, d]: [u32; 3], word: u32, sine: u32, shift: u32, mix: impl Fn(u32, u32, u32) -> u32) {
+    let sum = a.wrapping_add(mix(b, c, d)).wrapping_add(sine).wrapping_add(word);
+    *a = b.wrapping_add(sum.rotate_left(shift));
 }
