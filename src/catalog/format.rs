@@ -19,6 +19,9 @@ pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
 /// The newest format of this release.
 pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u32);
 
+/// From this format on, `ForgetRemoval` notes every row that it deletes, and keeps the rows that a comparison may need.
+pub const NOTED_REMOVALS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

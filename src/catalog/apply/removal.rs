@@ -15,6 +15,7 @@ use super::halt::Halt;
 use super::readers::ReaderEdit;
 use super::share::Share;
 use crate::command::ForgetRemoval;
+use crate::format::NOTED_REMOVALS_FORMAT;
 use crate::keys::{Table, object_range, removal_key};
 use crate::limits::REMOVAL_KEPT_MS;
 use crate::reply::Stepped;
@@ -73,7 +74,8 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Stepped::default()) };
     let is_old = |since: UnixMillis| draft.now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS);
     let mut is_due = !command.cancel && row.unneeded_since.is_some_and(is_old);
-    if is_due && row.source.is_none() {
+    let notes_every_row = draft.has_reached(NOTED_REMOVALS_FORMAT)?;
+    if is_due && row.source.is_none() && notes_every_row {
         // When the row is deleted, `note_missing_row` is called. After that, comparisons no longer fetch back older
         // versions. So keep the row while a comparison may still have to fetch versions back.
         is_due = !ReaderEdit::read_all(draft, &share)?.iter().any(|reader| may_fetch_back(&reader.row));
@@ -84,7 +86,9 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
         let left = share.row.removals.checked_sub(1);
         share.row.removals = left.ok_or_else(|| contradiction(&key, "the share counts no removal rows"))?;
         // The destination of a deleted replication rule might still hold the version: the janitor has not asked it.
-        if row.source.is_none() {
+        // Format 1 leaves the note out during any gap, so that a comparison can still fetch back older versions.
+        let has_gap = share.row.feed.as_ref().is_some_and(|feed| feed.gaps > 0);
+        if row.source.is_none() && (notes_every_row || !has_gap) {
             note_missing_row(&mut share, command.order);
         }
         draft.delete(key);

@@ -164,7 +164,7 @@ record! {
     /// row. Another command at least [`REMOVAL_KEPT_MS`](crate::limits::REMOVAL_KEPT_MS) later deletes the row. By
     /// then, every arrival that was already on its way is too old to be accepted.
     ///
-    /// The row stays longer while a comparison may still have to fetch lost versions back.
+    /// From format 2 on, the row stays longer while a comparison may still have to fetch lost versions back.
     pub struct ForgetRemoval {
         1 => pub scope: KeyScope,
         2 => pub order: VersionOrder,

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cairn_catalog::answer::answer;
 use cairn_catalog::apply::apply;
 use cairn_catalog::command::*;
+use cairn_catalog::format::{NOTED_REMOVALS_FORMAT, Release};
 use cairn_catalog::keys::{Table, prefix_range, reader_key};
 use cairn_catalog::limits::*;
 use cairn_catalog::query::*;
@@ -59,6 +60,11 @@ impl Feed {
         self.0.now += 1;
         let number = self.0.index.0 + 1;
         self.0.send_with_floor(1, number, number, body)
+    }
+
+    fn finish_upgrade(&mut self) {
+        self.0.context.release = Release::StandIn;
+        assert_eq!(self.0.internal(CommandBody::RaiseFormat(NOTED_REMOVALS_FORMAT)), Reply::Done);
     }
 
     fn add(&mut self, add: AddReader) -> Reply {
@@ -299,10 +305,22 @@ fn removed_after_its_rule(gap: Option<GapCause>) -> (Feed, VersionOrder) {
     (feed, order)
 }
 
+/// Members of release 0.1.0 apply the same log, and write this.
+#[test]
+fn format_1_forgets_a_removal_row_during_any_gap_and_without_a_note() {
+    for gap in [None, Some(GapCause::Cut), Some(GapCause::Backfill), Some(GapCause::Recovery)] {
+        let (mut feed, order) = removed_after_its_rule(gap);
+        assert!(feed.forget("k", order), "{gap:?}");
+        let since = if gap.is_some() { 0 } else { order.time + 1 };
+        assert_eq!(feed.state().removal_rows_since, UnixMillis(since), "{gap:?}");
+    }
+}
+
 #[test]
 fn a_forgotten_removal_row_is_noted_although_another_reader_has_a_gap() {
     for gap in [None, Some(GapCause::Cut), Some(GapCause::Overflow), Some(GapCause::Resync)] {
         let (mut feed, order) = removed_after_its_rule(gap);
+        feed.finish_upgrade();
         assert!(feed.forget("k", order), "{gap:?}");
         feed.add(adding("west"));
         assert_eq!(feed.reader("west").removal_rows_since, UnixMillis(order.time + 1), "{gap:?}");
@@ -313,6 +331,7 @@ fn a_forgotten_removal_row_is_noted_although_another_reader_has_a_gap() {
 fn a_removal_row_stays_while_a_reader_may_have_to_fetch_versions_back() {
     for cause in [GapCause::Backfill, GapCause::Recovery] {
         let (mut feed, order) = removed_after_its_rule(Some(cause));
+        feed.finish_upgrade();
         assert!(!feed.forget("k", order), "the row is gone during the gap: {cause:?}");
 
         let found = |must_fetch_back| ComparisonNote::Found(Findings { must_fetch_back, ..Findings::default() });
