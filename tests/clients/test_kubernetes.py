@@ -94,7 +94,7 @@ def test_one_server_installs_with_kustomize_and_keeps_its_objects(lab, tmp_path)
 
     unmounted = disk.rename(disk.with_name("unmounted"))
     disk.mkdir()
-    lab.kubectl("delete", "pod", "cairn-server-0")
+    lab.delete_pods("cairn-server-0")
     lab.wait(lambda: "disk1/data" in str([event.get("message") for event in lab.items("events")]), "a mount fails")
     unmounted.rename(disk)  # fails if the pod has written into the empty mount point
     lab.wait(lambda: ready_names(server.pods("server").values()) and http_status(server.endpoint), "a new pod serves")
@@ -159,7 +159,7 @@ def test_killed_pods_fail_no_request_after_the_retries_of_the_sdk(lab, cairn, bu
         load.wait_for_requests(100)
         for name in victims:
             os.kill(lab.pid_of(pods[name]), signal.SIGKILL)
-        lab.kubectl("delete", "pods", *victims)
+        lab.delete_pods(*victims)
         cairn.wait_until_healthy()
         load.wait_for_requests(100)
 
@@ -317,7 +317,7 @@ def test_a_backup_brings_lost_metadata_back(lab, cairn):
     for volume in lab.directory.glob("node-*/mnt/cairn/metadata/data"):
         shutil.rmtree(volume)
         volume.mkdir()
-    cairn.shell("kubectl delete pods --selector app.kubernetes.io/component=metadata --grace-period=1")
+    lab.delete_pods(*cairn.pods("metadata"), flags=["--grace-period=1"])
     cairn.follow("metadata restore")
     assert re.search(r"lost objects +0", cairn.admin("metadata", "check-restore"))
     lab.wait(lambda: cairn.show("heal", "status")["fewest_voters"] == 3, "each shard has three voters")

@@ -144,6 +144,17 @@ class Lab:
         daemons = self.daemons.values()
         return wait_until(lambda: all(one.require_running() for one in daemons) and event(), description, WAIT_SECONDS)
 
+    def delete_pods(self, *names, flags=()):
+        """Deletes pods, and waits until they are gone. kubectl's own wait can miss the end of a pod that its
+        StatefulSet replaces at once, and then waits for the end of the new pod."""
+
+        def uids():
+            return {pod["metadata"]["uid"] for pod in self.get("pods") if pod["metadata"]["name"] in names}
+
+        old = uids()
+        self.kubectl("delete", "pods", *names, "--wait=false", *flags)
+        self.wait(lambda: not old & uids(), f"the pods {names} are gone")
+
     def launch(self, name, *command):
         """Starts a program that ends together with Kubernetes."""
         namespaces = f"/proc/{self._holder.pid}/ns"
