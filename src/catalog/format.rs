@@ -20,6 +20,7 @@ pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
 pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u32);
 
 /// From this format on, `ForgetRemoval` notes every row that it deletes, and keeps the rows that a comparison may need.
+/// No release has this format yet.
 pub const NOTED_REMOVALS_FORMAT: FormatNumber = FormatNumber(2);
 
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and

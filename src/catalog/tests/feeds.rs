@@ -8,7 +8,6 @@ use bytes::Bytes;
 use cairn_catalog::answer::answer;
 use cairn_catalog::apply::apply;
 use cairn_catalog::command::*;
-use cairn_catalog::format::{NOTED_REMOVALS_FORMAT, Release};
 use cairn_catalog::keys::{Table, prefix_range, reader_key};
 use cairn_catalog::limits::*;
 use cairn_catalog::query::*;
@@ -62,7 +61,9 @@ impl Feed {
         self.0.send_with_floor(1, number, number, body)
     }
 
+    #[cfg(debug_assertions)]
     fn finish_upgrade(&mut self) {
+        use cairn_catalog::format::{NOTED_REMOVALS_FORMAT, Release};
         self.0.context.release = Release::StandIn;
         assert_eq!(self.0.internal(CommandBody::RaiseFormat(NOTED_REMOVALS_FORMAT)), Reply::Done);
     }
@@ -317,6 +318,7 @@ fn format_1_forgets_a_removal_row_during_any_gap_and_without_a_note() {
 }
 
 #[test]
+#[cfg(debug_assertions)]
 fn a_forgotten_removal_row_is_noted_although_another_reader_has_a_gap() {
     for gap in [None, Some(GapCause::Cut), Some(GapCause::Overflow), Some(GapCause::Resync)] {
         let (mut feed, order) = removed_after_its_rule(gap);
@@ -328,6 +330,7 @@ fn a_forgotten_removal_row_is_noted_although_another_reader_has_a_gap() {
 }
 
 #[test]
+#[cfg(debug_assertions)]
 fn a_removal_row_stays_while_a_reader_may_have_to_fetch_versions_back() {
     for cause in [GapCause::Backfill, GapCause::Recovery] {
         let (mut feed, order) = removed_after_its_rule(Some(cause));

@@ -21,9 +21,8 @@ use crate::golden_rows::hex;
 use crate::scripts::{play, scripts};
 use crate::support::Shard;
 
-/// The newest format that was published in a release; 0 if there is none yet. The golden files up to this format never
-/// change.
-const RELEASED_FORMAT: FormatNumber = FormatNumber(0);
+/// The newest format that was published in a release. The golden files up to this format never change.
+const RELEASED_FORMAT: FormatNumber = FormatNumber(1);
 
 fn internal(body: CommandBody) -> Command {
     Command { body, ..Command::default() }
