@@ -1,4 +1,4 @@
-//! A certificate authority (CA) for one cluster. All keys are ECDSA P-256.
+//! A certificate authority (CA) for one cluster. All new keys are ECDSA P-256.
 
 use std::io;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    SerialNumber,
+    PKCS_ECDSA_P256_SHA256, SerialNumber,
 };
 use rustls::pki_types::CertificateDer;
 use time::OffsetDateTime;
@@ -56,7 +56,7 @@ impl Authority {
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = Zeroizing::new(KeyPair::generate()?);
+        let key = new_key()?;
         let certificate_pem = parameters.self_signed(&*key)?.pem();
         Ok(Self { key, certificate_pem })
     }
@@ -99,7 +99,7 @@ impl Authority {
         if order.identity.role() != Role::Operator {
             parameters.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
-        let key = Zeroizing::new(KeyPair::generate()?);
+        let key = new_key()?;
         let certificate = parameters.signed_by(&*key, &self.issuer()?)?;
         let facts = CertificateFacts::parse(certificate.der())?;
         Ok(Issued { facts, certificate_pem: certificate.pem(), key_pem: Zeroizing::new(key.serialize_pem()) })
@@ -115,9 +115,14 @@ impl Authority {
         parameters.use_authority_key_identifier_extension = true;
         parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        let key = Zeroizing::new(KeyPair::generate()?);
+        let key = new_key()?;
         Ok((parameters.signed_by(&*key, &self.issuer()?)?.into(), key))
     }
+}
+
+/// Names the curve because rcgen's default is P-384, which makes a handshake several times as expensive.
+fn new_key() -> Result<Zeroizing<KeyPair>, IssueError> {
+    Ok(Zeroizing::new(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?))
 }
 
 fn parameters(names: Vec<String>, lifetime: Duration) -> Result<CertificateParams, IssueError> {

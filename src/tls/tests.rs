@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use cairn_types::UnixMillis;
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384};
 use tempfile::TempDir;
 
 use crate::{
@@ -164,4 +165,25 @@ fn only_a_newer_list_replaces_the_removed_names() {
     assert_eq!((known.revoked.len(), known.removed.len()), (1, 1));
     known.merge(Refusals { node_changes: 6, ..Refusals::default() });
     assert_eq!((known.revoked.len(), known.removed.len()), (1, 0));
+}
+
+#[test]
+fn every_new_key_is_on_the_curve_p256() {
+    let ours = authority();
+    let of_process = ours.issue(&order(Role::Storage, "one")).unwrap().key_pem;
+    let of_server = ours.issue_for_server(vec!["host.example.org".to_owned()]).unwrap().1.serialize_pem();
+    for pem in [ours.secret_pem().as_str(), of_process.as_str(), of_server.as_str()] {
+        assert_eq!(KeyPair::from_pem(pem).unwrap().algorithm(), &PKCS_ECDSA_P256_SHA256);
+    }
+}
+
+/// The release with format 1 made all keys on the curve P-384.
+#[tokio::test]
+async fn an_authority_on_the_curve_p384_goes_on_issuing_certificates() {
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap();
+    let mut parameters = CertificateParams::default();
+    parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    let old = Authority::parse(&(key.serialize_pem() + &parameters.self_signed(&key).unwrap().pem())).unwrap();
+    let (client, server) = (Holder::new(&old, Role::Gateway, "gate"), Holder::new(&old, Role::Metadata, "one"));
+    assert_eq!(client.connect(&server, Some("one")).await.unwrap().check(), Ok(()));
 }
