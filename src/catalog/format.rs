@@ -11,7 +11,7 @@ use crate::rows::{FormatRow, ReleaseInfo};
 use crate::state::{CatalogRead, ReadError, read_row};
 
 /// The release that introduced each format, beginning with format 1.
-const FIRST_RELEASES: &[&str] = &["0.1.0"];
+const FIRST_RELEASES: &[&str] = &["0.1.0", "0.2.0"];
 
 /// The format of a shard whose number was never raised.
 pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
@@ -20,7 +20,6 @@ pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
 pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u32);
 
 /// From this format on, `ForgetRemoval` notes every row that it deletes, and keeps the rows that a comparison may need.
-/// No release has this format yet.
 pub const NOTED_REMOVALS_FORMAT: FormatNumber = FormatNumber(2);
 
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and

@@ -304,7 +304,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -329,7 +329,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -423,7 +423,7 @@ spec:
               app.kubernetes.io/component: metadata
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -447,7 +447,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -578,7 +578,7 @@ spec:
               app.kubernetes.io/component: storage
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -605,7 +605,7 @@ spec:
             - {name: api-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -732,7 +732,7 @@ spec:
               app.kubernetes.io/component: gateway
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -756,7 +756,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -865,7 +865,7 @@ spec:
               app.kubernetes.io/component: replicator
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -890,7 +890,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -974,7 +974,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: setup
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -173,7 +173,7 @@ spec:
       terminationGracePeriodSeconds: 330
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -197,7 +197,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -309,7 +309,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: setup
-          image: localhost/cairn:0.1.0
+          image: localhost/cairn:0.2.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
