@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 
 use super::part::Part;
+use super::previous_release;
 use crate::architecture::Architecture;
 use crate::places::Places;
 use crate::rocksdb::RocksDb;
@@ -23,6 +24,8 @@ pub(super) struct Built {
     pub rocksdb: RocksDb,
     /// The parts whose tools could not be installed.
     pub without_tools: Vec<Part>,
+    /// The binary of the previous release, if a part needs it.
+    pub previous_release: Option<PathBuf>,
     /// Holds copies of the binaries, for this checkout alone. The target directory is shared, so another checkout could
     /// overwrite the originals while the tests run.
     folder: PathBuf,
@@ -59,12 +62,16 @@ pub(super) fn prepare(places: &Places, parts: &[Part], stages: &mut Stages) -> R
     })?;
     let checkout = places.checkout.to_string_lossy().replace('/', "-");
     let folder = places.cache.join("under-test").join(checkout.trim_start_matches('-'));
-    let mut built = Built { rocksdb, without_tools: Vec::new(), folder };
+    let mut built = Built { rocksdb, without_tools: Vec::new(), previous_release: None, folder };
     built.without_tools = std::thread::scope(|scope| {
         let failed = scope.spawn(|| install_tools(places, parts));
         built.compile(places, parts, stages)?;
         stages.run("tools, beyond the build", || Ok(failed.join().expect("the installation prints its errors")))
     })?;
+    if parts.iter().any(|part| part.runs_the_previous_release()) {
+        let binary = stages.run("build the previous release", || previous_release::ensure(places, &built.rocksdb))?;
+        built.previous_release = Some(binary);
+    }
     Ok(built)
 }
 

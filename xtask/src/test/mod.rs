@@ -6,6 +6,7 @@
 mod binaries;
 mod part;
 mod plan;
+mod previous_release;
 mod run;
 
 use anyhow::{Result, ensure};

@@ -47,6 +47,11 @@ impl Part {
         }
     }
 
+    /// Returns whether the part has tests that run the previous release beside this build.
+    pub(super) fn runs_the_previous_release(self) -> bool {
+        self == Self::Faults
+    }
+
     /// Returns whether the part packs the tested binary into images and packages. These have our own RocksDB.
     pub(super) fn packs_the_binary(self) -> bool {
         matches!(self, Self::Containers | Self::Kubernetes)

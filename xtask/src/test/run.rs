@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 use super::binaries::{self, Built, TARGETS};
 use super::part::Part;
 use super::plan::{Depth, Form, Plan};
+use super::previous_release;
 use crate::clients;
 use crate::places::Places;
 use crate::stage::Stages;
@@ -134,6 +135,8 @@ impl<'a> Run<'a> {
         pytest.args(["--part", part.name(), "--seed", &self.plan.seed.to_string(), "-m", &marks.join(" and ")]);
         pytest.args(self.plan.scenario.iter().flat_map(|names| ["-k", names]));
         pytest.args((self.plan.form == Form::Full).then_some("--full-form"));
+        let previous = built.previous_release.iter().filter(|_| part.runs_the_previous_release());
+        pytest.envs(previous.map(|binary| (previous_release::VARIABLE, binary)));
         Ok(pytest)
     }
 
