@@ -248,6 +248,10 @@ impl Compaction<'_> {
             return Err(CompactError::Unmoved(row.live_bytes));
         }
         if row.live_bytes > 0 {
+            // The next sweep records the marked fragments in the metadata.
+            if let Err(error) = self.store.mark_damaged_in(segment).await {
+                tracing::warn!(%segment, %error, "cannot mark the damaged fragments of a segment");
+            }
             self.apply(vec![Change::AllDamaged(segment)]).await?;
             return Err(CompactError::Damaged(std::mem::take(&mut self.damage)));
         }

@@ -75,6 +75,9 @@ pub enum WriteError {
     Unknown(#[source] AppendError),
     #[error("the record is larger than a segment")]
     TooLarge,
+    /// The caller has decided under an older epoch of the placement group than the disk knows. Nothing was written.
+    #[error("the disk knows a newer epoch of the placement group")]
+    StaleEpoch,
     /// The index could not be read or updated. If a record was already written, it is durable but not indexed. It
     /// becomes visible when the disk has space again, or after a restart.
     #[error("cannot write to the index")]
@@ -104,6 +107,7 @@ impl HasKind for WriteError {
             Self::Fenced(_) | Self::Unprepared(_) => ErrorKind::Unavailable,
             Self::Unknown(_) | Self::Index(_) | Self::Closed => ErrorKind::Unknown,
             Self::TooLarge => ErrorKind::Invalid,
+            Self::StaleEpoch => ErrorKind::Conflict,
         }
     }
 }

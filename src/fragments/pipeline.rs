@@ -4,7 +4,8 @@
 //! Each new record gets the next sequence number, and the records are written in that order. (Copies made by compaction
 //! keep their old numbers.) A put holds one lock while it checks the disk's `Bounds` (the lowest accepted blob numbers
 //! and epochs), takes a sequence number and queues its record. New bounds are queued under the same lock. So when the
-//! new bounds are indexed, every fragment that was accepted under the old bounds is indexed too.
+//! new bounds are indexed, every fragment that was accepted under the old bounds is indexed too. The
+//! same holds for a delete that names an epoch.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +14,7 @@ use bytes::Bytes;
 use cairn_journal::{Journal, JournalRecord, RecordPayload, RecordPlace, Reserve};
 use cairn_types::planted::Bug;
 use cairn_types::record::Record;
-use cairn_types::{BlobId, FragmentId};
+use cairn_types::{BlobId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -98,9 +99,16 @@ impl Pipeline {
         self.append(vec![(record, PendingChange::Fragment(lead))], Reserve::Keep).map_err(PutError::Write)
     }
 
-    /// Appends one tombstone for each of `fragments`.
-    pub(crate) fn delete(&self, fragments: &[FragmentId]) -> Result<Completion, WriteError> {
+    /// Appends one tombstone for each of `fragments`, unless the disk knows a newer epoch of the group in `under`.
+    pub(crate) fn delete(
+        &self,
+        fragments: &[FragmentId],
+        under: Option<(GroupId, Epoch)>,
+    ) -> Result<Completion, WriteError> {
         let mut order = self.order.lock();
+        if under.is_some_and(|(group, epoch)| order.bounds.epochs.get(&group).is_some_and(|known| *known > epoch)) {
+            return Err(WriteError::StaleEpoch);
+        }
         let prepared = fragments.iter().map(|id| {
             let tombstone =
                 Tombstone { sequence: order.next(), blob: id.blob, index: id.index, ..Tombstone::default() };

@@ -123,6 +123,14 @@ impl FragmentStore {
         }
     }
 
+    /// Reads every fragment of `segment`, and marks those that do not match their digests.
+    pub(crate) async fn mark_damaged_in(&self, segment: FileId) -> Result<(), GetError> {
+        for (id, row) in self.fragments_in(segment, 0..u64::MAX).await? {
+            self.examine(id, &row).await?;
+        }
+        Ok(())
+    }
+
     /// Reads one fragment. Returns `None` if it is good.
     async fn examine(&self, id: FragmentId, row: &FragmentRow) -> Result<Option<ScrubStep>, GetError> {
         if row.is_damaged {

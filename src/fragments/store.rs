@@ -7,7 +7,7 @@ use cairn_journal::{Damage, Journal, JournalOptions, OnFence};
 use cairn_runtime::disk::{Disk, is_full};
 use cairn_runtime::kv::Kv;
 use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks, boxed};
-use cairn_types::{DiskId, FragmentId};
+use cairn_types::{DiskId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
 
 use crate::applier::{self, ApplierQueue};
@@ -175,10 +175,21 @@ impl FragmentStore {
     /// # Cancel safety
     /// Dropping the future does not cancel the deletion; only its result is lost.
     pub async fn delete(&self, fragments: &[FragmentId]) -> Result<(), WriteError> {
+        self.delete_under(fragments, None).await
+    }
+
+    /// Like [`FragmentStore::delete`], for fragments whose place had left this disk at `epoch` of `group`. Fails if the
+    /// disk knows a newer epoch, because the place might have returned.
+    pub async fn delete_moved(&self, group: GroupId, epoch: Epoch, fragments: &[FragmentId]) -> Result<(), WriteError> {
+        self.delete_under(fragments, Some((group, epoch))).await
+    }
+
+    async fn delete_under(&self, fragments: &[FragmentId], under: Option<(GroupId, Epoch)>) -> Result<(), WriteError> {
         let rows = self.index.fragments(fragments).await.map_err(|error| WriteError::Index(Arc::new(error)))?;
         let there = fragments.iter().copied().zip(rows).filter(|(_, row)| row.is_some()).map(|(id, _)| id);
         let there: Vec<FragmentId> = there.collect();
-        let completions: Vec<_> = there.chunks(DELETES_PER_APPEND).map(|some| self.pipeline.delete(some)).collect();
+        let completions: Vec<_> =
+            there.chunks(DELETES_PER_APPEND).map(|some| self.pipeline.delete(some, under)).collect();
         for completion in completions {
             completion?.await.unwrap_or(Err(WriteError::Closed))?;
         }

@@ -15,11 +15,11 @@ use parking_lot::Mutex;
 use crate::error::{StorageError, to_failure};
 use crate::limits::{LEAVE_CHECK_INTERVAL, LIST_FRAGMENTS_MAX, RESERVATION_KEEP_MAX, RESERVATIONS_MAX};
 use crate::messages::{
-    CellsAnswer, ContainsAnswer, FragmentsCall, ListAnswer, ListCall, NO_PROMISE, NoteSweptCall, PutCall,
-    RaiseEpochsCall, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall, StatusAnswer, join_digests, split_digests,
+    CellsAnswer, ContainsAnswer, FragmentsCall, ListAnswer, ListCall, NO_PROMISE, PutCall, RaiseEpochsCall, ReadCall,
+    ReleaseCall, ReserveAnswer, ReserveCall, StatusAnswer, join_digests, split_digests,
 };
 use crate::received::verify;
-use crate::service::{FragmentService, ListRange, PutFragment, ReadCells, Reservation};
+use crate::service::{FragmentService, ListRange, MovedCopies, PutFragment, ReadCells, Reservation};
 
 /// Answers the `storage/…` calls of other processes.
 ///
@@ -185,25 +185,28 @@ impl StorageHandler {
     }
 
     async fn delete(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
-        let call: FragmentsCall = decode(head)?;
-        self.service.delete(call.disk, call.fragments, deadline).await.map_err(|error| to_failure(&error))?;
+        let FragmentsCall { disk, fragments, group, epoch, .. } = decode(head)?;
+        let deleted = match group {
+            Some(group) => self.service.delete_moved(disk, MovedCopies { group, epoch, fragments }, deadline).await,
+            None => self.service.delete(disk, fragments, deadline).await,
+        };
+        deleted.map_err(|error| to_failure(&error))?;
         Ok(Message::default())
     }
 
     async fn list(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
-        let call: ListCall = decode(head)?;
+        let mut call: ListCall = decode(head)?;
+        if !call.digests_of.is_empty() {
+            call.digests_of.truncate(LIST_FRAGMENTS_MAX);
+            let digests = self.service.digests(call.disk, call.digests_of, deadline).await;
+            let digests = digests.map_err(|error| to_failure(&error))?.unwrap_or_default();
+            return Ok(Message::of(ListAnswer { digests, ..ListAnswer::default() }.encode()));
+        }
         let range = ListRange { group: call.group, after: call.after };
         let limit = usize::try_from(call.limit).unwrap_or(usize::MAX).min(LIST_FRAGMENTS_MAX);
         let fragments =
             self.service.list(call.disk, range, limit, deadline).await.map_err(|error| to_failure(&error))?;
         Ok(Message::of(ListAnswer { fragments, ..ListAnswer::default() }.encode()))
-    }
-
-    async fn note_swept(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
-        let call: NoteSweptCall = decode(head)?;
-        let noted = self.service.note_swept(call.disk, call.swept, deadline).await;
-        noted.map_err(|error| to_failure(&error))?;
-        Ok(Message::default())
     }
 
     async fn raise_epochs(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {
@@ -235,7 +238,6 @@ impl Handler for StorageHandler {
             "verify" => self.verify(message.head, deadline).await,
             "delete" => self.delete(message.head, deadline).await,
             "list" => self.list(message.head, deadline).await,
-            "note-swept" => self.note_swept(message.head, deadline).await,
             "raise-epochs" => self.raise_epochs(message.head, deadline).await,
             "status" => self.status(deadline).await,
             _ => Err(Failure::plain(ErrorKind::Invalid, "no such method on a storage node")),

@@ -42,6 +42,6 @@ pub use node::{MountedDisk, StorageNode};
 pub use remote::RemoteStorage;
 pub use scrub::{LostFragment, LostFragments, Noted};
 pub use service::{
-    Cells, DiskStatus, FragmentService, FragmentServices, ListRange, PutFragment, ReadCells, Reservation, RoomGuard,
-    Traffic,
+    Cells, DiskStatus, FragmentService, FragmentServices, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells,
+    Reservation, RoomGuard, Traffic,
 };

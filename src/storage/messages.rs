@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cairn_fragments::ListedFragment;
 use cairn_types::record::record;
-use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, Geometry, GroupId, Label, SessionId};
+use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, Geometry, GroupId, Label};
 
-use crate::service::{DiskStatus, Traffic};
+use crate::service::{DiskStatus, GroupDigest, Traffic};
 
 pub(crate) const RESERVE: &str = "storage/reserve";
 pub(crate) const RELEASE: &str = "storage/release";
@@ -17,7 +17,6 @@ pub(crate) const CONTAINS: &str = "storage/contains";
 pub(crate) const VERIFY: &str = "storage/verify";
 pub(crate) const DELETE: &str = "storage/delete";
 pub(crate) const LIST: &str = "storage/list";
-pub(crate) const NOTE_SWEPT: &str = "storage/note-swept";
 pub(crate) const RAISE_EPOCHS: &str = "storage/raise-epochs";
 pub(crate) const STATUS: &str = "storage/status";
 
@@ -98,6 +97,10 @@ record! {
     pub struct FragmentsCall {
         1 => pub disk: DiskId,
         2 => pub fragments: Vec<FragmentId>,
+        /// Only for `delete` of moved copies: their placement group.
+        3 => pub group: Option<GroupId>,
+        /// The sender's epoch of `group`. The disk refuses the call if it knows a newer one.
+        4 => pub epoch: Epoch,
     }
 }
 
@@ -119,6 +122,8 @@ record! {
         3 => pub limit: u64,
         /// Lists only the fragments of this placement group. `None` lists the fragments of all groups.
         4 => pub group: Option<GroupId>,
+        /// Asks for the digests of these placement groups instead of a list.
+        5 => pub digests_of: Vec<GroupId>,
     }
 }
 
@@ -126,17 +131,8 @@ record! {
     /// Fragments in the order of their ids.
     pub struct ListAnswer {
         1 => pub fragments: Vec<ListedFragment>,
-    }
-}
-
-record! {
-    /// Tells a disk the swept floor of each session: the lowest blob number that the disk still accepts from the
-    /// session. The garbage collector can then list the disk and find every unreferenced fragment below the floor,
-    /// because no new one can arrive.
-    pub struct NoteSweptCall {
-        1 => pub disk: DiskId,
-        /// Each session with its swept floor.
-        2 => pub swept: Vec<(SessionId, u64)>,
+        /// One digest for each group in `digests_of`. Release 0.1.0 sends none.
+        2 => pub digests: Vec<GroupDigest>,
     }
 }
 

@@ -10,17 +10,17 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
 use cairn_erasure::limits::CELL_BYTES;
-use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, SweptFloor, WriteError};
+use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, WriteError};
 use cairn_runtime::disk::{Disk, Space};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_runtime::trace::Span;
 use cairn_runtime::{Clock, Instant};
-use cairn_types::{DiskId, Epoch, FragmentId, GroupId, MIB, SessionId};
+use cairn_types::{DiskId, Epoch, FragmentId, GroupId, MIB};
 use futures::future::join;
 use parking_lot::{Mutex, RwLock};
 
@@ -29,7 +29,8 @@ use crate::error::StorageError;
 use crate::limits::SPACE_WAIT_MAX;
 use crate::probe::{DeviceProbe, DeviceState, StallWatch};
 use crate::service::{
-    Cells, DiskStatus, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard, Traffic,
+    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells, Reservation,
+    RoomGuard, Traffic,
 };
 
 /// An open disk, ready to be given to a [`StorageNode`].
@@ -46,6 +47,8 @@ pub struct StorageNode {
     /// Memory budget of each disk for the fragments that it is receiving.
     room_bytes: u64,
     disks: RwLock<BTreeMap<DiskId, Arc<Mounted>>>,
+    /// Number of disks that were added so far.
+    openings: AtomicU64,
 }
 
 struct Mounted {
@@ -62,6 +65,8 @@ struct Mounted {
     probe: Mutex<DeviceProbe>,
     /// Whether the disk was last logged as full. Used to log only changes.
     is_full: AtomicBool,
+    /// See [`DiskStatus::opening`].
+    opening: u64,
 }
 
 impl Mounted {
@@ -82,6 +87,22 @@ impl Mounted {
         let reading = self.probe.lock().read(&self.directory, clock.now());
         let result = clock.within(SPACE_WAIT_MAX, reading).await.ok();
         self.probe.lock().note(result, clock.now())
+    }
+
+    /// Reads a fragment back. After a read error the device is probed. If the device works, the fragment is read again,
+    /// and another error marks it as damaged. A dead device marks nothing: its disk counts as missing instead.
+    async fn verify(&self, clock: &Clock, id: FragmentId) -> Result<bool, GetError> {
+        match self.store.verify(&[id]).await {
+            Err(GetError::Read(_)) if self.answers_probe(clock).await => Ok(self.store.read_again(id).await?.is_none()),
+            verified => Ok(verified? == [true]),
+        }
+    }
+
+    async fn answers_probe(&self, clock: &Clock) -> bool {
+        let reading = self.probe.lock().read(&self.directory, clock.now());
+        let has_worked = reading.await;
+        self.probe.lock().note(Some(has_worked), clock.now());
+        has_worked
     }
 
     /// Returns the total and free space of the device, or the last known value if the device is slow: one slow disk
@@ -125,7 +146,7 @@ impl RoomGuard for LocalGuard {
 impl StorageNode {
     /// Creates a node with `disks`. Each disk receives at most `room_bytes` of fragments at once.
     pub fn new(clock: Clock, disks: Vec<MountedDisk>, room_bytes: u64) -> Self {
-        let node = Self { clock, room_bytes, disks: RwLock::default() };
+        let node = Self { clock, room_bytes, disks: RwLock::default(), openings: AtomicU64::default() };
         disks.into_iter().for_each(|disk| node.add(disk));
         node
     }
@@ -148,6 +169,7 @@ impl StorageNode {
             space: Mutex::default(),
             probe: Mutex::default(),
             is_full: AtomicBool::default(),
+            opening: self.openings.fetch_add(1, Ordering::Relaxed) + 1,
         };
         disks.insert(id, Arc::new(mounted));
     }
@@ -183,6 +205,7 @@ impl StorageNode {
             used_bytes: usage.live_bytes + usage.dead_bytes,
             live_bytes: usage.payload_bytes,
             fragments: usage.fragments,
+            opening: disk.opening,
             ..DiskStatus::default()
         }
     }
@@ -207,6 +230,7 @@ fn write_error(error: &WriteError) -> StorageError {
     match error {
         WriteError::Full => StorageError::Full,
         WriteError::Busy => StorageError::Busy,
+        WriteError::StaleEpoch => StorageError::StaleEpoch,
         WriteError::Fenced(_) | WriteError::Closed => StorageError::Fenced,
         WriteError::TooLarge => StorageError::Invalid(error.to_string()),
         WriteError::Unknown(_) | WriteError::Unprepared(_) | WriteError::Index(_) => {
@@ -298,7 +322,11 @@ impl FragmentService for StorageNode {
             // Wait for bandwidth like any read for rebuilding. The lengths of the fragments are unknown here, so the
             // read is counted with the minimum size, `TRANSFER_BYTES_MIN`.
             let _transfer = mounted.bandwidth.begin(Traffic::Rebuild, 0).await;
-            mounted.store.verify(&fragments).await
+            let mut good = Vec::with_capacity(fragments.len());
+            for id in fragments {
+                good.push(mounted.verify(&self.clock, id).await?);
+            }
+            Ok::<_, GetError>(good)
         };
         let verified = self.clock.until(deadline, verify).await.map_err(|_| StorageError::Busy)?;
         verified.map_err(|error| get_error(&error))
@@ -306,6 +334,11 @@ impl FragmentService for StorageNode {
 
     async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, _deadline: Instant) -> Result<(), StorageError> {
         self.disk(disk)?.store.delete(&fragments).await.map_err(|error| write_error(&error))
+    }
+
+    async fn delete_moved(&self, disk: DiskId, moved: MovedCopies, _deadline: Instant) -> Result<(), StorageError> {
+        let deleted = self.disk(disk)?.store.delete_moved(moved.group, moved.epoch, &moved.fragments).await;
+        deleted.map_err(|error| write_error(&error))
     }
 
     async fn list(
@@ -327,15 +360,15 @@ impl FragmentService for StorageNode {
         self.disk(disk)?.store.raise_epochs(&epochs).await.map_err(|error| write_error(&error))
     }
 
-    async fn note_swept(
+    async fn digests(
         &self,
         disk: DiskId,
-        swept: Vec<(SessionId, u64)>,
+        groups: Vec<GroupId>,
         _deadline: Instant,
-    ) -> Result<(), StorageError> {
-        let floors: Vec<SweptFloor> = swept.into_iter().map(|(session, floor)| SweptFloor { session, floor }).collect();
-        let raised = self.disk(disk)?.store.raise_floors(SessionId::default(), &floors).await;
-        raised.map_err(|error| write_error(&error))
+    ) -> Result<Option<Vec<GroupDigest>>, StorageError> {
+        let mounted = self.disk(disk)?;
+        let contents = groups.into_iter().map(|group| mounted.store.group(group));
+        Ok(Some(contents.map(|content| GroupDigest { fragments: content.fragments, set: content.set }).collect()))
     }
 
     async fn status(&self, _deadline: Instant) -> Result<Vec<DiskStatus>, StorageError> {

@@ -10,17 +10,20 @@ use cairn_fragments::ListedFragment;
 use cairn_rpc::{CallClass, Message, Method, Peer, Transport};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::record::{FieldError, Record};
-use cairn_types::{DiskId, Epoch, FragmentId, GroupId, SessionId};
+use cairn_types::{DiskId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
 
 use crate::error::{StorageError, from_call};
 use crate::limits::{RELEASE_WAIT_MAX, ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX};
 use crate::messages::{
-    CONTAINS, CellsAnswer, ContainsAnswer, DELETE, FragmentsCall, LIST, ListAnswer, ListCall, NO_PROMISE, NOTE_SWEPT,
-    NoteSweptCall, PUT, PutCall, RAISE_EPOCHS, READ, RELEASE, RESERVE, RaiseEpochsCall, ReadCall, ReleaseCall,
-    ReserveAnswer, ReserveCall, STATUS, StatusAnswer, VERIFY, join_digests, split_digests,
+    CONTAINS, CellsAnswer, ContainsAnswer, DELETE, FragmentsCall, LIST, ListAnswer, ListCall, NO_PROMISE, PUT, PutCall,
+    RAISE_EPOCHS, READ, RELEASE, RESERVE, RaiseEpochsCall, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall, STATUS,
+    StatusAnswer, VERIFY, join_digests, split_digests,
 };
-use crate::service::{Cells, DiskStatus, FragmentService, ListRange, PutFragment, ReadCells, Reservation, RoomGuard};
+use crate::service::{
+    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells, Reservation,
+    RoomGuard,
+};
 
 pub struct RemoteStorage {
     context: Context,
@@ -251,6 +254,12 @@ impl FragmentService for RemoteStorage {
         self.ask::<EmptyAnswer>(disk, DELETE, head, deadline).await.map(drop)
     }
 
+    async fn delete_moved(&self, disk: DiskId, moved: MovedCopies, deadline: Instant) -> Result<(), StorageError> {
+        let MovedCopies { group, epoch, fragments } = moved;
+        let head = FragmentsCall { disk, fragments, group: Some(group), epoch, ..FragmentsCall::default() }.encode();
+        self.ask::<EmptyAnswer>(disk, DELETE, head, deadline).await.map(drop)
+    }
+
     async fn list(
         &self,
         disk: DiskId,
@@ -264,14 +273,17 @@ impl FragmentService for RemoteStorage {
         Ok(answer.fragments)
     }
 
-    async fn note_swept(
+    async fn digests(
         &self,
         disk: DiskId,
-        swept: Vec<(SessionId, u64)>,
+        groups: Vec<GroupId>,
         deadline: Instant,
-    ) -> Result<(), StorageError> {
-        let head = NoteSweptCall { disk, swept, ..NoteSweptCall::default() }.encode();
-        self.ask::<EmptyAnswer>(disk, NOTE_SWEPT, head, deadline).await.map(drop)
+    ) -> Result<Option<Vec<GroupDigest>>, StorageError> {
+        // Release 0.1.0 takes this call for a request of zero fragments.
+        let asked = groups.len();
+        let call = ListCall { disk, digests_of: groups, ..ListCall::default() };
+        let answer: ListAnswer = self.ask(disk, LIST, call.encode(), deadline).await?;
+        Ok((answer.digests.len() == asked).then_some(answer.digests))
     }
 
     async fn raise_epochs(

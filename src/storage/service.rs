@@ -19,7 +19,7 @@ use cairn_fragments::ListedFragment;
 use cairn_placement::ClusterMap;
 use cairn_runtime::Instant;
 use cairn_types::record::{record, record_enum};
-use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label, SessionId};
+use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label};
 
 use crate::error::StorageError;
 
@@ -102,6 +102,15 @@ pub trait RoomGuard: std::any::Any + Send + Sync {
     fn into_any(self: Box<Self>) -> Box<dyn std::any::Any>;
 }
 
+/// Fragments of one placement group that another disk has taken over.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct MovedCopies {
+    pub group: GroupId,
+    /// The group's epoch in the map which says that the place has moved.
+    pub epoch: Epoch,
+    pub fragments: Vec<FragmentId>,
+}
+
 /// The fragments of a disk that are to be listed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ListRange {
@@ -137,6 +146,19 @@ record! {
         10 => pub is_stalled: bool,
         /// Whether the device has finished no read or write for seconds, although a read is waiting.
         11 => pub is_hanging: bool,
+        /// Changes whenever the process opens the disk again. The disk might then be an older copy of itself.
+        14 => pub opening: u64,
+    }
+}
+
+record! {
+    /// Summary of a disk's fragments in one placement group. Two disks that hold the same blobs have equal summaries.
+    #[derive(Copy, Eq)]
+    pub struct GroupDigest without unknown {
+        /// Number of fragments, including damaged ones.
+        1 => pub fragments: u64,
+        /// Sum of the hashes of their blob ids.
+        2 => pub set: Digest128,
     }
 }
 
@@ -181,7 +203,7 @@ pub trait FragmentService: Send + Sync + 'static {
 
     /// Returns for each of `fragments` whether the disk can read it back whole. Every cell is read and checked against
     /// its digest, so keep the list short. If a fragment is damaged, later calls to [`FragmentService::contains`]
-    /// report it as missing.
+    /// report it as missing. A fragment also counts as damaged if a working device fails twice to read it.
     async fn verify(
         &self,
         disk: DiskId,
@@ -189,8 +211,14 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError>;
 
-    /// Deletes fragments; returns when the deletion is durable. Deleting a missing fragment succeeds.
+    /// Deletes fragments of blobs that nothing will ever reference; returns when the deletion is durable. Deleting a
+    /// missing fragment succeeds.
     async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, deadline: Instant) -> Result<(), StorageError>;
+
+    /// Deletes the old copies of fragments whose place has moved to another disk. Fails with `StaleEpoch` if the disk
+    /// knows a newer epoch of the group, because the place might have returned. A node of release 0.1.0 ignores the
+    /// epoch.
+    async fn delete_moved(&self, disk: DiskId, moved: MovedCopies, deadline: Instant) -> Result<(), StorageError>;
 
     /// Lists at most `limit` fragments of a disk in the order of their blob ids.
     async fn list(
@@ -209,15 +237,14 @@ pub trait FragmentService: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<(), StorageError>;
 
-    /// Durably records each session's swept floor: the lowest blob number that the disk still accepts from the session.
-    /// The garbage collector can then list the disk and find every unreferenced fragment below the floor, because no
-    /// new one can arrive.
-    async fn note_swept(
+    /// Returns the digest of each of `groups`, without reading the device. Returns `None` for a node of release 0.1.0,
+    /// which sends no digests.
+    async fn digests(
         &self,
         disk: DiskId,
-        swept: Vec<(SessionId, u64)>,
+        groups: Vec<GroupId>,
         deadline: Instant,
-    ) -> Result<(), StorageError>;
+    ) -> Result<Option<Vec<GroupDigest>>, StorageError>;
 
     /// Returns the state of all disks of the node.
     async fn status(&self, deadline: Instant) -> Result<Vec<DiskStatus>, StorageError>;

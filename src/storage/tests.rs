@@ -165,8 +165,17 @@ async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
     let gone = service.read_cells(DISK, wanted, after(1_000)).await;
     assert_eq!(gone.unwrap_err(), StorageError::NoSuchFragment);
 
-    service.note_swept(DISK, vec![(SessionId(5), 10)], after(1_000)).await.unwrap();
-    assert_eq!(put(service, fragment(9, 0, 10)).await, Err(StorageError::BelowSweptFloor));
+    let digests = service.digests(DISK, vec![second.group, GroupId(999)], after(1_000)).await.unwrap().unwrap();
+    assert_eq!(digests.iter().map(|digest| digest.fragments).collect::<Vec<_>>(), [1, 0]);
+    service.raise_epochs(DISK, vec![(second.group, second.epoch)], after(1_000)).await.unwrap();
+    let moved = |epoch| crate::MovedCopies { group: second.group, epoch, fragments: vec![second.id()] };
+    let outdated = moved(Epoch(second.epoch.0 - 1));
+    assert_eq!(service.delete_moved(DISK, outdated, after(1_000)).await, Err(StorageError::StaleEpoch));
+    assert_eq!(service.contains(DISK, vec![second.id()], after(1_000)).await.unwrap(), [true]);
+    service.delete_moved(DISK, moved(second.epoch), after(1_000)).await.unwrap();
+    assert_eq!(service.contains(DISK, vec![second.id()], after(1_000)).await.unwrap(), [false]);
+
+    put(service, fragment(9, 0, 10)).await.unwrap();
     put(service, fragment(10, 0, 10)).await.unwrap();
     let status = service.status(after(1_000)).await.unwrap();
     assert_eq!((status[0].disk, status[0].writable, status[0].fragments), (DISK, true, 2));

@@ -10,10 +10,10 @@ use bytes::Bytes;
 use cairn_runtime::sim::SimDisk;
 use cairn_runtime::{Clock, Instant};
 use cairn_storage::{
-    Cells, DiskStatus, FragmentService, ListRange, ListedFragment, PutFragment, ReadCells, Reservation, RoomGuard,
-    StorageError,
+    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, ListedFragment, MovedCopies, PutFragment, ReadCells,
+    Reservation, RoomGuard, StorageError,
 };
-use cairn_types::{BlobId, DiskId, Epoch, FragmentId, GroupId, SessionId};
+use cairn_types::{BlobId, DiskId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
 
 /// The faults of one node.
@@ -46,6 +46,12 @@ pub struct Faults {
     pub deletes_are_busy: bool,
     /// The node never answers a delete.
     pub deletes_hang: bool,
+    /// Time for which a delete of moved copies is under way.
+    pub delete_delay: Duration,
+    /// Changing this number makes the disk look as if it had been opened again.
+    pub reopenings: u64,
+    /// The node sends no digests, like a node of release 0.1.0.
+    pub has_no_digests: bool,
     /// Calls to `raise_epochs` fail, so the disk keeps its old epochs. This imitates a node that is cut off from the
     /// nodes that rebuild fragments.
     pub keeps_epochs: bool,
@@ -73,6 +79,8 @@ pub struct CallCounts {
     pub finished_reads: u64,
     pub cells: u64,
     pub verifies: u64,
+    pub lists: u64,
+    pub moved_deletes: u64,
 }
 
 /// Wraps a real storage node, and injects the failures that are set in `faults`.
@@ -203,17 +211,27 @@ impl FragmentService for FaultyNode {
         deadline: Instant,
     ) -> Result<Vec<ListedFragment>, StorageError> {
         self.up()?;
+        self.calls.lock().lists += 1;
         self.inner.list(disk, range, limit, deadline).await
     }
 
-    async fn note_swept(
+    async fn delete_moved(&self, disk: DiskId, moved: MovedCopies, deadline: Instant) -> Result<(), StorageError> {
+        let faults = self.up()?;
+        self.calls.lock().moved_deletes += 1;
+        self.clock.sleep(faults.delete_delay).await;
+        self.inner.delete_moved(disk, moved, deadline).await
+    }
+
+    async fn digests(
         &self,
         disk: DiskId,
-        swept: Vec<(SessionId, u64)>,
+        groups: Vec<GroupId>,
         deadline: Instant,
-    ) -> Result<(), StorageError> {
-        self.up()?;
-        self.inner.note_swept(disk, swept, deadline).await
+    ) -> Result<Option<Vec<GroupDigest>>, StorageError> {
+        if self.up()?.has_no_digests {
+            return Ok(None);
+        }
+        self.inner.digests(disk, groups, deadline).await
     }
 
     async fn raise_epochs(
@@ -234,6 +252,7 @@ impl FragmentService for FaultyNode {
         for disk in &mut disks {
             disk.writable &= !faults.fenced;
             disk.is_stalled |= faults.stalled;
+            disk.opening += faults.reopenings;
         }
         Ok(disks)
     }

@@ -43,6 +43,8 @@ pub enum Bug {
     MovedCopiesKept,
     /// Fragments on missing disks count as available, so too few blobs are reported as being in danger.
     MissingDisksNotCounted,
+    /// Disks are never compared with each other, so an old copy of a disk counts as complete.
+    OldDiskTrusted,
     /// A re-encoded blob replaces the original in its run (the list of blobs of one body), although the run has
     /// meanwhile become garbage.
     SwappedIntoGarbage,
@@ -78,7 +80,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 28] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -93,6 +95,7 @@ impl Bug {
         Self::OnlyCopySwept,
         Self::MovedCopiesKept,
         Self::MissingDisksNotCounted,
+        Self::OldDiskTrusted,
         Self::SwappedIntoGarbage,
         Self::JointConfigurationKept,
         Self::LogCutDuringCopy,

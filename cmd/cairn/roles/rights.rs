@@ -35,7 +35,6 @@ pub(super) const METHOD_RIGHTS: &[MethodRight] = &[
     allow("storage/release", &[Gateway]),
     allow("storage/put", &[Gateway]),
     allow("storage/delete", &[Gateway]),
-    allow("storage/note-swept", &[Gateway]),
     allow("disks/order", &[Gateway]),
 ];
 

@@ -162,7 +162,7 @@ impl Content {
         Self { reports, heard: now, work: None, health: None, lacking_voters: None }
     }
 
-    fn take_report(&mut self, report: ReportCall, now: Instant) -> Result<ReportAnswer, ServiceError> {
+    fn take_report(&mut self, mut report: ReportCall, now: Instant) -> Result<ReportAnswer, ServiceError> {
         if now >= self.heard + SILENCE_MAX {
             // All nodes were silent. Most likely this leader was cut off or paused, so restart the silence timer for
             // all nodes and drop the outdated reports.
@@ -172,9 +172,13 @@ impl Content {
         self.heard = now;
         let node = report.node;
         self.make_room(node, now)?;
+        // A new process begins at 0, and checks its disks anyway.
+        let went_back =
+            self.reports.nodes.get(&node).is_some_and(|last| (1..last.report.answered).contains(&report.answered));
+        report.disks.iter_mut().for_each(|disk| disk.is_unchecked |= went_back);
         self.reports.nodes.insert(node, Arc::new(ReceivedReport { received: now, report }));
         let places = self.work.as_ref().and_then(|work| work.get(&node)).cloned().unwrap_or_default();
-        Ok(ReportAnswer { places, is_planned: self.work.is_some(), ..ReportAnswer::default() })
+        Ok(ReportAnswer { places, is_planned: self.work.is_some(), went_back, ..ReportAnswer::default() })
     }
 
     /// Makes sure that the report of `node` fits within `REPORTING_NODES_MAX`. At the limit, drops the reports of
@@ -252,6 +256,19 @@ mod tests {
             assert_eq!((answer.places, answer.is_planned), (places(3), true));
             let idle = case.board.take_report(report(2)).unwrap();
             assert_eq!((idle.places, idle.is_planned), (Vec::new(), true));
+        });
+    }
+
+    #[test]
+    fn a_process_that_was_reset_to_a_snapshot_is_told_so() {
+        Case::run(|case| async move {
+            let went_back = |answered| {
+                let report = ReportCall { answered, disks: vec![DiskReport::default()], ..report(1) };
+                let went_back = case.board.take_report(report).unwrap().went_back;
+                assert_eq!(case.board.reports().unwrap().nodes[&NodeId(1)].report.disks[0].is_unchecked, went_back);
+                went_back
+            };
+            assert_eq!([7, 7, 8, 3, 4, 0, 1].map(went_back), [false, false, false, true, false, false, false]);
         });
     }
 

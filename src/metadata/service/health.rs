@@ -34,6 +34,9 @@ record! {
         8 => pub fragments: u64,
         /// Whether the device has not responded for some seconds, but may still recover. `is_readable` is false then.
         9 => pub is_hanging: bool,
+        /// Whether the disk might lack fragments that the metadata does not list as missing. The node clears this flag
+        /// when it has compared the disk with the other disks.
+        12 => pub is_unchecked: bool,
     }
 }
 
@@ -92,6 +95,8 @@ record! {
         /// Bytes that were rebuilt after the start of the process.
         5 => pub rebuilt_bytes: u64,
         6 => pub stuck: Vec<StuckBlob>,
+        /// Number of this process's earlier reports that were answered.
+        9 => pub answered: u64,
     }
 }
 
@@ -117,6 +122,9 @@ record! {
         /// Whether the healer has assigned work in this leader's term. While this is false, the node ignores `places`
         /// and continues with the places that it was filling.
         2 => pub is_planned: bool,
+        /// Whether the leader has seen a later report of this process. The machine was then reset to a snapshot that
+        /// includes its memory, and the node must check its disks again.
+        3 => pub went_back: bool,
     }
 }
 
@@ -140,7 +148,7 @@ record! {
 }
 
 record_choice! {
-    /// Redundancy of all blobs, if every shard has answered.
+    /// Redundancy of all blobs, if every shard has answered. While a disk is unchecked, a count of 0 is unknown too.
     #[derive(Eq)]
     pub enum Redundancy {
         1 => Unknown(SilentShards),
@@ -177,6 +185,8 @@ record! {
         13 => pub hangs_briefly: bool,
         /// Free space for new fragments, as in the disk's report.
         14 => pub free_bytes: u64,
+        /// Whether the disk is present, but has not been compared with all other disks of its groups yet.
+        18 => pub is_unchecked: bool,
     }
 }
 
