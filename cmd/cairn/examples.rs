@@ -30,6 +30,7 @@ const EXAMPLES: &[&str] = &[
     "cairn admin status --endpoint http://127.0.0.1:9002",
     "cairn admin heal status",
     "cairn admin heal verify",
+    "cairn admin heal verify --read",
     "cairn admin collect",
     "cairn admin account create sales --email sales@example.org",
     "cairn admin account list",

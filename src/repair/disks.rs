@@ -10,7 +10,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use cairn_runtime::Instant;
-use cairn_storage::{FragmentService, ListRange, ListedFragment, StorageError};
+use cairn_storage::{FragmentService, ListRange, ListedFragment, MovedCopies, StorageError};
 use cairn_types::{DiskId, FragmentId};
 use parking_lot::Mutex;
 
@@ -57,6 +57,22 @@ impl<'a> Disks<'a> {
             self.round.pace.spend(&self.round.core.context.clock, some.len()).await;
         }
         Ok(())
+    }
+
+    /// Deletes at most [`FRAGMENTS_PER_CALL`] copies whose place has moved. Returns `false`, and deletes nothing, if
+    /// the disk knows a newer epoch of their group.
+    pub(crate) async fn delete_moved(&self, disk: DiskId, moved: MovedCopies) -> Result<bool, DiskFailure> {
+        self.round.check_may_delete().await.map_err(DiskFailure::Later)?;
+        let count = moved.fragments.len();
+        let call = |service: Arc<dyn FragmentService>, until| async move {
+            match service.delete_moved(disk, moved, until).await {
+                Err(StorageError::StaleEpoch) => Ok(false),
+                deleted => deleted.map(|()| true),
+            }
+        };
+        let is_deleted = self.call(disk, DiskStep::Delete, call).await?;
+        self.round.pace.spend(&self.round.core.context.clock, count).await;
+        Ok(is_deleted)
     }
 
     /// Returns a page of the disk's fragments; empty at the end.

@@ -87,9 +87,46 @@ pub const FILL_TURN_MIN: Duration = Duration::from_secs(60);
 /// restore also uses this number as its page size when it lists versions.
 pub const VERSIONS_SEARCHED_MAX: u32 = 100;
 
-/// Fragments that are rebuilt at the same time in one place. Each rebuild keeps the entire new fragment in memory, and
-/// `RESTORE_STRIPES` stripes of the fragments that it reads.
-pub const RESTORES_AT_ONCE: usize = 2;
+/// Fragments that are rebuilt at the same time in one place. Their writes share a sync.
+pub const RESTORES_AT_ONCE: usize = 8;
+
+/// Memory for all rebuilds of a node. Each keeps the entire new fragment in memory, and up to `WINDOWS_AT_ONCE` windows
+/// of the fragments that it reads. A full blob in 4 + 2 takes 12 MiB.
+pub const RESTORE_MEMORY_BYTES: u64 = 96 << 20;
+
+/// Windows of `RESTORE_STRIPES` stripes that one rebuild reads at the same time.
+pub const WINDOWS_AT_ONCE: usize = 2;
+
+/// Commands about missing fragments that one task sends at the same time. They share a sync of the shard's log.
+pub const NOTES_AT_ONCE: usize = 16;
+
+/// Shortest pause between two regular audits of a node's disks. If all digests agree, an audit reads no device.
+pub const AUDIT_INTERVAL: Duration = Duration::from_secs(300);
+
+/// The pause after a regular audit is at least this many times as long as the audit took.
+pub const AUDIT_PAUSE_FACTOR: u32 = 20;
+
+/// First pause before an incomplete audit goes on. It is short, because the nodes of a cluster often start together.
+pub const AUDIT_RETRY_MIN: Duration = Duration::from_millis(250);
+
+/// The pause doubles up to this length.
+pub const AUDIT_RETRY_MAX: Duration = Duration::from_secs(8);
+
+/// Number of times that differing digests are fetched before the lists are compared. Writes in flight make digests
+/// differ for a moment.
+pub const DIGEST_SAMPLES: u32 = 4;
+
+/// Pause between two such samples: longer than most writes.
+pub const DIGEST_SAMPLE_PAUSE: Duration = Duration::from_millis(100);
+
+/// Time that an audit gives a write in flight to end. After that, the audit rebuilds the write's absent fragment.
+pub const STAGED_WAIT: Duration = Duration::from_secs(2);
+
+/// One step of `heal verify --read` takes no further runs once it has lasted this long.
+pub const VERIFY_STEP_TIME: Duration = Duration::from_secs(30);
+
+/// Attempts to have a busy disk read fragments back, before a verification fails.
+pub const VERIFY_ATTEMPTS_MAX: u32 = 4;
 
 /// Stripes that are read from the other disks at once: 1 MiB of each fragment.
 pub const RESTORE_STRIPES: u32 = 16;

@@ -7,7 +7,7 @@ use cairn_catalog::rows::BlobPlace;
 use cairn_placement::{ClusterMap, MappedDiskState};
 use cairn_runtime::Instant;
 use cairn_storage::ListedFragment;
-use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId, NodeId, NodeState};
+use cairn_types::{DiskId, Epoch, FragmentIndex, FragmentSet, Geometry, GroupId, NodeId, NodeState};
 use parking_lot::RwLock;
 
 use crate::collector::Core;
@@ -24,6 +24,14 @@ pub(crate) struct BlobGroup {
     pub(crate) group: GroupId,
     pub(crate) epoch: Epoch,
     pub(crate) geometry: Geometry,
+}
+
+/// The disk that has taken over a place, according to one epoch of the place's group.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Successor {
+    pub(crate) disk: DiskId,
+    pub(crate) group: GroupId,
+    pub(crate) epoch: Epoch,
 }
 
 impl From<&BlobPlace> for BlobGroup {
@@ -76,12 +84,19 @@ impl Places {
         all.filter(|(disk, _)| is_not_gone(&map, *disk)).collect()
     }
 
-    /// Returns the disks of the places that are not being filled. Each of them should have its fragment of the blob.
-    pub(crate) fn whole_places(&self, blob: BlobGroup) -> Vec<(DiskId, FragmentIndex)> {
-        let mut holders = self.holders(blob);
+    /// Returns the places of the blob's group that count as lost for all blobs, because a disk was removed.
+    pub(crate) fn lost_places(&self, blob: BlobGroup) -> FragmentSet {
         let map = self.map.read();
-        holders.retain(|(_, index)| map.group(blob.group).is_some_and(|group| group.filling_of(*index).is_none()));
-        holders
+        map.group(blob.group).map(|group| map.lost_places(group, &|_| false)).unwrap_or_default()
+    }
+
+    /// Returns whether `disk` is the only holder of the place of `found`.
+    pub(crate) fn is_only_holder(&self, disk: DiskId, found: &ListedFragment) -> bool {
+        self.map.read().group(found.group).is_some_and(|group| group.holders(found.id.index, group.epoch) == [disk])
+    }
+
+    pub(crate) fn epoch(&self) -> Epoch {
+        self.map.read().epoch
     }
 
     /// Returns whether the cluster could store this group's blobs more safely, for example with more parity.
@@ -104,12 +119,12 @@ impl Places {
 
     /// Returns the disk that has taken over the place of `found`, a fragment on `disk`. Returns `None` if `disk` still
     /// has the place, if the new disk is gone, or if the new disk is still filling the place.
-    pub(crate) fn successor(&self, disk: DiskId, found: &ListedFragment) -> Option<DiskId> {
+    pub(crate) fn successor(&self, disk: DiskId, found: &ListedFragment) -> Option<Successor> {
         let map = self.map.read();
         let group = map.group(found.group)?;
         let present = *group.disks.get(usize::from(found.id.index.get()))?;
         let is_whole = group.filling_of(found.id.index).is_none() && is_not_gone(&map, present);
-        (present != disk && is_whole).then_some(present)
+        (present != disk && is_whole).then_some(Successor { disk: present, group: group.id, epoch: group.epoch })
     }
 
     /// Returns all disks that are not removed.

@@ -2,22 +2,31 @@
 //!
 //! The number of blobs in danger is normally counted from rows and the cluster map. This module checks that number
 //! against the disks. The check is slow, but it is exact if the cluster is idle.
+//!
+//! # Invariants
+//! A fragment that the catalog lists as missing counts as present only if its disk reads it back. The disk may have
+//! forgotten the damage that a reader once found.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs, ListRuns};
 use cairn_catalog::rows::BlobPlace;
+use cairn_erasure::BlobLayout;
 use cairn_runtime::{Instant, boxed};
-use cairn_storage::{LostFragment, LostFragments, Noted};
+use cairn_storage::{LostFragment, LostFragments, Noted, StorageError};
 use cairn_types::{DiskId, FragmentId, Label, ShardId};
+use futures::FutureExt;
+use futures::future::try_join_all;
 
 use crate::collector::Collector;
 use crate::disks::{DiskFailure, Disks};
 use crate::error::{CollectError, ShardStep};
-use crate::limits::{FRAGMENTS_PER_CALL, RUNS_PER_PAGE};
+use crate::fill::{Copy, Peers, StripeReader};
+use crate::limits::{FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY, RUNS_PER_PAGE, VERIFY_ATTEMPTS_MAX, VERIFY_STEP_TIME};
 use crate::marks::DegradedMarks;
 use crate::places::BlobGroup;
+use crate::restored::CheckPosition;
 use crate::round::{Pace, Round, unexpected_answer};
 
 /// The redundancy of all blobs, according to the disks.
@@ -36,91 +45,197 @@ pub struct VerifiedRedundancy {
     pub unrecorded: u64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Depth {
+    /// The disks look fragments up in their indexes.
+    Index,
+    /// The disks read every fragment back.
+    Data,
+}
+
 impl Collector {
     /// Asks the disks whether they have the fragments of every blob. Only checks that each fragment exists, without
     /// reading its data. Records newly found losses in the catalog, so that the fragments are rebuilt.
     #[boxed]
     pub async fn verify_redundancy(&self, deadline: Instant) -> Result<VerifiedRedundancy, CollectError> {
         let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
-        let disks = round.disks();
-        let mut verified = VerifiedRedundancy::default();
-        for shard in &round.shards {
-            let mut query = ListRuns { max: RUNS_PER_PAGE, ..ListRuns::default() };
-            loop {
-                let page = round.ask(*shard, ShardStep::ListRuns, query.clone()).await?.answer;
-                let mut blobs = Vec::new();
-                for run in page.runs {
-                    let further = (1..=run.pages).collect::<Vec<u32>>();
-                    blobs.extend(run.blobs.into_iter().map(|blob| (run.label.clone(), blob)));
-                    for page in further {
-                        let found = round.run_page(*shard, &run.label, page).await?.unwrap_or_default();
-                        blobs.extend(found.into_iter().map(|blob| (run.label.clone(), blob)));
-                    }
-                }
-                count(&round, &disks, *shard, blobs, &mut verified).await?;
-                query.after = page.next;
-                if query.after.is_empty() {
-                    break;
-                }
-            }
-        }
-        verified.disks_down = disks.down();
-        Ok(verified)
+        Ok(Verification::new(&round, Depth::Index).walk(CheckPosition::default(), None).await?.0)
+    }
+
+    /// Like [`Collector::verify_redundancy`], but the disks read all data. That can take days, so each call does one
+    /// step. Returns the counts of this step, and the position of the next step unless this was the last.
+    #[boxed]
+    pub async fn verify_data(
+        &self,
+        from: CheckPosition,
+        deadline: Instant,
+    ) -> Result<(VerifiedRedundancy, Option<CheckPosition>), CollectError> {
+        let round = Round::begin(Arc::clone(&self.0), Pace::Unlimited, deadline).await?;
+        let end = self.0.context.clock.now() + VERIFY_STEP_TIME;
+        Verification::new(&round, Depth::Data).walk(from, Some(end)).await
     }
 }
 
-/// Asks the disks which fragments of `blobs` they have, and adds the counts to `verified`. Records a lost fragment in
-/// the catalog, unless the loss is already known.
-async fn count(
-    round: &Round,
-    disks: &Disks<'_>,
-    shard: ShardId,
-    blobs: Vec<(Label, BlobPlace)>,
-    verified: &mut VerifiedRedundancy,
-) -> Result<(), CollectError> {
-    let mut wanted: BTreeMap<DiskId, Vec<FragmentId>> = BTreeMap::new();
-    for (_, blob) in &blobs {
-        round.places.ensure_known(&round.core, BlobGroup::from(blob), round.call_deadline()).await?;
-        for (disk, index) in round.places.holders(BlobGroup::from(blob)) {
-            wanted.entry(disk).or_default().push(FragmentId::new(blob.blob, index));
-        }
+struct Verification<'a> {
+    round: &'a Round,
+    disks: Disks<'a>,
+    depth: Depth,
+    verified: VerifiedRedundancy,
+}
+
+impl<'a> Verification<'a> {
+    fn new(round: &'a Round, depth: Depth) -> Self {
+        Self { round, disks: round.disks(), depth, verified: VerifiedRedundancy::default() }
     }
-    let mut present: BTreeSet<FragmentId> = BTreeSet::new();
-    for (disk, ids) in wanted {
-        for some in ids.chunks(FRAGMENTS_PER_CALL) {
-            match disks.contained(disk, some.to_vec()).await {
-                Ok(found) => present.extend(found),
-                Err(DiskFailure::Down) => break,
-                Err(DiskFailure::Later(error)) => return Err(error),
+
+    /// Checks the runs from `at` on. Begins no further page of runs after `end`.
+    async fn walk(
+        mut self,
+        mut at: CheckPosition,
+        end: Option<Instant>,
+    ) -> Result<(VerifiedRedundancy, Option<CheckPosition>), CollectError> {
+        let round = self.round;
+        while let Some(shard) = round.shards.get(at.shards_done).copied() {
+            let query = ListRuns { after: at.after, max: RUNS_PER_PAGE, ..ListRuns::default() };
+            let page = round.ask(shard, ShardStep::ListRuns, query).await?.answer;
+            let mut blobs = Vec::new();
+            for mut run in page.runs {
+                for page in 1..=run.pages {
+                    run.blobs.extend(round.run_page(shard, &run.label, page).await?.unwrap_or_default());
+                }
+                blobs.extend(run.blobs.into_iter().map(|blob| (run.label.clone(), blob)));
+            }
+            self.count(shard, blobs).await?;
+            at.after = page.next;
+            at.shards_done += usize::from(at.after.is_empty());
+            if end.is_some_and(|end| round.core.context.clock.now() >= end) {
+                break;
             }
         }
+        self.verified.disks_down = self.disks.down();
+        Ok((self.verified, (at.shards_done < round.shards.len()).then_some(at)))
     }
-    verified.blobs += blobs.len() as u64;
-    let mut endangered = Vec::new();
-    for (label, blob) in blobs {
-        let geometry = blob.geometry;
-        let found =
-            geometry.indexes().filter(|index| present.contains(&FragmentId::new(blob.blob, *index))).count() as u8;
-        if found < geometry.fragments() || round.places.could_be_safer(BlobGroup::from(&blob)) {
-            endangered.push((label, blob, found.checked_sub(geometry.data())));
+
+    /// Asks the disks which fragments of `blobs` they have, and adds up the result. Records a lost fragment in the
+    /// catalog, unless the loss is already known.
+    async fn count(&mut self, shard: ShardId, blobs: Vec<(Label, BlobPlace)>) -> Result<(), CollectError> {
+        let round = self.round;
+        let mut present = self.find(&blobs).await?;
+        if blobs.iter().any(|(_, blob)| !self.new_losses(blob, &present).is_empty()) {
+            // The fragments may only have moved since the map was fetched.
+            let epoch = round.places.epoch();
+            round.places.refresh(&round.core, round.call_deadline()).await?;
+            if round.places.epoch() != epoch {
+                present = self.find(&blobs).await?;
+            }
         }
-    }
-    let is_used = still_used(round, shard, &endangered).await?;
-    let (down, marks) = (disks.down(), DegradedMarks::new(round.core.context.clone(), round.core.client.clone()));
-    for ((label, blob, can_lose), _) in endangered.into_iter().zip(is_used).filter(|(_, is_used)| *is_used) {
-        for (disk, index) in round.places.whole_places(BlobGroup::from(&blob)) {
-            let id = FragmentId::new(blob.blob, index);
-            if !(present.contains(&id) || blob.missing.contains(index) || down.contains(&disk)) {
+        self.verified.blobs += blobs.len() as u64;
+        let mut endangered = Vec::new();
+        for (label, blob) in blobs {
+            let geometry = blob.geometry;
+            let found =
+                geometry.indexes().filter(|index| present.contains(&FragmentId::new(blob.blob, *index))).count() as u8;
+            if found < geometry.fragments() || round.places.could_be_safer(BlobGroup::from(&blob)) {
+                endangered.push((label, blob, found.checked_sub(geometry.data())));
+            }
+        }
+        let is_used = still_used(round, shard, &endangered).await?;
+        let marks = DegradedMarks::new(round.core.context.clone(), round.core.client.clone());
+        for ((label, blob, can_lose), _) in endangered.into_iter().zip(is_used).filter(|(_, is_used)| *is_used) {
+            for (disk, id) in self.new_losses(&blob, &present) {
                 let noted = marks.note(&LostFragment { disk, label: label.clone(), id }).await;
-                verified.unrecorded += u64::from(noted == Noted::Later);
+                self.verified.unrecorded += u64::from(noted == Noted::Later);
+            }
+            if can_lose.is_some() || self.has_enough_cells(&blob).await {
+                *self.verified.can_lose.entry(can_lose.unwrap_or(0)).or_default() += 1;
+            } else {
+                self.verified.unreadable += 1;
             }
         }
-        match can_lose {
-            None => verified.unreadable += 1,
-            Some(can_lose) => *verified.can_lose.entry(can_lose).or_default() += 1,
-        }
+        Ok(())
     }
-    Ok(())
+
+    /// Returns the fragments of `blobs` that are on one of their disks.
+    async fn find(&self, blobs: &[(Label, BlobPlace)]) -> Result<BTreeSet<FragmentId>, CollectError> {
+        let round = self.round;
+        let (mut wanted, mut to_read) = (BTreeMap::<DiskId, Vec<FragmentId>>::new(), BTreeSet::new());
+        for (_, blob) in blobs {
+            round.places.ensure_known(&round.core, BlobGroup::from(blob), round.call_deadline()).await?;
+            for (disk, index) in round.places.holders(BlobGroup::from(blob)) {
+                let id = FragmentId::new(blob.blob, index);
+                wanted.entry(disk).or_default().push(id);
+                to_read.extend((self.depth == Depth::Data || blob.missing.contains(index)).then_some(id));
+            }
+        }
+        let to_read = &to_read;
+        let search = |(disk, ids): (DiskId, Vec<FragmentId>)| {
+            let found = async move {
+                match self.find_on(disk, &ids, to_read).await {
+                    Ok(found) => Ok(found),
+                    Err(DiskFailure::Down) => Ok(Vec::new()),
+                    Err(DiskFailure::Later(error)) => Err(error),
+                }
+            };
+            found.boxed()
+        };
+        let searches: Vec<_> = wanted.into_iter().map(search).collect();
+        Ok(try_join_all(searches).await?.into_iter().flatten().collect())
+    }
+
+    /// Returns the fragments in `ids` that the disk has. Those in `to_read` must also be read back.
+    async fn find_on(
+        &self,
+        disk: DiskId,
+        ids: &[FragmentId],
+        to_read: &BTreeSet<FragmentId>,
+    ) -> Result<Vec<FragmentId>, DiskFailure> {
+        let mut found = Vec::new();
+        for some in ids.chunks(FRAGMENTS_PER_CALL) {
+            let contained = self.disks.contained(disk, some.to_vec()).await?;
+            let (unread, trusted): (Vec<_>, Vec<_>) = contained.into_iter().partition(|id| to_read.contains(id));
+            found.extend(trusted);
+            for few in unread.chunks(FRAGMENTS_PER_VERIFY) {
+                found.extend(self.read_back(disk, few).await?);
+            }
+        }
+        Ok(found)
+    }
+
+    async fn read_back(&self, disk: DiskId, ids: &[FragmentId]) -> Result<Vec<FragmentId>, DiskFailure> {
+        for _ in 1..VERIFY_ATTEMPTS_MAX {
+            match self.disks.verified(disk, ids.to_vec()).await {
+                Err(DiskFailure::Later(CollectError::Disk { source: StorageError::Busy, .. })) => {}
+                answered => return answered,
+            }
+        }
+        self.disks.verified(disk, ids.to_vec()).await
+    }
+
+    /// Returns the absent fragments of a blob that the healer does not count yet, each with a disk that should have it.
+    fn new_losses(&self, blob: &BlobPlace, present: &BTreeSet<FragmentId>) -> Vec<(DiskId, FragmentId)> {
+        let (places, group) = (&self.round.places, BlobGroup::from(blob));
+        let (holders, known, down) = (places.holders(group), places.lost_places(group), self.disks.down());
+        let loss = |index| {
+            let id = FragmentId::new(blob.blob, index);
+            let mut disks = holders.iter().filter(|(_, held)| *held == index).map(|(disk, _)| *disk);
+            let is_counted =
+                known.union(blob.missing).contains(index) || disks.clone().any(|disk| down.contains(&disk));
+            disks.next().filter(|_| !is_counted && !present.contains(&id)).map(|disk| (disk, id))
+        };
+        blob.geometry.indexes().filter_map(loss).collect()
+    }
+
+    /// Returns whether a blob with too few good fragments can still be read, thanks to the good cells of damaged ones.
+    async fn has_enough_cells(&self, blob: &BlobPlace) -> bool {
+        let (core, down) = (&self.round.core, self.disks.down());
+        let holders = self.round.places.holders(BlobGroup::from(blob)).into_iter();
+        let sources: Vec<Copy> =
+            holders.filter(|(disk, _)| !down.contains(disk)).map(|(disk, index)| Copy { index, disk }).collect();
+        let Ok(layout) = BlobLayout::new(blob.geometry, blob.length) else { return false };
+        let peers = Peers { clock: core.context.clock.clone(), services: Arc::clone(&core.services) };
+        sources.len() >= usize::from(blob.geometry.data())
+            && StripeReader::new(&peers, blob.blob, layout, sources, None).is_readable().boxed().await
+    }
 }
 
 /// Returns for each blob whether an object still uses it. If an object was deleted during the check, its missing

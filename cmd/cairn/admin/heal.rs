@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use anyhow::Result;
-use cairn_gateway::admin::AdminOperation;
+use anyhow::{Result, ensure};
 use cairn_types::{MIB, part_text, size_text};
-use clap::Command;
-use serde::{Deserialize, Serialize};
+use clap::{Arg, ArgAction, Command};
 
 use super::arguments::api_command;
 use super::signed_client::SignedClient;
-use crate::admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine};
+use crate::admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine, Verify};
 use crate::output::OutputFormat;
 
 pub(super) fn command() -> Command {
@@ -20,10 +18,18 @@ pub(super) fn command() -> Command {
         .about("Shows the rebuilding of lost data")
         .subcommand_required(true)
         .subcommand(api_command("status", about))
-        .subcommand(api_command(
-            "verify",
-            "Checks which fragments the disks really hold. It should print the same counts as `heal status`",
-        ))
+        .subcommand(
+            api_command(
+                "verify",
+                "Checks which fragments the disks really hold. It should print the same counts as `heal status`",
+            )
+            .arg(
+                Arg::new("read")
+                    .long("read")
+                    .action(ArgAction::SetTrue)
+                    .help("also read all data, to find damaged fragments"),
+            ),
+        )
 }
 
 /// Returns the healer's summary.
@@ -35,37 +41,32 @@ pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<()> 
     output.print(&page(client)?, text)
 }
 
-/// Compares all blobs with the fragments on the disks.
-#[derive(Serialize, Deserialize)]
-struct Verify {}
-
-/// The redundancy of all blobs, computed from the fragments that the disks really hold.
-#[derive(Serialize, Deserialize)]
-struct Verified {
-    blobs: u64,
-    unreadable: u64,
-    can_lose: BTreeMap<u8, u64>,
-    disks_down: u64,
-}
-
-impl AdminOperation for Verify {
-    const PATH: &'static str = "heal/verify";
-    type Answer = Verified;
-}
-
-/// Asks the server to check every blob against the fragments on the disks, and prints the result.
-pub(super) fn verify(client: &SignedClient, output: OutputFormat) -> Result<()> {
-    output.print(&client.call(&Verify {})?, |verified| {
-        let down = match verified.disks_down {
-            0 => String::new(),
-            disks => format!("{disks} disks did not answer: their fragments count as lost\n"),
-        };
-        format!(
-            "{} blobs compared with the disks\n{down}{}",
-            verified.blobs,
-            numbers(verified.unreadable, &verified.can_lose)
-        )
+/// Asks the server to check every blob against the fragments on the disks, and prints the result. With `read`, the
+/// disks read all data, in as many steps as that takes.
+pub(super) fn verify(client: &SignedClient, output: OutputFormat, read: bool) -> Result<()> {
+    let mut verified = client.call(&Verify { read, ..Verify::default() })?;
+    while let Some(next) = verified.next.take() {
+        verified.add(client.call(&next)?);
+    }
+    ensure!(verified.read == read, "the server cannot read the data: it runs an older release");
+    output.print(&verified, |verified| {
+        let mut text =
+            format!("{} blobs {} the disks\n", verified.blobs, if read { "read from" } else { "compared with" });
+        if verified.disks_down > 0 {
+            let _ = writeln!(text, "{} disks did not answer: their fragments count as lost", verified.disks_down);
+        }
+        if verified.unrecorded > 0 {
+            let _ = writeln!(text, "{} lost fragments could not be recorded: run this again", verified.unrecorded);
+        }
+        text + &numbers(verified.unreadable, &verified.can_lose)
     })
+}
+
+/// Names the disks that have not been compared with the others. Returns `None` if there are none.
+fn unchecked(page: &HealPage) -> Option<String> {
+    let disks: Vec<String> =
+        page.disks.iter().filter(|disk| disk.unchecked).map(|disk| disk.disk.to_string()).collect();
+    (!disks.is_empty()).then(|| format!("disks are not yet compared with all others: {}", disks.join(", ")))
 }
 
 /// Describes a missing disk. Returns `None` if the disk is present or was removed.
@@ -87,6 +88,9 @@ fn text(page: &HealPage) -> String {
             .map(|left| format!("node {node} ({name}) is held for {left} min: its disks are not rebuilt elsewhere\n"))
     }));
     text += &blobs(page);
+    if let Some(unchecked) = unchecked(page).filter(|_| page.unreadable.is_some()) {
+        let _ = writeln!(text, "the number may be higher, because {unchecked}");
+    }
     if page.left_bytes > 0 {
         let all = page.rebuilt_bytes + page.left_bytes;
         let rate = page.bytes_per_second / MIB;
@@ -110,6 +114,9 @@ fn text(page: &HealPage) -> String {
 /// Describes how many blobs are below full redundancy, or why that number is unknown.
 fn blobs(page: &HealPage) -> String {
     let (Some(unreadable), Some(can_lose)) = (page.unreadable, &page.can_lose) else {
+        if let Some(unchecked) = unchecked(page).filter(|_| page.silent_shards.is_empty()) {
+            return format!("blobs below full redundancy: unknown, because {unchecked}\n");
+        }
         let silent: Vec<String> = page.silent_shards.iter().map(ToString::to_string).collect();
         return format!("blobs below full redundancy: unknown, because shards do not answer: {}\n", silent.join(", "));
     };
@@ -222,6 +229,15 @@ mod tests {
         let shown = text(&HealPage::from(&health));
         assert!(shown.starts_with("blobs below full redundancy: unknown, because shards do not answer: 3\n"));
         assert!(shown.contains("3 of 6 disks are missing: nothing is rebuilt until some are back"));
+    }
+
+    #[test]
+    fn an_unchecked_disk_is_named() {
+        let disks = vec![DiskHealth { disk: DiskId(6), is_unchecked: true, ..DiskHealth::default() }];
+        assert_eq!(
+            text(&HealPage::from(&Health { disks, ..Health::default() })),
+            "blobs below full redundancy: unknown, because disks are not yet compared with all others: 6\n"
+        );
     }
 
     #[test]

@@ -117,7 +117,9 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             if matches.get_flag("check") { status::check(&page) } else { Ok(()) }
         }),
         ("heal", matches) => match matches.subcommand().expect("clap requires a subcommand") {
-            ("verify", matches) => signed(matches, heal::verify),
+            ("verify", matches) => {
+                signed(matches, |client, output| heal::verify(client, output, matches.get_flag("read")))
+            }
             (_, matches) => signed(matches, heal::status),
         },
         ("collect", matches) => signed(matches, collect::run),

@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct HealPage {
     pub(crate) disks: Vec<DiskSummary>,
     pub(crate) nodes: Vec<NodeSummary>,
-    /// Number of blobs that cannot be read now. `None` if the number is unknown because a shard did not answer.
+    /// Number of blobs that cannot be read now. `None` if the number is unknown, because a shard did not answer or a
+    /// disk is unchecked.
     pub(crate) unreadable: Option<u64>,
     /// Counts of the readable blobs below full redundancy. An entry `1 => 500` means that 500 blobs can each lose one
     /// more fragment and stay readable.
@@ -60,6 +61,9 @@ pub(crate) struct DiskSummary {
     pub(crate) left_bytes: u64,
     /// Number of disks that are taking over data from this disk.
     pub(crate) successors: u64,
+    /// Whether the disk has not been compared with all other disks of its groups since it was opened.
+    #[serde(default)]
+    pub(crate) unchecked: bool,
 }
 
 /// A node, as the healer sees it.
@@ -148,6 +152,7 @@ fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
         places_not_whole: disk.places_not_whole,
         left_bytes: disk.left_bytes,
         successors: disk.successors,
+        unchecked: disk.is_unchecked,
     }
 }
 

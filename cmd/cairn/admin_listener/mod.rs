@@ -7,6 +7,7 @@ mod health;
 mod listener;
 mod problems;
 mod status;
+mod verify_job;
 
 pub(crate) use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine};
 pub(crate) use health::{HealthCheck, Readiness};
@@ -15,3 +16,4 @@ pub(crate) use problems::problems;
 pub(crate) use status::{
     ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
 };
+pub(crate) use verify_job::Verify;

@@ -110,6 +110,9 @@ impl CatchUp {
                 return Progress::Behind(format!("disk {} was damaged: the node looks for lost fragments", disk.0));
             }
         }
+        if let Some(new) = disks.iter().find(|disk| self.filler.awaits_audit(disk)) {
+            return Progress::Behind(format!("disk {} is being compared with the other disks", new.disk.0));
+        }
         let (backlog, blobs) = match self.filler.backlog(&working, deadline).await {
             Ok(Some(found)) => found,
             Ok(None) => return Progress::CaughtUp,

@@ -29,7 +29,7 @@ use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;
 use super::status::ClusterStatus;
 use super::weak_secrets::addresses_behind;
-use crate::admin_listener::{AdminListener, Job};
+use crate::admin_listener::{AdminListener, Job, Verify};
 use crate::backup_file::BackupEncoder;
 use crate::config::{Common, DataPathSettings, S3Settings};
 use crate::telemetry::access_log::BufferedLog;
@@ -48,6 +48,9 @@ const COLLECT_WAIT_MAX: Duration = Duration::from_secs(100);
 
 /// Timeout for checking all blobs against the disks. The check takes about a minute for 10 million blobs.
 const VERIFY_WAIT_MAX: Duration = Duration::from_secs(3_600);
+
+/// Timeout for one step of `heal verify --read`. A step reads at least one page of runs, and a run can have 5 GiB.
+const READ_STEP_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// The inputs of [`start_edge`].
 pub(super) struct Edge {
@@ -306,16 +309,12 @@ fn collect(context: Context, collector: Collector) -> Job {
 }
 
 fn verify(context: Context, collector: Collector) -> Job {
-    Arc::new(move |_| {
+    Arc::new(move |body| {
         let (context, collector) = (context.clone(), collector.clone());
         Box::pin(async move {
-            let verified = collector.verify_redundancy(context.clock.now() + VERIFY_WAIT_MAX).await?;
-            Ok(serde_json::json!({
-                "blobs": verified.blobs,
-                "unreadable": verified.unreadable,
-                "can_lose": verified.can_lose,
-                "disks_down": verified.disks_down.len(),
-            }))
+            let request = Verify::parse(&body)?;
+            let deadline = context.clock.now() + if request.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };
+            Ok(serde_json::to_value(request.perform(&collector, deadline).await?)?)
         })
     })
 }

@@ -163,11 +163,16 @@ impl<'a> Fetch<'a> {
             return;
         }
         let (mut reads, core) = (std::mem::take(&mut self.reads), Arc::clone(self.core));
+        let (label, place) = (self.label.clone(), self.window.place.clone());
         self.core.context.tasks.spawn("surplus reads", OnExit::Ignore, async move {
             let deadline = core.context.clock.now() + SURPLUS_READ_MAX;
             while let Ok(Some(end)) = core.context.clock.until(deadline, reads.next()).await {
-                if end.result.is_ok() {
-                    core.latencies.note(end.read.disk, end.took);
+                match end.result {
+                    Ok(_) => core.latencies.note(end.read.disk, end.took),
+                    Err(StorageError::Corrupt | StorageError::Io(_)) => {
+                        suspect(&core, &label, &place, end.read.index, end.read.disk);
+                    }
+                    Err(_) => {}
                 }
             }
         });
@@ -241,7 +246,7 @@ impl<'a> Fetch<'a> {
                 tracing::debug!(%error, %disk, %blob, "could not read a fragment");
                 match error {
                     StorageError::NoSuchFragment => self.note_absence(end.read),
-                    StorageError::Corrupt => self.suspect(index, disk),
+                    StorageError::Corrupt | StorageError::Io(_) => self.suspect(index, disk),
                     _ => {}
                 }
                 false
@@ -260,15 +265,8 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Queues a possibly lost fragment for verification, unless the fragment is already known to be missing.
     fn suspect(&self, index: FragmentIndex, disk: DiskId) {
-        let place = &self.window.place;
-        if place.missing.contains(index) {
-            return;
-        }
-        let (label, group, written) = (self.label.clone(), place.group, place.group_epoch);
-        let suspect = Suspect { label, group, written, disk, blob: place.blob, index };
-        self.core.suspect_queue.push(suspect, self.core.context.clock.now());
+        suspect(self.core, &self.label, &self.window.place, index, disk);
     }
 
     /// As a last resort, also requests the fragments that the manifest lists as missing.
@@ -355,6 +353,15 @@ impl<'a> Fetch<'a> {
     fn failed(&self, error: StreamError) -> Failed {
         Failed { error, some_gone: self.some_gone }
     }
+}
+
+/// Queues a possibly lost fragment for verification, unless the fragment is already known to be missing.
+fn suspect(core: &Core, label: &Label, place: &BlobPlace, index: FragmentIndex, disk: DiskId) {
+    if place.missing.contains(index) {
+        return;
+    }
+    let (label, group, written) = (label.clone(), place.group, place.group_epoch);
+    core.suspect_queue.push(Suspect { label, group, written, disk, blob: place.blob, index }, core.context.clock.now());
 }
 
 fn too_few(window: &BlobWindow, readable: u8) -> StreamError {

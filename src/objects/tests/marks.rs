@@ -73,6 +73,29 @@ fn a_fragment_damaged_on_disk_is_noted_and_one_garbled_in_transit_is_not() {
 }
 
 #[test]
+fn a_bad_sector_is_noted_and_a_dead_device_is_not() {
+    for is_dead in [false, true] {
+        on_cluster(6, |cluster| async move {
+            let body = body(BLOB, 25);
+            cluster.put("key", &body).await;
+            let (place, ..) = first_fragment(&cluster, "key").await;
+            let device = &cluster.nodes[place].device;
+            if is_dead {
+                // The node probes its device by reading this file.
+                cairn_runtime::disk::replace_file(&*device.mount(), "identity", "disk".into()).await.unwrap();
+                device.fail_reads(u32::MAX);
+            } else {
+                device.break_sector("segments/0000000000000001.journal", 32_768).unwrap();
+            }
+            assert!(cluster.get("key").await.unwrap() == body);
+            cluster.sleep(NOTED_MS).await;
+            let noted = if is_dead { BTreeMap::new() } else { BTreeMap::from([(1, 1)]) };
+            assert_eq!(cluster.objects.degraded_blobs().await.unwrap(), noted);
+        });
+    }
+}
+
+#[test]
 fn a_disk_that_is_down_or_slow_loses_nothing() {
     on_cluster(6, |cluster| async move {
         let body = body(BLOB, 23);

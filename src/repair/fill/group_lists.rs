@@ -12,14 +12,14 @@ use futures::future::join_all;
 use super::peers::Peers;
 use crate::limits::FRAGMENTS_PER_CALL;
 
-/// A good fragment, and the disk that has it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Copy {
-    pub(super) index: FragmentIndex,
-    pub(super) disk: DiskId,
+/// A fragment, and the disk that has it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Copy {
+    pub(crate) index: FragmentIndex,
+    pub(crate) disk: DiskId,
 }
 
-/// A blob of the group, with all its undamaged fragments from the disks' lists.
+/// A blob of the group, with all its fragments from the disks' lists.
 #[derive(Clone, Debug)]
 pub(super) struct GroupBlob {
     pub(super) label: Label,
@@ -29,7 +29,10 @@ pub(super) struct GroupBlob {
     /// The oldest group epoch under which any of the blob's fragments was written. This is normally the epoch of the
     /// original write, because only rebuilt fragments have later epochs.
     pub(super) written: Epoch,
+    /// The fragments without known damage.
     pub(super) copies: Vec<Copy>,
+    /// The fragments that their disks have marked as damaged. Most of their cells are usually good.
+    pub(super) damaged: Vec<Copy>,
 }
 
 impl GroupBlob {
@@ -41,17 +44,17 @@ impl GroupBlob {
             blob_bytes: found.blob_bytes,
             written: found.epoch,
             copies: Vec::new(),
+            damaged: Vec::new(),
         }
     }
 
     fn add(&mut self, disk: DiskId, found: &ListedFragment) {
         self.written = self.written.min(found.epoch);
-        if !found.is_damaged {
-            self.copies.push(Copy { index: found.id.index, disk });
-        }
+        let list = if found.is_damaged { &mut self.damaged } else { &mut self.copies };
+        list.push(Copy { index: found.id.index, disk });
     }
 
-    /// Returns whether `disk` has fragment `index`.
+    /// Returns whether `disk` has fragment `index`, without known damage.
     pub(super) fn is_on(&self, disk: DiskId, index: FragmentIndex) -> bool {
         self.copies.contains(&Copy { index, disk })
     }

@@ -5,15 +5,20 @@
 //! compares the disk's list of fragments with the lists of the group's other disks. Then it copies or computes the
 //! missing fragments, and tells its own disk to read them back.
 //!
+//! The node also audits its disks, to find losses that nobody has reported.
+//!
 //! # Crash
 //! The filler stores no state of its own. After a restart the leader sends the list of places again. Fragments that
 //! were written stay.
 
+mod audit;
 mod backlog;
 mod group_lists;
+mod ledger;
 mod peers;
 mod place;
 mod restore;
+mod stripes;
 mod stuck;
 mod work;
 
@@ -23,17 +28,22 @@ use std::sync::atomic::AtomicBool;
 use cairn_metadata::limits::REPORT_INTERVAL;
 use cairn_metadata::{DiskReport, MetadataClient, MetadataError, PlaceName, ReportCall};
 use cairn_placement::{ClusterMap, PlacementGroup};
+use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
 use cairn_storage::{DiskStatus, FragmentService, FragmentServices};
-use cairn_types::{NodeId, ShardId};
+use cairn_types::NodeId;
 use parking_lot::Mutex;
 
+use self::audit::Audits;
 pub use self::backlog::Backlog;
-use self::peers::Peers;
+pub(crate) use self::group_lists::Copy;
+pub(crate) use self::peers::Peers;
 use self::place::Place;
+pub(crate) use self::stripes::StripeReader;
 use self::work::{Filled, Work};
-use crate::limits::{FILL_PAUSE, FILLS_AT_ONCE, REPORT_WAIT_MAX, SHARD_CALL_MAX};
+use crate::limits::{FILL_PAUSE, FILLS_AT_ONCE, REPORT_WAIT_MAX, RESTORE_MEMORY_BYTES, SHARD_CALL_MAX};
+use crate::map::current_map;
 
 /// Sends a storage node's reports to the root shard's leader, and fills the places that are named in the leader's
 /// replies.
@@ -45,6 +55,9 @@ pub struct Filler {
     local: Arc<dyn FragmentService>,
     peers: Peers,
     work: Work,
+    audits: Audits,
+    /// Memory for the fragments that are being rebuilt.
+    memory: ByteBudget,
     /// The cluster map, cached from the last lookup.
     map: Mutex<Arc<ClusterMap>>,
 }
@@ -59,16 +72,21 @@ impl Filler {
         local: Arc<dyn FragmentService>,
     ) -> Self {
         let peers = Peers { clock: context.clock.clone(), services };
-        Self { context, client, node, local, peers, work: Work::default(), map: Mutex::default() }
+        let (audits, memory) = (Audits::new(), ByteBudget::new(RESTORE_MEMORY_BYTES));
+        Self { context, client, node, local, peers, work: Work::default(), audits, memory, map: Mutex::default() }
     }
 
-    /// Starts the tasks that send reports and fill places. They run until shutdown.
+    /// Starts the tasks that send reports, audit disks and fill places. They run until shutdown.
     pub fn start(self) -> Arc<Self> {
         let filler = Arc::new(self);
         let tasks = filler.context.tasks.clone();
         let reporting = Arc::clone(&filler);
         tasks.spawn("storage reports", OnExit::Report, async move {
             select(reporting.context.tasks.shutdown_requested(), reporting.report_always()).await;
+        });
+        let auditing = Arc::clone(&filler);
+        tasks.spawn("audit disks", OnExit::Report, async move {
+            select(auditing.context.tasks.shutdown_requested(), Box::pin(auditing.audit_always())).await;
         });
         for _ in 0..FILLS_AT_ONCE {
             let filler = Arc::clone(&filler);
@@ -80,25 +98,38 @@ impl Filler {
     }
 
     async fn report_always(&self) {
+        let (mut passed, mut answered) = (self.audits.passed.subscribe(), 0);
         loop {
-            self.report().await;
-            self.context.clock.sleep_about(REPORT_INTERVAL).await;
+            answered += u64::from(self.report(answered).await);
+            select(self.context.clock.sleep_about(REPORT_INTERVAL), passed.changed()).await;
         }
     }
 
-    /// Sends one report, and updates the list of places to fill from the reply.
-    async fn report(&self) {
+    /// Sends one report, and updates the list of places to fill from the reply. Returns whether a reply came.
+    async fn report(&self, answered: u64) -> bool {
         let deadline = self.context.clock.now() + REPORT_WAIT_MAX;
-        let Ok(disks) = self.local.status(deadline).await else { return };
-        let disks = disks.iter().map(disk_report).collect();
-        let mut report = ReportCall { node: self.node, disks, ..ReportCall::default() };
+        let Ok(disks) = self.local.status(deadline).await else { return false };
+        self.audits.note_disks(&disks);
+        let report_of = |status| DiskReport { is_unchecked: self.audits.is_unchecked(status), ..disk_report(status) };
+        let disks = disks.iter().map(report_of).collect();
+        let mut report = ReportCall { node: self.node, disks, answered, ..ReportCall::default() };
         self.work.write_to(&mut report);
-        match self.client.report(report, deadline).await {
-            Ok(answer) if answer.is_planned => self.work.set_places(answer.places),
-            // The leader is new and has no plan yet. Keep working on the current list.
-            Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "could not send the disk report to the leader of the root shard"),
+        let answer = match self.client.report(report, deadline).await {
+            Ok(answer) => answer,
+            Err(error) => {
+                tracing::debug!(%error, "could not send the disk report to the leader of the root shard");
+                return false;
+            }
+        };
+        if answer.went_back {
+            tracing::warn!("this machine seems to have been reset to a snapshot: its disks are checked again");
+            self.audits.forget();
         }
+        // A new leader has no plan yet. Keep working on the current list then.
+        if answer.is_planned {
+            self.work.set_places(answer.places);
+        }
+        true
     }
 
     /// Fills one place after the other.
@@ -123,11 +154,14 @@ impl Filler {
         let Some(map) = self.map_with(name).await? else { return Ok(Filled::NotYet) };
         let group = map.group(name.group).expect("the map has the place");
         let index = group.geometry.index(name.index).expect("the map has the place");
-        let (peers, client, work) = (&self.peers, &self.client, &self.work);
+        let Self { peers, client, work, memory, .. } = self;
+        let refuses_writes = AtomicBool::default();
         let filled =
-            Place { peers, client, work, map: &map, group, index, name, refuses_writes: AtomicBool::default() }
-                .fill()
-                .await?;
+            Place { peers, client, work, memory, map: &map, group, index, name, refuses_writes }.fill().await?;
+        if filled == Filled::Whole && self.fetch_map().await?.group(name.group) != Some(group) {
+            // Other places may have moved, and their old disks answer with empty lists once they are swept.
+            return Ok(Filled::Interrupted);
+        }
         if matches!(filled, Filled::NotYet | Filled::OnlyLostBlobsLeft) {
             // The disks may know a newer epoch of the group. Drop the cached map, so that the next attempt fetches a
             // new one.
@@ -142,12 +176,22 @@ impl Filler {
         if has_place(&known, name) {
             return Ok(Some(known));
         }
-        let found = self.client.cluster_map(self.context.clock.now() + SHARD_CALL_MAX).await?;
-        let (_, map) = found.ok_or(MetadataError::Unavailable { shard: ShardId::ROOT })?;
-        self.peers.services.follow(&map);
-        let map = Arc::new(map);
-        *self.map.lock() = Arc::clone(&map);
+        let map = self.fetch_map().await?;
         Ok(has_place(&map, name).then_some(map))
+    }
+
+    /// Returns the current map, and caches it.
+    async fn fetch_map(&self) -> Result<Arc<ClusterMap>, MetadataError> {
+        let map = Arc::new(self.current_map().await?);
+        *self.map.lock() = Arc::clone(&map);
+        Ok(map)
+    }
+
+    /// Returns the current map, which is empty until the cluster has disks.
+    async fn current_map(&self) -> Result<ClusterMap, MetadataError> {
+        let (_, map) = current_map(&self.client, self.context.clock.now() + SHARD_CALL_MAX).await?;
+        self.peers.services.follow(&map);
+        Ok(map)
     }
 }
 

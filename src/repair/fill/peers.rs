@@ -11,15 +11,15 @@ use crate::limits::DISK_CALL_MAX;
 
 /// A client for the disks of all nodes. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Peers {
-    pub(super) clock: Clock,
-    pub(super) services: Arc<dyn FragmentServices>,
+pub(crate) struct Peers {
+    pub(crate) clock: Clock,
+    pub(crate) services: Arc<dyn FragmentServices>,
 }
 
 impl Peers {
     /// Calls a disk. If the disk does not answer in time, the result is [`StorageError::Lost`]: the call may still take
     /// effect.
-    pub(super) async fn call<T, F>(
+    pub(crate) async fn call<T, F>(
         &self,
         disk: DiskId,
         call: impl FnOnce(Arc<dyn FragmentService>, Instant) -> F,

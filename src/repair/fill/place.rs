@@ -9,32 +9,38 @@
 //! Reads must find every blob even while a place moves (P3 in `docs/architecture.md`). So a place counts as whole only
 //! after two steps. First, enough disks must refuse the older epochs. A write with an older epoch then stores too few
 //! fragments to be published. Second, a later comparison of the lists must find no missing fragment.
+//! The proof holds only if the group is still the same afterwards, which the caller checks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{ClearDegraded, FragmentNote, MarkDegraded, TypedCommand};
-use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs};
-use cairn_metadata::{MetadataClient, MetadataError, PlaceName, Route, StuckBlob};
+use cairn_catalog::command::{ClearDegraded, MarkDegraded};
+use cairn_catalog::query::BlobState;
+use cairn_metadata::{MetadataClient, MetadataError, PlaceName, StuckBlob};
 use cairn_placement::{ClusterMap, PlacementGroup};
+use cairn_runtime::permits::ByteBudget;
 use cairn_storage::StorageError;
 use cairn_types::planted::Bug;
-use cairn_types::{DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, ShardId};
-use futures::future::join_all;
+use cairn_types::{DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId};
+use futures::future::{join, join_all};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 
-use super::group_lists::{GroupBlob, GroupLists};
+use super::group_lists::{Copy, GroupBlob, GroupLists};
+use super::ledger::{Ledger, Verdict};
 use super::peers::Peers;
-use super::restore::{Restore, RestoreError};
+use super::restore::{Restore, RestoreError, Restored};
 use super::stuck::Names;
 use super::work::{Filled, Left, Work};
-use crate::limits::{FILL_TURN_MIN, FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY, RESTORES_AT_ONCE, SHARD_CALL_MAX};
+use crate::limits::{
+    FILL_TURN_MIN, FRAGMENTS_PER_CALL, FRAGMENTS_PER_VERIFY, NOTES_AT_ONCE, RESTORES_AT_ONCE, SHARD_CALL_MAX,
+};
 
 /// A place that is assigned to one of this node's disks.
 pub(super) struct Place<'a> {
     pub(super) peers: &'a Peers,
     pub(super) client: &'a MetadataClient,
     pub(super) work: &'a Work,
+    pub(super) memory: &'a ByteBudget,
     pub(super) map: &'a ClusterMap,
     pub(super) group: &'a PlacementGroup,
     pub(super) index: FragmentIndex,
@@ -64,12 +70,14 @@ enum Note {
 /// Result of one comparison of the lists.
 #[derive(Default)]
 struct Pass {
-    /// Number of missing fragments, counting only blobs that were written before the disk got the place.
+    /// Number of fragments that were written, counting only blobs from before the disk got the place.
     lacking: u64,
-    /// Fragments that could not be written.
+    /// Number of fragments of such blobs that the disk had already.
+    present: u64,
+    /// Fragments that could not be written, and damaged sources that could not be recorded.
     failed: u64,
-    /// Number of `failed` fragments that cannot be rebuilt, because too few fragments of the blob are in the disks'
-    /// lists (fewer than four for 4 + 2).
+    /// Number of `failed` fragments that cannot be rebuilt, because a stripe has too few good cells on the listed disks
+    /// (fewer than four for 4 + 2).
     lost: u64,
     /// Blobs with too few fragments left to be rebuilt. The list is limited to the room in the node's report to the
     /// leader.
@@ -78,8 +86,6 @@ struct Pass {
     is_interrupted: bool,
     /// Disks that did not list their fragments.
     silent: BTreeSet<DiskId>,
-    /// Shards that did not answer. They are not asked again in this comparison.
-    silent_shards: BTreeSet<ShardId>,
 }
 
 impl Place<'_> {
@@ -87,11 +93,11 @@ impl Place<'_> {
     /// fragments, again and again, until a comparison finds nothing missing or a fragment cannot be written.
     pub(super) async fn fill(&self) -> Result<Filled, MetadataError> {
         let mut disks = self.refuse_older_epochs().await;
+        let mut pass = join(self.compare(&disks).boxed(), self.measure(&disks).boxed()).await.0?;
         // An earlier attempt may have ended between writing a fragment and reading it back. So if the new disk already
-        // has fragments of older blobs, they must all be read back at the end.
-        let mut has_unread = self.measure(&disks).await > 0 && self.group.filling_of(self.index).is_some();
+        // had fragments of older blobs, they must all be read back at the end.
+        let mut has_unread = pass.present > 0 && self.group.filling_of(self.index).is_some();
         loop {
-            let pass = self.compare(&disks).await?;
             if pass.is_interrupted {
                 return Ok(Filled::Interrupted);
             }
@@ -105,19 +111,19 @@ impl Place<'_> {
             if pass.failed > 0 || !disks.contains(&self.disk()) {
                 return Ok(Filled::NotYet);
             }
-            if pass.lacking > 0 {
-                continue;
+            if pass.lacking == 0 {
+                if !self.are_enough(&disks) && !Bug::WholeTooEarly.is_planted() {
+                    return Ok(Filled::NotYet);
+                }
+                if !has_unread {
+                    return Ok(Filled::Whole);
+                }
+                if !self.read_all_back().await {
+                    return Ok(Filled::NotYet);
+                }
+                has_unread = false;
             }
-            if !self.are_enough(&disks) && !Bug::WholeTooEarly.is_planted() {
-                return Ok(Filled::NotYet);
-            }
-            if !has_unread {
-                return Ok(Filled::Whole);
-            }
-            if !self.read_all_back().await {
-                return Ok(Filled::NotYet);
-            }
-            has_unread = false;
+            pass = self.compare(&disks).boxed().await?;
         }
     }
 
@@ -169,23 +175,19 @@ impl Place<'_> {
         }
     }
 
-    /// Returns how many fragments of older blobs (see `is_older`) the disk already has.
-    ///
-    /// Also counts the fragments that the disk lacks, even those of unreferenced blobs. Stores that count in
-    /// `self.work`, so that the remaining time can be estimated.
-    async fn measure(&self, disks: &BTreeSet<DiskId>) -> usize {
+    /// Counts the fragments that the disk lacks, even those of unreferenced blobs. Stores that count in `self.work`, so
+    /// that the remaining time can be estimated.
+    async fn measure(&self, disks: &BTreeSet<DiskId>) {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
-        let (mut left, mut present) = (Left::default(), 0);
+        let mut left = Left::default();
         loop {
             let blobs = lists.next(FRAGMENTS_PER_CALL).await;
             if blobs.is_empty() {
                 break;
             }
             blobs.iter().filter(|blob| !blob.is_on(self.disk(), self.index)).for_each(|blob| left.add(blob));
-            present += blobs.iter().filter(|blob| blob.is_on(self.disk(), self.index) && self.is_older(blob)).count();
         }
         self.work.measured(self.name, left);
-        present
     }
 
     /// Tells the disk to read back its fragments of this place. The disk marks damaged ones, so that they count as
@@ -219,20 +221,21 @@ impl Place<'_> {
     /// disk lacks.
     async fn compare(&self, disks: &BTreeSet<DiskId>) -> Result<Pass, MetadataError> {
         let mut lists = GroupLists::new(self.peers.clone(), self.group.id, disks.iter().copied());
-        let mut pass = Pass::default();
+        let (mut pass, mut ledger) = (Pass::default(), Ledger::new(self.peers, self.client));
         let turn_end = self.peers.clock.now() + FILL_TURN_MIN;
         while !pass.is_interrupted {
             let blobs = lists.next(FRAGMENTS_PER_CALL).await;
             if blobs.is_empty() {
                 break;
             }
-            let absent = blobs.into_iter().filter(|blob| !blob.is_on(self.disk(), self.index)).collect();
-            let mut lacking = self.wanted(self.still_absent(absent).await, &mut pass).await?;
-            if lists.silent.is_empty() && self.no_disk_can_return(disks) {
-                lacking = self.without_lost_blobs(lacking, &mut pass).await?;
-            }
-            pass.lacking += lacking.iter().filter(|lacking| self.is_older(&lacking.blob)).count() as u64;
-            let restored = self.restore_all(lacking, &mut pass).await?;
+            pass.failed += u64::from(!self.record_listed_damage(&blobs, &mut ledger).await?);
+            let (present, absent): (Vec<_>, Vec<_>) =
+                blobs.into_iter().partition(|blob| blob.is_on(self.disk(), self.index));
+            pass.present += present.iter().filter(|blob| self.is_older(blob)).count() as u64;
+            let judged = ledger.judge(self.still_absent(absent).await).await?;
+            let lacking = judged.into_iter().filter_map(|(blob, verdict)| self.wanted(blob, verdict)).collect();
+            let is_last_chance = lists.silent.is_empty() && self.no_disk_can_return(disks);
+            let restored = self.restore_all(lacking, is_last_chance, &ledger, &mut pass).await?;
             let now = self.peers.clock.now();
             pass.is_interrupted = restored > 0 && now >= turn_end && self.work.must_give_way(self.name, now);
         }
@@ -252,22 +255,28 @@ impl Place<'_> {
             && !self.map.is_broken(self.group)
     }
 
-    /// Removes from `lacking` the blobs that have too few fragments left, and records their loss in the catalog.
-    /// Otherwise, with even one such blob, the place would never become whole, and the group could not replace further
-    /// disks. If a blob's shard did not answer, the blob stays in the list, because its loss cannot be recorded.
-    async fn without_lost_blobs(&self, lacking: Vec<Lacking>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
-        let needed = self.group.geometry.data();
-        let is_lost = |one: &Lacking| {
-            one.note != Note::Unknown && self.is_older(&one.blob) && one.blob.copies.len() < usize::from(needed)
-        };
-        let (lost, rest): (Vec<_>, Vec<_>) = lacking.into_iter().partition(is_lost);
-        for Lacking { blob, note } in &lost {
-            if *note == Note::Present {
-                self.tell_catalog(blob, MarkDegraded).await?;
+    /// Records the fragments of other places that their disks list as damaged. The reader that found the damage may
+    /// have crashed before it told the catalog. Returns whether all of them are recorded.
+    async fn record_listed_damage(&self, blobs: &[GroupBlob], ledger: &mut Ledger<'_>) -> Result<bool, MetadataError> {
+        let mut is_recorded = true;
+        for (index, disk) in self.group.geometry.indexes().zip(self.group.disks.iter().copied()) {
+            let damaged: Vec<GroupBlob> =
+                blobs.iter().filter(|blob| blob.damaged.contains(&Copy { index, disk })).cloned().collect();
+            if !damaged.is_empty() && index != self.index && self.group.filling_of(index).is_none() {
+                is_recorded &= !ledger.record_absent(damaged, index, &[disk]).await?.is_partial;
             }
-            self.note_stuck(blob, &RestoreError::TooFew { readable: blob.copies.len() as u8, needed }, pass);
         }
-        Ok(rest)
+        Ok(is_recorded)
+    }
+
+    /// Returns the indexes of the `damaged` sources whose place has no other copy of the fragment.
+    fn lost_with(&self, blob: &GroupBlob, damaged: &[Copy]) -> BTreeSet<FragmentIndex> {
+        let is_good = |copy: Copy| blob.copies.contains(&copy) && !damaged.contains(&copy);
+        let is_lost = |copy: &&Copy| {
+            let holders = self.group.holders(copy.index, self.group.epoch);
+            holders.contains(&copy.disk) && !holders.into_iter().any(|disk| is_good(Copy { disk, ..**copy }))
+        };
+        damaged.iter().filter(is_lost).map(|copy| copy.index).collect()
     }
 
     /// Returns whether a blob was written before the disk got the place. Writers of newer blobs send their fragments
@@ -290,95 +299,92 @@ impl Place<'_> {
         }
     }
 
-    /// Returns the blobs whose fragment must be rebuilt. Leaves out the blobs that nothing will ever reference.
+    /// Returns the blob if its fragment must be rebuilt. Returns `None` if nothing will ever reference the blob.
     ///
     /// If a shard does not answer, it is unknown which of its blobs are unreferenced, so all of them are rebuilt. When
     /// the shard is back, the sweep deletes the needless fragments, and the collector corrects the rows that still list
     /// a rebuilt fragment as missing.
-    async fn wanted(&self, blobs: Vec<GroupBlob>, pass: &mut Pass) -> Result<Vec<Lacking>, MetadataError> {
-        let mut by_shard: BTreeMap<ShardId, Vec<GroupBlob>> = BTreeMap::new();
-        let map = self.client.shard_map(self.deadline()).await?;
-        for blob in blobs {
-            let shard = map.shard_for(blob.label.bucket, blob.label.key.as_bytes());
-            by_shard.entry(shard.map(|shard| shard.id).unwrap_or_default()).or_default().push(blob);
-        }
-        let mut wanted = Vec::new();
-        for (shard, blobs) in by_shard {
-            if !pass.silent_shards.contains(&shard) {
-                match self.check(shard, &blobs).await {
-                    Ok(lacking) => {
-                        wanted.extend(lacking);
-                        continue;
-                    }
-                    Err(error) => tracing::debug!(%shard, %error, "a shard did not say which blobs it needs"),
-                }
-                pass.silent_shards.insert(shard);
-            }
-            wanted.extend(blobs.into_iter().map(|blob| Lacking { blob, note: Note::Unknown }));
-        }
-        Ok(wanted)
+    fn wanted(&self, blob: GroupBlob, verdict: Option<Verdict>) -> Option<Lacking> {
+        let Some(Verdict { state, missing }) = verdict else { return Some(Lacking { blob, note: Note::Unknown }) };
+        let is_wanted = match state {
+            BlobState::Referenced => true,
+            // The blob might still be published. If it was written after the disk got the place, its writer sends the
+            // fragment.
+            BlobState::Undecided => self.is_older(&blob),
+            BlobState::Garbage | BlobState::Collectable | BlobState::WrongShard => false,
+        };
+        let note = if missing.contains(self.index) { Note::Missing } else { Note::Present };
+        is_wanted.then_some(Lacking { blob, note })
     }
 
-    /// Asks `shard` about `blobs`, and returns the blobs whose fragment must be rebuilt.
-    async fn check(&self, shard: ShardId, blobs: &[GroupBlob]) -> Result<Vec<Lacking>, MetadataError> {
-        let check = |blob: &GroupBlob| BlobCheck { label: blob.label.clone(), blob: blob.blob, ..BlobCheck::default() };
-        let query = CheckBlobs { blobs: blobs.iter().map(check).collect(), ..CheckBlobs::default() };
-        let checked = self.client.query(Route::Shard(shard), query, self.deadline()).await?;
-        if (checked.states.len(), checked.missing.len()) != (blobs.len(), blobs.len()) {
-            return Err(MetadataError::UnexpectedAnswer { shard });
-        }
-        let lacking = blobs.iter().zip(checked.states).zip(checked.missing).filter_map(|((blob, state), missing)| {
-            let is_wanted = match state {
-                BlobState::Referenced => true,
-                // The blob might still be published. If it was written after the disk got the place, its writer sends
-                // the fragment.
-                BlobState::Undecided => self.is_older(blob),
-                BlobState::Garbage | BlobState::Collectable | BlobState::WrongShard => false,
-            };
-            let note = if missing.contains(self.index) { Note::Missing } else { Note::Present };
-            is_wanted.then(|| Lacking { blob: blob.clone(), note })
-        });
-        Ok(lacking.collect())
-    }
-
-    /// Writes fragments again, several at once. Blobs with the fewest fragments come first. Returns the number of
-    /// fragments written.
-    async fn restore_all(&self, mut lacking: Vec<Lacking>, pass: &mut Pass) -> Result<u64, MetadataError> {
+    /// Writes fragments again, several at once, and tells the catalog what has changed. Blobs with the fewest fragments
+    /// come first. Returns the number of fragments written.
+    ///
+    /// With `is_last_chance`, a blob that cannot be rebuilt is recorded as lost, and does not count as lacking.
+    /// Otherwise one such blob would keep the place from ever becoming whole, and the group could not replace further
+    /// disks.
+    async fn restore_all(
+        &self,
+        mut lacking: Vec<Lacking>,
+        is_last_chance: bool,
+        ledger: &Ledger<'_>,
+        pass: &mut Pass,
+    ) -> Result<u64, MetadataError> {
         lacking.sort_by_key(|lacking| lacking.blob.copies.len());
         let restores: Vec<_> =
             lacking.iter().map(|lacking| async move { (lacking, self.restore(&lacking.blob).await) }.boxed()).collect();
         let results: Vec<_> = futures::stream::iter(restores).buffer_unordered(RESTORES_AT_ONCE).collect().await;
         let (mut restored, mut notes) = (0, Vec::new());
-        for (Lacking { blob, note }, result) in results {
+        for (Lacking { blob, note }, Restored { result, damaged }) in results {
+            let mut lost = self.lost_with(blob, &damaged);
+            let may_give_up = is_last_chance && *note != Note::Unknown && self.is_older(blob);
             match result {
-                Ok(()) => {
+                Ok(_) => {
                     restored += 1;
+                    pass.lacking += u64::from(self.is_older(blob));
+                    lost.remove(&self.index);
                     if *note == Note::Missing {
-                        notes.push(self.tell_catalog(blob, ClearDegraded).boxed());
+                        notes.push(ledger.tell(blob, self.index, ClearDegraded).boxed());
                     }
+                }
+                Err(error @ RestoreError::TooFew { is_certain: true, .. }) if may_give_up => {
+                    lost.extend((*note == Note::Present).then_some(self.index));
+                    self.note_stuck(blob, &error, pass);
                 }
                 Err(error) => self.note_failure(blob, &error, pass),
             }
+            if *note == Note::Unknown {
+                // The disks have marked the damage, so the next attempt finds it in their lists.
+                pass.failed += lost.len() as u64;
+            } else {
+                notes.extend(lost.into_iter().map(|index| ledger.tell(blob, index, MarkDegraded).boxed()));
+            }
         }
-        futures::stream::iter(notes).buffer_unordered(RESTORES_AT_ONCE).try_collect::<()>().await?;
+        futures::stream::iter(notes).buffer_unordered(NOTES_AT_ONCE).try_collect::<()>().await?;
         Ok(restored)
     }
 
     /// Restores one fragment. There is no rate limit here, because the disks serve clients before rebuild traffic.
-    async fn restore(&self, blob: &GroupBlob) -> Result<(), RestoreError> {
+    async fn restore(&self, blob: &GroupBlob) -> Restored {
         let (disk, group, epoch) = (self.disk(), self.group.id, self.group.epoch);
+        let restore = Restore { peers: self.peers, memory: self.memory, blob, index: self.index, disk, group, epoch };
         if self.refuses_writes.load(Ordering::Relaxed) {
             // The write would fail, so skip the reads from the other disks.
-            return Err(RestoreError::Disk { disk, source: StorageError::Full });
+            let result = restore.check_sources().and(Err(RestoreError::Disk { disk, source: StorageError::Full }));
+            return Restored { result, damaged: Vec::new() };
         }
-        let restored = Restore { peers: self.peers, blob, index: self.index, disk, group, epoch }.run().await;
-        if matches!(&restored, Err(RestoreError::Disk { source: StorageError::Full | StorageError::Fenced, .. })) {
-            self.refuses_writes.store(true, Ordering::Relaxed);
+        let restored = restore.run().await;
+        match restored.result {
+            Ok(bytes) => {
+                self.work.restored(self.name, bytes);
+                metrics::counter!("cairn_rebuilt_bytes_total", "disk" => disk.0.to_string()).increment(bytes);
+            }
+            Err(RestoreError::Disk { source: StorageError::Full | StorageError::Fenced, .. }) => {
+                self.refuses_writes.store(true, Ordering::Relaxed);
+            }
+            Err(_) => {}
         }
-        let bytes = restored?;
-        self.work.restored(self.name, bytes);
-        metrics::counter!("cairn_rebuilt_bytes_total", "disk" => disk.0.to_string()).increment(bytes);
-        Ok(())
+        restored
     }
 
     /// Counts a failure. Only the first failure of a comparison is logged: a place may have a million blobs.
@@ -393,8 +399,8 @@ impl Place<'_> {
             );
         }
         pass.failed += 1;
-        if matches!(error, RestoreError::TooFew { .. }) {
-            pass.lost += u64::from(blob.copies.len() < usize::from(self.group.geometry.data()));
+        if let RestoreError::TooFew { is_certain, .. } = error {
+            pass.lost += u64::from(*is_certain);
             self.note_stuck(blob, error, pass);
         }
     }
@@ -412,17 +418,6 @@ impl Place<'_> {
         let names = Names { client: self.client, deadline: self.deadline() };
         let named = join_all(stuck.into_iter().map(|stuck| names.add_to(stuck).boxed())).await;
         self.work.set_stuck(self.name, named.into_iter().flatten().collect());
-    }
-
-    /// Tells the catalog that a fragment is missing, or that it is back.
-    async fn tell_catalog<C: TypedCommand<Reply = ()>>(
-        &self,
-        blob: &GroupBlob,
-        command: fn(FragmentNote) -> C,
-    ) -> Result<(), MetadataError> {
-        let (label, index) = (blob.label.clone(), self.index.get());
-        let note = FragmentNote { label: label.clone(), blob: blob.blob, index, ..FragmentNote::default() };
-        self.client.submit(Route::of_label(&label), command(note), self.deadline()).await
     }
 
     fn deadline(&self) -> cairn_runtime::Instant {

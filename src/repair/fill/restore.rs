@@ -1,30 +1,34 @@
-//! Restores a lost fragment, either by copying it from a disk that still has it or by computing it from the blob's
-//! other fragments.
+//! Restores a lost fragment. Each cell is either copied from a disk that still has it, or computed from the other cells
+//! of its stripe. Damaged fragments are sources too.
 //!
 //! # Invariants
 //! Only cells that match their digests are copied or used for reconstruction. A damaged cell would otherwise become a
 //! fragment that looks good (D6 in `docs/architecture.md`). The fragment counts as restored only after its disk has
 //! read it back (D7).
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use bytes::Bytes;
+use cairn_erasure::limits::CELL_BYTES;
 use cairn_erasure::{BlobLayout, StripeNumber, cell_digest, codec};
 use cairn_runtime::buffers::scratch;
-use cairn_storage::{PutFragment, ReadCells, StorageError, Traffic};
+use cairn_runtime::permits::ByteBudget;
+use cairn_storage::{PutFragment, StorageError, Traffic};
 use cairn_types::planted::Bug;
 use cairn_types::{Digest128, DiskId, Epoch, FragmentId, FragmentIndex, GroupId};
-use futures::FutureExt;
-use futures::future::join_all;
+use futures::{FutureExt, StreamExt};
 
 use super::group_lists::{Copy, GroupBlob};
 use super::peers::Peers;
-use crate::limits::RESTORE_STRIPES;
+use super::stripes::{Flaw, Shortage, StripeReader};
+use crate::limits::{RESTORE_STRIPES, WINDOWS_AT_ONCE};
 
 /// A fragment to be written.
 pub(super) struct Restore<'a> {
     pub(super) peers: &'a Peers,
+    /// The memory that all restores of the node share.
+    pub(super) memory: &'a ByteBudget,
     pub(super) blob: &'a GroupBlob,
     /// Fragment that the disk lacks.
     pub(super) index: FragmentIndex,
@@ -38,9 +42,9 @@ pub(super) struct Restore<'a> {
 /// Why a fragment could not be restored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RestoreError {
-    /// The fragment cannot be computed until another disk returns.
+    /// A stripe has too few good cells. `is_certain` says that another attempt with the same disks would fail too.
     #[error("only {readable} of the {needed} fragments that are needed can be read")]
-    TooFew { readable: u8, needed: u8 },
+    TooFew { readable: u8, needed: u8, is_certain: bool },
     #[error("disk {disk} could not store the fragment")]
     Disk {
         disk: DiskId,
@@ -51,8 +55,13 @@ pub(super) enum RestoreError {
     NotReadBack { disk: DiskId },
 }
 
-/// The cells of one fragment in up to `RESTORE_STRIPES` consecutive stripes, all verified.
-type Cells = Vec<Bytes>;
+/// The outcome of a restore.
+pub(super) struct Restored {
+    /// The length of the new fragment.
+    pub(super) result: Result<u64, RestoreError>,
+    /// The sources that turned out to be damaged, although their disks had listed them as good.
+    pub(super) damaged: Vec<Copy>,
+}
 
 /// The part of the new fragment that has been computed so far.
 #[derive(Default)]
@@ -62,120 +71,108 @@ struct Built {
 }
 
 impl Restore<'_> {
-    /// Writes the fragment, and asks the disk to verify it by reading it back. Returns the fragment's length.
-    pub(super) async fn run(&self) -> Result<u64, RestoreError> {
-        let layout = self.layout()?;
+    /// Writes the fragment, and asks the disk to verify it by reading it back.
+    pub(super) async fn run(&self) -> Restored {
+        let layout = match self.check_sources() {
+            Ok(layout) => layout,
+            Err(error) => return Restored { result: Err(error), damaged: Vec::new() },
+        };
+        let _memory = self.memory.take(memory_for(layout)).await;
+        let reader = StripeReader::new(self.peers, self.blob.blob, layout, self.sources(), Some(self.index));
+        let built = self.build(&reader, layout).await;
+        let (damaged, is_confirmed) = self.examine_flaws(&reader).await;
+        let result = match built {
+            Ok(built) => self.store(built, layout.payload_len() as u64).await,
+            Err(Shortage { readable }) => Err(self.too_few(readable, is_confirmed && !reader.missed_answer())),
+        };
+        Restored { result, damaged }
+    }
+
+    /// Returns the blob's layout. Fails if the disks have listed too few fragments, damaged or not.
+    pub(super) fn check_sources(&self) -> Result<BlobLayout, RestoreError> {
+        let indexes: BTreeSet<FragmentIndex> = self.sources().iter().map(|copy| copy.index).collect();
+        if !indexes.contains(&self.index) && indexes.len() < usize::from(self.blob.geometry.data()) {
+            return Err(self.too_few(indexes.len() as u8, true));
+        }
+        // `BlobLayout::new` fails only for an invalid length. Such a blob cannot have fragments.
+        BlobLayout::new(self.blob.geometry, self.blob.blob_bytes).map_err(|_| self.too_few(0, true))
+    }
+
+    /// Returns the fragments to read: good ones before damaged ones, and among both, copies of the lost one first.
+    fn sources(&self) -> Vec<Copy> {
+        let mut sources: Vec<Copy> = self.blob.copies.iter().chain(&self.blob.damaged).copied().collect();
+        sources.sort_by_key(|copy| (self.blob.damaged.contains(copy), copy.index != self.index, copy.index));
+        sources
+    }
+
+    async fn build(&self, reader: &StripeReader<'_>, layout: BlobLayout) -> Result<Built, Shortage> {
+        let windows: Vec<_> = reader.windows().map(|window| self.window(reader, layout, window).boxed()).collect();
+        let mut windows = futures::stream::iter(windows).buffered(WINDOWS_AT_ONCE);
         let mut built = Built::default();
-        let mut first = 0;
-        while first < layout.stripe_count() {
-            let stripes = first..layout.stripe_count().min(first + RESTORE_STRIPES);
-            let cells = self.window(layout, stripes.clone()).await?;
-            for (stripe, cell) in stripes.clone().map(StripeNumber).zip(cells) {
+        while let Some(cells) = windows.next().await {
+            for cell in cells? {
+                let stripe = StripeNumber(built.payload.len() as u32);
                 built.digests.push(cell_digest(self.blob.blob, stripe, self.index, &cell));
                 built.payload.push(cell);
             }
-            first = stripes.end;
         }
-        self.put(built, layout.payload_len() as u64).await?;
-        if !Bug::CopyNotReadBack.is_planted() {
-            self.read_back().await?;
-        }
-        Ok(layout.payload_len() as u64)
+        Ok(built)
     }
 
-    fn layout(&self) -> Result<BlobLayout, RestoreError> {
-        // `BlobLayout::new` fails only for an invalid length. Such a blob cannot have fragments, so report that none
-        // are readable.
-        let none = |_| self.too_few(0);
-        BlobLayout::new(self.blob.geometry, self.blob.blob_bytes).map_err(none)
-    }
-
-    /// Returns the fragment's cells in `stripes`. Copies them if another disk has the same fragment, and otherwise
-    /// computes them from other fragments.
-    async fn window(&self, layout: BlobLayout, stripes: Range<u32>) -> Result<Cells, RestoreError> {
-        for copy in self.blob.copies.iter().filter(|copy| copy.index == self.index && copy.disk != self.disk) {
-            if let Some(cells) = self.read(layout, *copy, stripes.clone()).await {
-                return Ok(cells);
-            }
-        }
-        self.compute(layout, stripes).await
-    }
-
-    async fn compute(&self, layout: BlobLayout, stripes: Range<u32>) -> Result<Cells, RestoreError> {
-        let have = self.read_enough(layout, &stripes).await?;
-        let codec = codec(self.blob.geometry);
+    /// Returns the fragment's cells in the stripes of `window`.
+    async fn window(
+        &self,
+        reader: &StripeReader<'_>,
+        layout: BlobLayout,
+        window: Range<u32>,
+    ) -> Result<Vec<Bytes>, Shortage> {
         let mut cells = Vec::new();
-        for (position, stripe) in stripes.map(StripeNumber).enumerate() {
-            let of_stripe: Vec<_> = have.iter().map(|(index, cells)| (*index, &cells[position][..])).collect();
-            let mut cell = scratch(layout.cell_len(stripe));
-            let computed = codec.reconstruct(&of_stripe, &mut [(self.index, &mut cell)]);
-            computed.map_err(|_| self.too_few(of_stripe.len() as u8))?;
+        for (number, mut stripe) in reader.read(window).await? {
+            if let Some(cell) = stripe.remove(&self.index) {
+                cells.push(cell);
+                continue;
+            }
+            let have: Vec<_> = stripe.iter().map(|(index, cell)| (*index, &cell[..])).collect();
+            let mut cell = scratch(layout.cell_len(StripeNumber(number)));
+            let computed = codec(self.blob.geometry).reconstruct(&have, &mut [(self.index, &mut cell)]);
+            computed.map_err(|_| Shortage { readable: have.len() as u8 })?;
             cells.push(cell.into());
         }
         Ok(cells)
     }
 
-    /// Reads `stripes` from as many other fragments as reconstruction needs: four for 4 + 2. Tries an additional disk
-    /// only when a read fails.
-    async fn read_enough(
-        &self,
-        layout: BlobLayout,
-        stripes: &Range<u32>,
-    ) -> Result<BTreeMap<FragmentIndex, Cells>, RestoreError> {
-        let needed = usize::from(self.blob.geometry.data());
-        let mut left: Vec<Copy> = self.blob.copies.iter().copied().filter(|copy| copy.index != self.index).collect();
-        let mut have = BTreeMap::new();
-        while have.len() < needed {
-            left.retain(|copy| !have.contains_key(&copy.index));
-            let mut next: BTreeMap<FragmentIndex, Copy> = BTreeMap::new();
-            for copy in &left {
-                next.entry(copy.index).or_insert(*copy);
+    /// Asks the disk of each flawed source to read that fragment back, because the network may be to blame. Returns the
+    /// damaged sources, and whether the disks have confirmed every flaw.
+    async fn examine_flaws(&self, reader: &StripeReader<'_>) -> (Vec<Copy>, bool) {
+        let (mut damaged, mut is_confirmed) = (Vec::new(), true);
+        for (copy, flaw) in reader.flaws() {
+            if self.blob.damaged.contains(&copy) {
+                continue;
             }
-            let next: Vec<Copy> = next.into_values().take(needed - have.len()).collect();
-            if next.is_empty() {
-                return Err(self.too_few(have.len() as u8));
+            let is_good = self.verify(copy).await.ok();
+            is_confirmed &= is_good == Some(false);
+            // Wrong bytes count even without an answer. The collector clears the record if the fragment reads back.
+            let is_damaged = is_good.map_or(flaw == Flaw::WrongBytes, |is_good| !is_good);
+            if is_damaged || flaw == Flaw::WrongBytes {
+                let (Copy { index, disk }, blob) = (copy, self.blob.blob);
+                tracing::error!(%disk, %blob, %index, is_damaged, "a disk sent a damaged cell for rebuilding");
             }
-            left.retain(|copy| !next.contains(copy));
-            let read = join_all(next.iter().map(|copy| self.read(layout, *copy, stripes.clone()).boxed())).await;
-            have.extend(next.iter().zip(read).filter_map(|(copy, cells)| Some((copy.index, cells?))));
+            damaged.extend(is_damaged.then_some(copy));
         }
-        Ok(have)
+        (damaged, is_confirmed)
     }
 
-    /// Reads cells of a fragment; `None` if the disk fails or any cell does not match its digest.
-    async fn read(&self, layout: BlobLayout, copy: Copy, stripes: Range<u32>) -> Option<Cells> {
-        let wanted = ReadCells {
-            blob: self.blob.blob,
-            index: copy.index,
-            first_stripe: stripes.start,
-            stripes: stripes.end - stripes.start,
-            traffic: Traffic::Rebuild,
-        };
-        let disk = copy.disk;
-        let read = self.peers.call(disk, |service, until| async move { service.read_cells(disk, wanted, until).await });
-        let sent = read.await.inspect_err(|error| {
-            tracing::debug!(%disk, blob = %self.blob.blob, %error, "a disk did not send a fragment for rebuilding");
-        });
-        let sent = sent.ok()?;
-        let mut cells = Vec::new();
-        let mut start = 0;
-        for (stripe, digest) in stripes.map(StripeNumber).zip(&sent.digests) {
-            let end = start + layout.cell_len(stripe);
-            let cell = (end <= sent.payload.len()).then(|| sent.payload.slice(start..end))?;
-            let is_good = cell_digest(self.blob.blob, stripe, copy.index, &cell) == *digest;
-            if !is_good && !Bug::DamagedCellUsed.is_planted() {
-                tracing::error!(
-                    %disk,
-                    blob = %self.blob.blob,
-                    index = %copy.index,
-                    "a disk sent a damaged cell for rebuilding"
-                );
-                return None;
-            }
-            cells.push(cell);
-            start = end;
+    async fn store(&self, built: Built, bytes: u64) -> Result<u64, RestoreError> {
+        self.put(built, bytes).await?;
+        if Bug::CopyNotReadBack.is_planted() {
+            return Ok(bytes);
         }
-        (cells.len() == wanted.stripes as usize).then_some(cells)
+        let disk = self.disk;
+        match self.verify(Copy { index: self.index, disk }).await {
+            Ok(true) => Ok(bytes),
+            Ok(false) => Err(RestoreError::NotReadBack { disk }),
+            Err(source) => Err(RestoreError::Disk { disk, source }),
+        }
     }
 
     async fn put(&self, built: Built, bytes: u64) -> Result<(), RestoreError> {
@@ -199,19 +196,22 @@ impl Restore<'_> {
         self.peers.call(disk, put).await.map_err(|source| RestoreError::Disk { disk, source })
     }
 
-    async fn read_back(&self) -> Result<(), RestoreError> {
-        let (disk, ids) = (self.disk, vec![FragmentId::new(self.blob.blob, self.index)]);
+    /// Returns whether a disk can read its fragment back.
+    async fn verify(&self, copy: Copy) -> Result<bool, StorageError> {
+        let (disk, ids) = (copy.disk, vec![FragmentId::new(self.blob.blob, copy.index)]);
         let verify = |service: std::sync::Arc<dyn cairn_storage::FragmentService>, until| async move {
             service.verify(disk, ids, until).await
         };
-        let verified = self.peers.call(disk, verify).await;
-        match verified.map_err(|source| RestoreError::Disk { disk, source })?.as_slice() {
-            [true] => Ok(()),
-            _ => Err(RestoreError::NotReadBack { disk }),
-        }
+        Ok(self.peers.call(disk, verify).await? == [true])
     }
 
-    fn too_few(&self, readable: u8) -> RestoreError {
-        RestoreError::TooFew { readable, needed: self.blob.geometry.data() }
+    fn too_few(&self, readable: u8, is_certain: bool) -> RestoreError {
+        RestoreError::TooFew { readable, needed: self.blob.geometry.data(), is_certain }
     }
+}
+
+/// Returns the memory that a restore needs: the new fragment, and the windows of the fragments that it reads.
+fn memory_for(layout: BlobLayout) -> u64 {
+    let read = layout.payload_len().min(WINDOWS_AT_ONCE * RESTORE_STRIPES as usize * CELL_BYTES);
+    (layout.payload_len() + read * usize::from(layout.geometry().data())) as u64
 }

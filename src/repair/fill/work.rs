@@ -37,7 +37,8 @@ pub(super) enum Filled {
     /// The disk lacks only fragments that cannot be rebuilt, because their blobs have too few fragments left. The place
     /// is tried again.
     OnlyLostBlobsLeft,
-    /// The attempt was stopped in favour of more endangered places. The place goes back into the queue.
+    /// The attempt was stopped in favour of more endangered places, or its map was outdated. The place goes back into
+    /// the queue.
     Interrupted,
 }
 

@@ -104,6 +104,15 @@ impl<'a> Disks<'a> {
         self.report(disk).is_some_and(|report| report.is_hanging)
     }
 
+    /// Returns whether a disk is present, but might lack fragments that the counts do not show.
+    pub(super) fn is_unchecked(&self, disk: DiskId) -> bool {
+        self.report(disk).is_some_and(|report| report.is_readable && report.is_unchecked)
+    }
+
+    pub(super) fn any_unchecked(&self) -> bool {
+        self.all().any(|disk| self.is_unchecked(disk.disk))
+    }
+
     /// Returns the time at which a disk went missing or was fenced, or `None` if the disk is working.
     pub(super) fn out_since(&self, disk: DiskId) -> Option<UnixMillis> {
         let row = self.row(disk)?;

@@ -56,7 +56,9 @@ impl Summary<'_> {
     }
 
     fn redundancy(&self) -> Redundancy {
-        match self.danger {
+        // A count above 0 tells operators to wait, even if it is too low. A count of 0 needs every disk to be checked.
+        let is_zero = |danger: &Danger| danger.unreadable == 0 && danger.can_lose.values().all(|blobs| *blobs == 0);
+        match self.danger.filter(|danger| !(is_zero(danger) && self.disks.any_unchecked())) {
             Some(danger) => Redundancy::Known(EndangeredBlobs {
                 unreadable: danger.unreadable,
                 by_spare_fragments: danger.can_lose.clone(),
@@ -86,6 +88,7 @@ impl Summary<'_> {
             places_not_whole: places.iter().filter(|(_, is_whole)| !is_whole).count() as u64,
             left_bytes: places.iter().filter_map(|(name, _)| self.left.get(name)).sum(),
             successors: self.successors(disk.disk),
+            is_unchecked: self.disks.is_unchecked(disk.disk),
             hangs_briefly: self.disks.hangs_briefly(disk.disk),
             ..DiskHealth::default()
         }

@@ -11,19 +11,15 @@
 //! fragment. A fragment stays if its blob might still be published, if a row references it, or if no shard is
 //! responsible for it.
 //!
-//! # Not here
-//! A disk can be told to refuse a session's fragments below a given blob number (the "swept floor"). That would keep
-//! new orphans from arriving after a sweep. The sweep does not use this feature, for two reasons. First, the disk would
-//! also refuse late fragments of published blobs, which would then stay degraded. Second, the disk does not know which
-//! sessions have ended, so it would not know which floors it may forget. Orphans that arrive late are found by the next
-//! sweep anyway.
+//! The delete of an old copy names the group's epoch. If the place returns to the disk while the sweep is paused, the
+//! disk has learnt a newer epoch and refuses the delete. The delete of an orphan is right under every map.
 
 mod orphan_finder;
 mod own_disks;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_storage::{ListRange, ListedFragment};
+use cairn_storage::{ListRange, ListedFragment, LostFragment, LostFragments, MovedCopies, Noted};
 use cairn_types::planted::Bug;
 use cairn_types::{DiskId, FragmentId, GroupId};
 use futures::future::join_all;
@@ -32,6 +28,8 @@ use self::orphan_finder::OrphanFinder;
 pub(crate) use self::own_disks::OwnDisks;
 use crate::disks::{DiskFailure, Disks};
 use crate::limits::SWEEPS_AT_ONCE;
+use crate::marks::DegradedMarks;
+use crate::places::Successor;
 use crate::report::CollectionReport;
 use crate::round::Round;
 
@@ -83,32 +81,60 @@ impl<'a> Sweep<'a> {
 
     async fn page(&mut self, found: Vec<ListedFragment>) -> Result<(), DiskFailure> {
         let count = found.len();
-        let mut moved = self.moved_copies(&found).await?;
+        self.record_damage(&found).await;
+        let moved = self.moved_copies(&found).await?;
         let orphans = self.orphan_finder.orphans(found).await;
+        self.collected.fragments_swept += count as u64;
+        let ids: BTreeSet<FragmentId> = orphans.iter().map(|found| found.id).collect();
+        if !ids.is_empty() {
+            self.disks.delete(self.disk, &Vec::from_iter(ids.iter().copied())).await?;
+            self.count_deleted(&orphans);
+        }
+        let places = &self.round.places;
         if !moved.is_empty() {
-            // Finding the orphans may have taken a long time. Check that the places have not moved back to this disk in
-            // the meantime.
-            let places = &self.round.places;
+            // Finding the orphans may have taken a long time, and a node of release 0.1.0 ignores the epoch.
             let refreshed = places.refresh(&self.round.core, self.round.call_deadline()).await;
             refreshed.map_err(DiskFailure::Later)?;
-            moved.retain(|found| places.successor(self.disk, found).is_some());
         }
-        self.collected.fragments_swept += count as u64;
-        let useless: BTreeMap<FragmentId, u64> =
-            orphans.iter().chain(&moved).map(|found| (found.id, found.bytes)).collect();
-        if !useless.is_empty() {
-            let ids: Vec<FragmentId> = useless.keys().copied().collect();
-            self.disks.delete(self.disk, &ids).await?;
-            self.collected.orphans_deleted += ids.len() as u64;
-            self.collected.orphan_bytes += useless.values().sum::<u64>();
+        for (successor, mut copies) in moved {
+            copies.retain(|found| !ids.contains(&found.id));
+            let Some(Successor { group, epoch, .. }) = copies.first().and_then(|one| places.successor(self.disk, one))
+            else {
+                continue;
+            };
+            copies.retain(|found| places.successor(self.disk, found) == Some(Successor { epoch, ..successor }));
+            let fragments = copies.iter().map(|found| found.id).collect();
+            if self.disks.delete_moved(self.disk, MovedCopies { group, epoch, fragments }).await? {
+                self.count_deleted(&copies);
+            }
         }
         self.round.pace.spend(&self.round.core.context.clock, count).await;
         Ok(())
     }
 
+    fn count_deleted(&mut self, deleted: &[ListedFragment]) {
+        self.collected.orphans_deleted += deleted.len() as u64;
+        self.collected.orphan_bytes += deleted.iter().map(|found| found.bytes).sum::<u64>();
+    }
+
+    /// Records the fragments that the disk has marked as damaged. Compaction only marks them, and other readers may
+    /// crash before they tell the catalog.
+    async fn record_damage(&self, found: &[ListedFragment]) {
+        let marks = DegradedMarks::new(self.round.core.context.clone(), self.round.core.client.clone());
+        for found in found.iter().filter(|found| found.is_damaged) {
+            let lost = LostFragment { disk: self.disk, label: found.label.clone(), id: found.id };
+            if self.round.places.is_only_holder(self.disk, found) && marks.note(&lost).await == Noted::Later {
+                return;
+            }
+        }
+    }
+
     /// Returns the fragments that are obsolete copies: their place has moved to another disk, and that disk confirms
     /// that it has the fragment.
-    async fn moved_copies(&self, found: &[ListedFragment]) -> Result<Vec<ListedFragment>, DiskFailure> {
+    async fn moved_copies(
+        &self,
+        found: &[ListedFragment],
+    ) -> Result<Vec<(Successor, Vec<ListedFragment>)>, DiskFailure> {
         let places = &self.round.places;
         let has_moved = |found: &ListedFragment| places.successor(self.disk, found).is_some();
         if !found.iter().any(has_moved) || Bug::MovedCopiesKept.is_planted() {
@@ -117,23 +143,26 @@ impl<'a> Sweep<'a> {
         // Fetch the map again, because a place may have returned to this disk during the sweep.
         let refreshed = places.refresh(&self.round.core, self.round.call_deadline()).await;
         refreshed.map_err(DiskFailure::Later)?;
-        let mut by_successor: BTreeMap<DiskId, Vec<ListedFragment>> = BTreeMap::new();
+        let mut by_successor: BTreeMap<Successor, Vec<ListedFragment>> = BTreeMap::new();
         for fragment in found {
             if let Some(successor) = places.successor(self.disk, fragment) {
                 by_successor.entry(successor).or_default().push(fragment.clone());
             }
         }
         let mut moved = Vec::new();
-        for (successor, fragments) in by_successor {
-            let there =
-                match self.disks.contained(successor, fragments.iter().map(|fragment| fragment.id).collect()).await {
-                    Ok(there) => there,
-                    // The new disk cannot confirm anything, so keep the old copies until the next sweep.
-                    Err(DiskFailure::Down) => continue,
-                    Err(error) => return Err(error),
-                };
-            let is_there = |fragment: &ListedFragment| there.contains(&fragment.id);
-            moved.extend(fragments.into_iter().filter(|found| is_there(found) || Bug::OnlyCopySwept.is_planted()));
+        for (successor, mut fragments) in by_successor {
+            let there = match self
+                .disks
+                .contained(successor.disk, fragments.iter().map(|fragment| fragment.id).collect())
+                .await
+            {
+                Ok(there) => there,
+                // The new disk cannot confirm anything, so keep the old copies until the next sweep.
+                Err(DiskFailure::Down) => continue,
+                Err(error) => return Err(error),
+            };
+            fragments.retain(|found| there.contains(&found.id) || Bug::OnlyCopySwept.is_planted());
+            moved.push((successor, fragments));
         }
         Ok(moved)
     }

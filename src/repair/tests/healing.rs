@@ -27,7 +27,7 @@ impl Cluster {
     /// Registers four storage nodes with a disk each, and starts their fillers and the healer. The fourth disk is in no
     /// placement group, so it can replace another disk.
     pub(super) async fn heal(&self) {
-        for number in 1..=4 {
+        for number in 1..=self.nodes.len() as u64 {
             self.register(number).await;
             let services = Arc::clone(&self.disks) as Arc<dyn FragmentServices>;
             let local = Arc::clone(self.node(DiskId(number))) as Arc<dyn FragmentService>;

@@ -16,7 +16,11 @@ use cairn_types::{BlobId, DiskId, FragmentId, FragmentIndex, RunId};
 
 use super::healing::{MINUTE, node_of};
 use super::support::{Cluster, blob_place, body_of, on_cluster, three_copies};
+use crate::limits::RESTORES_AT_ONCE;
 use crate::{Collector, CollectorSettings};
+
+/// The duration of a put at which a place gets two fragments per second.
+const TWO_PUTS_A_SECOND: Duration = Duration::from_secs(RESTORES_AT_ONCE as u64 / 2);
 
 /// The place that moves from disk 2 to disk 4.
 fn place() -> FragmentIndex {
@@ -233,7 +237,9 @@ fn a_blob_that_cannot_be_rebuilt_is_named_and_holds_up_no_other() {
 #[test]
 fn bytes_left_are_known_from_the_start_and_the_time_left_after_the_first_tenth() {
     on_cluster(38, |cluster| async move {
-        cluster.put("a", 200).await;
+        for name in ["a", "b", "c", "d"] {
+            cluster.put(name, 200).await;
+        }
         cluster.heal().await;
         cluster.sleep(10).await;
         cluster.faults(4).put_delay = Duration::from_secs(1);
@@ -247,10 +253,10 @@ fn bytes_left_are_known_from_the_start_and_the_time_left_after_the_first_tenth()
             shown.push(progress);
             cluster.sleep(1).await;
         }
-        assert_eq!((shown[0].done_bytes, shown[0].left_bytes), (0, 20_000), "no node has begun the place yet");
+        assert_eq!((shown[0].done_bytes, shown[0].left_bytes), (0, 80_000), "no node has begun the place yet");
         // The estimate must be within a quarter of the true time left. Skip the last 20 seconds: there, the interval
         // between the nodes' reports alone can cause a larger error.
-        for (seconds, progress) in (1..).zip(shown.iter().rev()).skip(20).filter(|(_, shown)| shown.done_bytes > 2_000)
+        for (seconds, progress) in (1..).zip(shown.iter().rev()).skip(20).filter(|(_, shown)| shown.done_bytes > 8_000)
         {
             assert!(4 * progress.left_seconds.unwrap().abs_diff(seconds) <= seconds, "{seconds} s: {progress:?}");
         }
@@ -323,7 +329,7 @@ fn a_place_that_is_being_filled_leaves_its_disk_only_after_a_long_stall() {
     on_cluster(45, |cluster| async move {
         cluster.put("a", 200).await;
         cluster.heal().await;
-        cluster.faults(4).put_delay = Duration::from_secs(1);
+        cluster.faults(4).put_delay = TWO_PUTS_A_SECOND;
         cluster.empty_disk_2().await;
         cluster.sleep(10).await;
         // No other disk could take the place. So as soon as the healer wants to move the place away from disk 4, it

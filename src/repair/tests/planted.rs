@@ -3,7 +3,7 @@
 
 use cairn_types::planted::Bug;
 
-use super::moves;
+use super::{audits, moves};
 
 #[test]
 fn a_copy_that_was_never_read_back_is_found() {
@@ -32,4 +32,10 @@ fn a_damaged_cell_in_a_rebuilt_fragment_is_found() {
 fn a_sweep_that_deletes_the_only_copy_is_found() {
     let test = moves::a_moved_copy_stays_if_the_new_disk_lacks_the_fragment;
     Bug::OnlyCopySwept.assert_found_by(test, "disk 2 keeps the copies that disk 4 lacks");
+}
+
+#[test]
+fn an_old_copy_of_a_disk_that_is_trusted_is_found() {
+    let test = audits::the_count_is_not_zero_until_an_old_copy_of_a_disk_is_healed;
+    Bug::OldDiskTrusted.assert_found_by(test, "the count is 0 although fragments lack");
 }

@@ -38,7 +38,7 @@ impl Cluster {
         check
     }
 
-    async fn edit_map(&self, edit: impl Fn(&mut ClusterMap)) {
+    pub(super) async fn edit_map(&self, edit: impl Fn(&mut ClusterMap)) {
         let change = |map: &mut ClusterMap| {
             edit(map);
             Ok::<_, MetadataError>(())

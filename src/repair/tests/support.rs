@@ -22,8 +22,8 @@ use cairn_storage::{FragmentService, FragmentServices, ListRange, PutFragment, S
 use cairn_test_cluster::{FaultyNode, StoreSizes, TestCluster, key, owner, set_map};
 use cairn_types::s3::VersionSelector;
 use cairn_types::{
-    BlobId, Digest128, DiskId, Epoch, Geometry, GroupId, Label, LogIndex, MIB, NodeId, NodeState, RunId, ShardId,
-    VersionOrder,
+    BlobId, Digest128, DiskId, Epoch, FragmentIndex, Geometry, GroupId, Label, LogIndex, MIB, NodeId, NodeState, RunId,
+    ShardId, VersionOrder,
 };
 
 use crate::{CollectionReport, Collector, CollectorSettings};
@@ -69,7 +69,12 @@ pub(super) struct Staged {
 }
 
 pub(super) fn on_cluster<F: Future<Output = ()>>(seed: u64, test: impl FnOnce(Cluster) -> F) {
-    SimWorld::run(seed, |_| async move { test(Cluster::start().await).await });
+    on_cluster_of(4, seed, test);
+}
+
+/// Like `on_cluster`, with another number of disks.
+pub(super) fn on_cluster_of<F: Future<Output = ()>>(disks: u64, seed: u64, test: impl FnOnce(Cluster) -> F) {
+    SimWorld::run(seed, |_| async move { test(Cluster::start(disks).await).await });
 }
 
 pub(super) fn three_copies() -> Geometry {
@@ -85,8 +90,8 @@ impl Deref for Cluster {
 }
 
 impl Cluster {
-    async fn start() -> Self {
-        let base = TestCluster::start(4, StoreSizes { segment_bytes: MIB, room_bytes: 32 * MIB }).await;
+    async fn start(disks: u64) -> Self {
+        let base = TestCluster::start(disks, StoreSizes { segment_bytes: MIB, room_bytes: 32 * MIB }).await;
         let disks = Arc::new(Disks((1..).map(DiskId).zip(base.nodes.clone()).collect()));
         let bucket = base.create_bucket().await;
         let services = Arc::clone(&disks) as Arc<dyn FragmentServices>;
@@ -160,6 +165,17 @@ impl Cluster {
     /// Sends the fragment of `blob` that belongs on `disk`, under the first epoch of the group.
     pub(super) async fn try_put_fragment(&self, label: &Label, blob: BlobId, disk: u64) -> Result<(), StorageError> {
         let index = three_copies().index(u8::try_from(disk - 1).unwrap()).unwrap();
+        self.try_put_at(label, blob, index, DiskId(disk)).await
+    }
+
+    /// Sends fragment `index` of `blob` to any disk, under the first epoch of the group.
+    pub(super) async fn try_put_at(
+        &self,
+        label: &Label,
+        blob: BlobId,
+        index: FragmentIndex,
+        disk: DiskId,
+    ) -> Result<(), StorageError> {
         let payload = body_of(blob);
         assert_eq!(BlobLayout::new(three_copies(), BLOB_BYTES).unwrap().stripe_count(), 1);
         let fragment = PutFragment {
@@ -174,7 +190,7 @@ impl Cluster {
             payload: vec![payload],
             traffic: Traffic::Client,
         };
-        let (disk, service) = (DiskId(disk), self.node(DiskId(disk)));
+        let service = self.node(disk);
         let room = service.reserve(disk, BLOB_BYTES, self.deadline(10)).await.unwrap();
         service.put(room, fragment, self.deadline(10)).await
     }

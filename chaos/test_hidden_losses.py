@@ -1,0 +1,95 @@
+"""Losses that no disk reports: an old copy of a disk, and flipped bytes. The store must find and heal them."""
+
+import os
+import shutil
+import signal
+
+import pytest
+
+from harness.load import assert_all_read, body_of, put_all
+from harness.processes import run
+from test_faults import create_bucket, empty
+from test_healing import assert_survives_the_loss_of_two_disks, disks_without_metadata, wait_until_healed
+
+pytestmark = [
+    pytest.mark.faults,
+    pytest.mark.timeout(600),
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs disks that it can change"),
+]
+
+CELL = 64 * 1024
+
+
+@pytest.mark.parametrize("taken", ["stopped", "running"])
+def test_an_old_copy_of_a_disk_is_healed_without_a_command(own_server, tmp_path, taken):
+    server = own_server.start()
+    bucket = create_bucket(server)
+    expected = put_all(server, bucket, [("old", 300_000)])
+    wait_until_healed(server)
+    disk, copy = disks_without_metadata(server)[0], tmp_path / "snapshot"
+    if taken == "stopped":
+        assert server.stop() == 0
+        run(["cp", "-a", "--sparse=always", str(disk), str(copy)])
+        server.start()
+    else:
+        server.daemon.process.send_signal(signal.SIGSTOP)
+        try:
+            run(["cp", "-a", "--sparse=always", str(disk), str(copy)])
+        finally:
+            server.daemon.process.send_signal(signal.SIGCONT)
+    expected |= put_all(server, bucket, [(f"new/{number}", 300_000) for number in range(30)])
+    assert server.stop() == 0
+    shutil.rmtree(disk)
+    shutil.move(copy, disk)
+    server.start()
+    # This fails if the status says 0 while `heal verify` still finds a loss.
+    wait_until_healed(server)
+    assert_survives_the_loss_of_two_disks(server, bucket, expected)
+
+
+def flip_cell(server, body, fragment, stripe):
+    """Flips a byte in a data cell of a blob in 4 + 2. Returns the disk that has the cell."""
+    start = (4 * stripe + fragment) * CELL
+    for disk in server.disks():
+        for segment in disk.rglob("segments/*.journal"):
+            with segment.open("r+b") as file:
+                at = file.read(4 * len(body)).find(body[start : start + 64])
+                if at >= 0:
+                    file.seek(at)
+                    file.write(bytes([body[start] ^ 1]))
+                    return disk
+    raise AssertionError("no disk has the cell")
+
+
+def stopped_with_one_object(server):
+    """Stores a blob of four stripes, and stops the server. Returns the bucket, the digests and the body."""
+    bucket = create_bucket(server)
+    expected = put_all(server, bucket, [("object", 16 * CELL)])
+    wait_until_healed(server)
+    assert server.stop() == 0
+    return bucket, expected, body_of("object", 16 * CELL)
+
+
+def test_a_disk_is_rebuilt_although_two_other_fragments_are_damaged(own_server):
+    server = own_server.start()
+    bucket, expected, body = stopped_with_one_object(server)
+    damaged = [flip_cell(server, body, fragment=0, stripe=0), flip_cell(server, body, fragment=1, stripe=2)]
+    lost = next(disk for disk in disks_without_metadata(server) if disk not in damaged)
+    empty(lost)
+    server.start()
+    number = next(disk["disk"] for disk in server.admin.show("disk", "list") if disk["directory"] == str(lost))
+    server.admin.show("disk", "replace", str(number), "--unmounted")
+    wait_until_healed(server)
+    assert server.admin.show("heal", "verify", "--read")["can_lose"] == {}
+    assert_all_read(server, bucket, expected)
+
+
+def test_reading_all_data_finds_a_flipped_byte_and_has_it_healed(own_server):
+    server = own_server.start()
+    _, _, body = stopped_with_one_object(server)
+    flip_cell(server, body, fragment=2, stripe=1)
+    server.start()
+    wait_until_healed(server)
+    assert server.admin.show("heal", "verify", "--read")["can_lose"] == {"1": 1}
+    wait_until_healed(server)
+    assert server.admin.show("heal", "verify", "--read")["can_lose"] == {}
