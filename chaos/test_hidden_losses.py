@@ -8,6 +8,7 @@ import pytest
 
 from harness.load import assert_all_read, body_of, put_all
 from harness.processes import run
+from harness.waiting import wait_until
 from test_faults import create_bucket, empty
 from test_healing import assert_survives_the_loss_of_two_disks, disks_without_metadata, wait_until_healed
 
@@ -91,5 +92,5 @@ def test_reading_all_data_finds_a_flipped_byte_and_has_it_healed(own_server):
     server.start()
     wait_until_healed(server)
     assert server.admin.show("heal", "verify", "--read")["can_lose"] == {"1": 1}
-    wait_until_healed(server)
+    wait_until(lambda: not server.admin.show("heal", "verify")["can_lose"], "the fragment is written again")
     assert server.admin.show("heal", "verify", "--read")["can_lose"] == {}

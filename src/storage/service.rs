@@ -147,7 +147,7 @@ record! {
         /// Whether the device has finished no read or write for seconds, although a read is waiting.
         11 => pub is_hanging: bool,
         /// Changes whenever the process opens the disk again. The disk might then be an older copy of itself.
-        14 => pub opening: u64,
+        12 => pub opening: u64,
     }
 }
 

@@ -36,7 +36,7 @@ record! {
         9 => pub is_hanging: bool,
         /// Whether the disk might lack fragments that the metadata does not list as missing. The node clears this flag
         /// when it has compared the disk with the other disks.
-        12 => pub is_unchecked: bool,
+        10 => pub is_unchecked: bool,
     }
 }
 
@@ -96,7 +96,7 @@ record! {
         5 => pub rebuilt_bytes: u64,
         6 => pub stuck: Vec<StuckBlob>,
         /// Number of this process's earlier reports that were answered.
-        9 => pub answered: u64,
+        7 => pub answered: u64,
     }
 }
 
@@ -186,7 +186,7 @@ record! {
         /// Free space for new fragments, as in the disk's report.
         14 => pub free_bytes: u64,
         /// Whether the disk is present, but has not been compared with all other disks of its groups yet.
-        18 => pub is_unchecked: bool,
+        15 => pub is_unchecked: bool,
     }
 }
 
