@@ -50,6 +50,8 @@ pub enum Bug {
     SwappedIntoGarbage,
     /// A change of a shard's voting members stays unfinished if the leader that began the change fails.
     JointConfigurationKept,
+    /// A shard gets a new set of voters although a majority of that set does not answer, so the shard stops.
+    SilentVotersTrusted,
     /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member will need
     /// next.
     LogCutDuringCopy,
@@ -80,7 +82,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -98,6 +100,7 @@ impl Bug {
         Self::OldDiskTrusted,
         Self::SwappedIntoGarbage,
         Self::JointConfigurationKept,
+        Self::SilentVotersTrusted,
         Self::LogCutDuringCopy,
         Self::CursorBeforeAck,
         Self::FeedTrimmedTooFar,

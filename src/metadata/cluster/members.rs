@@ -10,7 +10,7 @@ use crate::client::MetadataClient;
 use crate::error::MetadataError;
 use crate::limits::{HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL, RETRY_PAUSE_MAX};
 use crate::root::{of_host, set_shard_map};
-use crate::service::{JoinClusterCall, ServiceError};
+use crate::service::{JoinClusterCall, NodeStatus, ServiceError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
@@ -82,10 +82,10 @@ pub async fn remove_member_keeping(
 ) -> Result<(), MemberError> {
     let map = client.refresh_shard_map(deadline).await?;
     let answers = client.status(client.context().clock.now() + HELLO_TIMEOUT).await;
-    let working =
-        answers.into_iter().filter_map(|(host, status)| of_host(host, status)).filter(|status| !status.is_full);
-    let others = working.filter(|status| status.node != node && map.hosts.contains(&status.node)).count();
-    if let Some(shard) = shards_of(&map, node).next().filter(|_| others < others_min) {
+    let others = answers.into_iter().filter(|(host, _)| *host != node && map.hosts.contains(host));
+    let others: Vec<NodeStatus> = others.filter_map(|(host, status)| of_host(host, status)).collect();
+    let lacks_voters = |shard: &ShardId| others.iter().filter(|other| can_vote(other, *shard)).count() < others_min;
+    if let Some(shard) = shards_of(&map, node).find(lacks_voters) {
         return Err(MemberError::LastVoters { shard });
     }
     change_hosts(client, deadline, |hosts| hosts.retain(|host| *host != node)).await?;
@@ -101,6 +101,14 @@ pub async fn remove_member_keeping(
             return Err(MemberError::Unfinished { node, shard });
         }
         client.context().clock.sleep(RETRY_PAUSE_MAX).await;
+    }
+}
+
+/// Returns whether a node has a working member of `shard`, or could start one.
+fn can_vote(host: &NodeStatus, shard: ShardId) -> bool {
+    match host.shards.iter().any(|member| member.shard == shard) {
+        true => host.has_working_member(shard),
+        false => !host.is_full && !host.is_stalled(),
     }
 }
 

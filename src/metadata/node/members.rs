@@ -1,13 +1,17 @@
 //! Changes the members of a shard; runs on the shard's leader.
 //!
 //! # Invariants
-//! Only a member that is up to date becomes a voter. A node deletes its copy of a shard only after its removal from the
-//! shard is committed.
+//! Only a member that is up to date becomes a voter. The voters change, and the leadership moves, only onto members
+//! that have just answered this leader: the caller's picture may be seconds old. A node deletes its copy of a shard
+//! only after its removal from the shard is committed.
 
 use std::collections::BTreeSet;
 
 use cairn_runtime::Instant;
 use cairn_types::NodeId;
+use cairn_types::planted::Bug;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, EmptyNode};
@@ -15,6 +19,7 @@ use openraft::{ChangeMembers, EmptyNode};
 use super::{Node, Shard};
 use crate::limits::{HELLO_TIMEOUT, VOTER_LAG_MAX};
 use crate::raft::{LogId, LogIdRecord, Membership, RaftTypes};
+use crate::root::of_host;
 use crate::service::{HostCall, MemberChange, ServiceError, VoterChange};
 
 type ChangeError = RaftError<RaftTypes, ClientWriteError<RaftTypes>>;
@@ -39,10 +44,7 @@ impl Shard {
                 // Adding an empty set of voters makes openraft finish the membership change that is already in
                 // progress.
                 MemberChange::FinishChange => self.change(node, ChangeMembers::AddVoterIds(BTreeSet::new())).await,
-                MemberChange::Lead(member) => {
-                    let triggered = self.raft.trigger().transfer_leader(member).await;
-                    triggered.map_err(|_| ServiceError::Unreachable)
-                }
+                MemberChange::Lead(member) => self.pass_lead(node, member).await,
             }
         };
         self.clock().until(deadline, work).await.unwrap_or(Err(ServiceError::Unknown))
@@ -88,11 +90,14 @@ impl Shard {
     }
 
     /// Replaces the voters `change.from` by `change.to`. Fails with `Busy` if the current voters differ from
-    /// `change.from`, or if a new voter is not up to date yet.
+    /// `change.from`, if a new voter is not up to date yet, or if `change.to` has no working majority.
     async fn set_voters(&self, node: &Node, change: VoterChange) -> Result<(), ServiceError> {
-        let present = self.membership();
         let from: BTreeSet<NodeId> = change.from.into_iter().collect();
         let to: BTreeSet<NodeId> = change.to.into_iter().collect();
+        if !Bug::SilentVotersTrusted.is_planted() && !self.has_ready_majority(node, &to).await {
+            return Err(ServiceError::Busy);
+        }
+        let present = self.membership();
         if present.get_joint_config()[..] != [from.clone()] || !to.difference(&from).all(|new| self.is_up_to_date(*new))
         {
             return Err(ServiceError::Busy);
@@ -102,6 +107,41 @@ impl Shard {
             return Err(ServiceError::Invalid);
         }
         self.change(node, ChangeMembers::ReplaceAllVoters(to)).await
+    }
+
+    /// Hands the leadership to `member`. Fails with `Busy` unless that member is ready: a leader that has begun to hand
+    /// over accepts no commands until the next election.
+    async fn pass_lead(&self, node: &Node, member: NodeId) -> Result<(), ServiceError> {
+        if !self.is_ready(node, member).await {
+            return Err(ServiceError::Busy);
+        }
+        self.raft.trigger().transfer_leader(member).await.map_err(|_| ServiceError::Unreachable)
+    }
+
+    /// Asks all `voters` at once. Returns `true` as soon as a majority of them is ready.
+    async fn has_ready_majority(&self, node: &Node, voters: &BTreeSet<NodeId>) -> bool {
+        let mut answers: FuturesUnordered<_> = voters.iter().map(|voter| self.is_ready(node, *voter)).collect();
+        let mut ready = 0;
+        while let Some(is_ready) = answers.next().await {
+            ready += usize::from(is_ready);
+            if 2 * ready > voters.len() {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Calls the node of `member`. Returns whether the member works and is up to date.
+    async fn is_ready(&self, node: &Node, member: NodeId) -> bool {
+        if member == self.node() {
+            return true;
+        }
+        let Some(service) = node.directory.get(member) else { return false };
+        let deadline = self.clock().now() + HELLO_TIMEOUT;
+        let answer = self.clock().until(deadline, service.status(deadline)).await;
+        let status = of_host(member, answer.unwrap_or(Err(ServiceError::Unknown)));
+        status.is_some_and(|status| status.is_started && status.has_working_member(self.id))
+            && self.is_up_to_date(member)
     }
 
     fn is_up_to_date(&self, member: NodeId) -> bool {

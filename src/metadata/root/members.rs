@@ -51,12 +51,14 @@ pub(crate) async fn run_members(node: Arc<Node>) {
 
 async fn turn(node: &Node, client: &MetadataClient, heard: &mut Heard) -> Result<(), MetadataError> {
     let clock = &node.context().clock;
-    let statuses = client.status(clock.now() + HELLO_TIMEOUT).await;
     let deadline = clock.now() + BACKGROUND_TIMEOUT;
     let map = client.refresh_shard_map(deadline).await?;
     let registered = registered(client, deadline).await?;
+    // Ask the nodes last. The two reads above can take seconds, and the plan needs fresh answers.
+    let statuses = client.status(clock.now() + HELLO_TIMEOUT).await;
     let statuses: Vec<NodeStatus> = statuses.into_iter().filter_map(|(node, status)| of_host(node, status)).collect();
     let now = clock.now();
+    let deadline = now + BACKGROUND_TIMEOUT;
     heard.note(&statuses, now);
     let hosts = hosts(&map, &registered, &statuses, clock.wall());
     let shards = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id));
@@ -105,11 +107,8 @@ impl Heard {
     }
 
     fn note(&mut self, statuses: &[NodeStatus], now: Instant) {
-        // A node with a full disk stores no log entries, so its members count as silent. A stalled member (one that
-        // cannot apply entries) counts as silent too: it stops storing new entries once too many entries wait to be
-        // applied.
-        for status in statuses.iter().filter(|status| !status.is_full) {
-            for shard in status.shards.iter().filter(|shard| shard.failure.is_empty() && !shard.is_stalled) {
+        for status in statuses {
+            for shard in status.shards.iter().filter(|shard| status.has_working_member(shard.shard)) {
                 self.last.insert(Seat { shard: shard.shard, node: status.node }, now);
             }
         }
@@ -169,7 +168,8 @@ fn members(status: &ShardStatus, hosts: &[NodeStatus], heard: &Heard, now: Insta
         let silence = now.duration_since(last);
         let is_unfit_to_lead =
             hosts.iter().any(|host| host.node == member.node && (host.is_short || host.is_stalled()));
-        (member.node, Member { is_voter: member.is_voter, lag: member.lag, silence, is_unfit_to_lead })
+        let has_answered = hosts.iter().any(|host| host.node == member.node && host.has_working_member(status.shard));
+        (member.node, Member { is_voter: member.is_voter, lag: member.lag, has_answered, silence, is_unfit_to_lead })
     };
     status.members.iter().map(member).collect()
 }

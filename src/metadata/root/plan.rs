@@ -6,8 +6,11 @@
 //!
 //! # Invariants
 //! A shard takes one step at a time. No step reduces a shard to a single voter, except in a `cairn server` with fewer
-//! than three disks. Nothing is remembered between two decisions: a learner is the only sign that a member is being
-//! moved to another node. So any leader of the root shard can continue such a move.
+//! than three disks. A majority of each new set of voters, and each new leader, has answered in this very survey and is
+//! up to date.
+//!
+//! Nothing is remembered between two decisions: a learner is the only sign that a member is being moved to another
+//! node. So any leader of the root shard can continue such a move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -65,7 +68,10 @@ pub(super) struct Member {
     pub(super) is_voter: bool,
     /// Number of entries by which the member is behind the leader.
     pub(super) lag: u64,
-    /// How long ago the member was last seen running.
+    /// Whether the member was seen running in this survey.
+    pub(super) has_answered: bool,
+    /// How long the root's leader has not seen the member running. A new leader counts from zero, so a short silence
+    /// does not prove that the member runs.
     pub(super) silence: Duration,
     /// Whether the member's node is short of space, or is stalled (cannot apply log entries). If such a member became
     /// the leader, it would step down again.
@@ -155,15 +161,15 @@ impl Survey {
         let lost = shard.voters().filter(is_lost).max_by_key(|(_, member)| member.silence).map(|(node, _)| *node);
         let live = shard.voters().filter(|voter| !is_lost(voter)).count();
         let learner = shard.learners().next();
-        let is_ready = |(node, member): &(&NodeId, &Member)| member.lag <= VOTER_LAG_MAX && self.host(**node).is_up;
+        let is_ready = |(node, member): &(&NodeId, &Member)| self.is_ready(**node, **member);
         let ready = learner.filter(is_ready).map(|(node, _)| *node);
         // The three values are: whether a voter is missing, whether there is a learner, and the learner if it is ready
         // to vote.
         let change = match (live < VOTERS_MAX, learner.is_some(), ready) {
-            (true, _, Some(ready)) => return shard.replace(lost, Some(ready)),
+            (true, _, Some(ready)) => return self.replace(shard, lost, Some(ready)),
             (true, false, None) => match (self.free_node(shard, seats), lost) {
                 (Some(free), _) => Some(MemberChange::Add(free)),
-                (None, Some(lost)) if self.can_leave(shard, lost) => return shard.replace(Some(lost), None),
+                (None, Some(lost)) if self.can_leave(shard, lost) => return self.replace(shard, Some(lost), None),
                 (None, _) => None,
             },
             (false, _, Some(ready)) => return self.finish_move(shard, ready, seats),
@@ -176,7 +182,13 @@ impl Survey {
     }
 
     fn is_silent(&self, node: NodeId, member: Member) -> bool {
-        member.silence >= MEMBER_SILENCE_MAX || !self.host(node).is_up
+        !member.has_answered || !self.host(node).is_up
+    }
+
+    /// Returns whether the shard can rely on a member at once, as a voter or as the leader.
+    fn is_ready(&self, node: NodeId, member: Member) -> bool {
+        // A removed node is missing from `hosts`, but its member works until it has left the shard.
+        member.has_answered && self.hosts.get(&node).is_none_or(|host| host.is_up) && member.lag <= VOTER_LAG_MAX
     }
 
     fn silent_voter(&self, shard: &ShardView) -> Option<NodeId> {
@@ -194,19 +206,54 @@ impl Survey {
         is_silent || !host.is_wanted
     }
 
-    /// Returns whether a voter may be removed without a replacement. There are two conditions.
+    /// Returns whether a voter may be removed without a replacement. There are three conditions.
     ///
     /// First, its node must have been removed from the shard map. A node that is only being drained keeps its voter
     /// until another node is free.
     ///
-    /// Second, at least two live voters must remain, or the shard would stop. With `allows_one_voter`, a shard with two
-    /// voters may shrink to one live voter.
+    /// Second, no other node may be about to become free. A node counts as stuck for a moment whenever it starts or
+    /// deletes a member.
+    ///
+    /// Third, at least two voters must remain. With `allows_one_voter`, a shard with two voters may shrink to one.
     fn can_leave(&self, shard: &ShardView, voter: NodeId) -> bool {
-        let remains = |(node, member): &(&NodeId, &Member)| **node != voter && member.silence < MEMBER_SILENCE_MAX;
+        let is_nearly_free = |(node, host): (&NodeId, &Host)| {
+            host.is_wanted && host.is_up && host.is_stuck && !shard.members.contains_key(node)
+        };
         let has_heir =
             shard.voters().any(|(node, member)| self.host(*node).is_wanted && !self.is_silent(*node, *member));
-        let may_shrink = self.allows_one_voter && shard.voters().count() == 2 && has_heir;
-        !self.hosts.contains_key(&voter) && (may_shrink || shard.voters().filter(remains).count() >= 2)
+        let voters = shard.voters().count();
+        let keeps_enough = voters > 2 || (self.allows_one_voter && voters == 2 && has_heir);
+        !self.hosts.contains_key(&voter) && !self.hosts.iter().any(is_nearly_free) && keeps_enough
+    }
+
+    /// Returns the next step to replace the voter `old` with `new`. If `old` is the leader, the step hands the
+    /// leadership to another voter. If `old` is the only voter, the step only adds `new`, and a later step removes
+    /// `old`.
+    ///
+    /// Returns `None` unless a majority of the resulting voters is ready. Raft needs that majority from the moment at
+    /// which the change begins, and cannot take the change back.
+    fn replace(&self, shard: &ShardView, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
+        let old = old.filter(|_| shard.voters().count() > 1);
+        let from: Vec<NodeId> = shard.voters().map(|(node, _)| *node).collect();
+        let to: Vec<NodeId> = from.iter().copied().filter(|node| Some(*node) != old).chain(new).collect();
+        let counts = |node: NodeId, member: Member| match Bug::SilentVotersTrusted.is_planted() {
+            true => member.silence < MEMBER_SILENCE_MAX,
+            false => self.is_ready(node, member),
+        };
+        let ready = shard.members.iter().filter(|(node, member)| to.contains(node) && counts(**node, **member));
+        if 2 * ready.count() <= to.len() {
+            return None;
+        }
+        if old.is_some() && old == shard.leader {
+            let (next, _) = self.successors(shard).min_by_key(|(_, member)| member.is_unfit_to_lead)?;
+            return shard.step(MemberChange::Lead(*next));
+        }
+        shard.step(MemberChange::SetVoters(VoterChange { from, to, ..VoterChange::default() }))
+    }
+
+    /// Returns the voters that could take over the leadership immediately.
+    fn successors<'a>(&self, shard: &'a ShardView) -> impl Iterator<Item = (&'a NodeId, &'a Member)> {
+        shard.voters().filter(move |(node, member)| Some(**node) != shard.leader && self.is_ready(**node, **member))
     }
 
     /// Makes a learner a voter. The learner replaces a silent voter if there is one, otherwise the voter whose node
@@ -214,13 +261,13 @@ impl Survey {
     /// cancelled and the learner is removed.
     fn finish_move(&self, shard: &ShardView, learner: NodeId, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
         if let Some(silent) = self.silent_voter(shard) {
-            return shard.replace(Some(silent), Some(learner));
+            return self.replace(shard, Some(silent), Some(learner));
         }
         let held = |node: &NodeId| seats.get(node).copied().unwrap_or_default();
         let fullest =
             shard.voters().map(|(node, _)| *node).max_by_key(|node| (held(node), Some(*node) != shard.leader));
         match fullest.filter(|fullest| held(fullest) >= held(&learner)) {
-            Some(fullest) => shard.replace(Some(fullest), Some(learner)),
+            Some(fullest) => self.replace(shard, Some(fullest), Some(learner)),
             None => shard.step(MemberChange::Remove(learner)),
         }
     }
@@ -266,7 +313,8 @@ impl Survey {
         }
         let leads = |node: &NodeId| led.get(node).copied().unwrap_or_default();
         let moves = self.shards.iter().filter(|shard| shard.shard != ShardId::ROOT).filter_map(|shard| {
-            let fit = shard.successors().filter(|(node, member)| self.host(**node).is_up && !member.is_unfit_to_lead);
+            let fit =
+                self.successors(shard).filter(|(node, member)| self.host(**node).is_up && !member.is_unfit_to_lead);
             let next = fit.map(|(node, _)| *node).min_by_key(leads)?;
             let difference = leads(&shard.leader?).checked_sub(leads(&next)).filter(|difference| *difference >= 2)?;
             Some((difference, shard, next))
@@ -285,28 +333,7 @@ impl ShardView {
         self.members.iter().filter(|(_, member)| !member.is_voter)
     }
 
-    /// Returns the live voters that could take over the leadership immediately.
-    fn successors(&self) -> impl Iterator<Item = (&NodeId, &Member)> {
-        let can_lead = |member: &Member| member.silence < MEMBER_SILENCE_MAX && member.lag <= VOTER_LAG_MAX;
-        let others = self.voters().filter(|(node, _)| Some(**node) != self.leader);
-        others.filter(move |(_, member)| can_lead(member))
-    }
-
     fn step(&self, change: MemberChange) -> Option<Step> {
         self.leader.map(|leader| Step { shard: self.shard, leader, change })
-    }
-
-    /// Returns the next step to replace the voter `old` with `new`. If `old` is the leader, the step hands the
-    /// leadership to another voter. If `old` is the only voter, the step only adds `new`, and a later step removes
-    /// `old`.
-    fn replace(&self, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
-        let old = old.filter(|_| self.voters().count() > 1);
-        if old.is_some() && old == self.leader {
-            let (next, _) = self.successors().min_by_key(|(_, member)| member.is_unfit_to_lead)?;
-            return self.step(MemberChange::Lead(*next));
-        }
-        let from: Vec<NodeId> = self.voters().map(|(node, _)| *node).collect();
-        let to = from.iter().copied().filter(|node| Some(*node) != old).chain(new).collect();
-        self.step(MemberChange::SetVoters(VoterChange { from, to, ..VoterChange::default() }))
     }
 }

@@ -13,7 +13,8 @@ use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, REPLACE_AFTER, VOTER_LAG
 use crate::service::{MemberChange, VoterChange};
 
 const UP: Host = Host { is_wanted: true, is_up: true, is_held: false, is_stuck: false };
-const VOTER: Member = Member { is_voter: true, lag: 0, silence: Duration::ZERO, is_unfit_to_lead: false };
+const VOTER: Member =
+    Member { is_voter: true, lag: 0, has_answered: true, silence: Duration::ZERO, is_unfit_to_lead: false };
 
 fn shard(id: u32, voters: &[u64]) -> ShardView {
     ShardView {
@@ -41,7 +42,10 @@ fn survey(nodes: u64, voters: &[&[u64]]) -> Survey {
 fn silence(survey: &mut Survey, node: u64, silence: Duration) {
     survey.hosts.insert(NodeId(node), Host { is_up: false, ..UP });
     for shard in &mut survey.shards {
-        shard.members.entry(NodeId(node)).and_modify(|member| member.silence = silence);
+        shard
+            .members
+            .entry(NodeId(node))
+            .and_modify(|member| *member = Member { has_answered: false, silence, ..*member });
     }
 }
 
@@ -168,6 +172,53 @@ fn a_removed_node_stays_while_another_voter_is_silent() {
     silence(&mut survey, 2, MEMBER_SILENCE_MAX);
     survey.hosts.remove(&NodeId(3));
     assert_eq!(changes(&survey), [], "voters 1 and 2 could commit nothing");
+}
+
+#[test]
+fn a_shard_does_not_shrink_onto_a_node_that_went_down_a_moment_ago() {
+    // A new leader of the root shard counts zero seconds, however long the node has been down.
+    for seconds in [0, 3] {
+        let mut survey = survey(3, &[&[1, 2, 3]]);
+        survey.hosts.remove(&NodeId(2));
+        silence(&mut survey, 3, Duration::from_secs(seconds));
+        assert_eq!(changes(&survey), []);
+    }
+}
+
+#[test]
+fn a_shard_does_not_shrink_onto_a_member_that_has_stopped_or_lags_on_a_running_node() {
+    for member in [Member { has_answered: false, ..VOTER }, Member { lag: VOTER_LAG_MAX + 1, ..VOTER }] {
+        let mut survey = survey(3, &[&[1, 2, 3]]);
+        survey.hosts.remove(&NodeId(2));
+        survey.shards[0].members.insert(NodeId(3), member);
+        assert_eq!(changes(&survey), []);
+    }
+}
+
+#[test]
+fn a_shard_waits_for_a_stuck_free_node_instead_of_shrinking() {
+    let mut survey = survey(4, &[&[1, 2, 3]]);
+    survey.hosts.remove(&NodeId(2));
+    survey.hosts.insert(NodeId(4), Host { is_stuck: true, ..UP });
+    assert_eq!(changes(&survey), []);
+    survey.hosts.insert(NodeId(4), UP);
+    assert_eq!(changes(&survey), [MemberChange::Add(NodeId(4))]);
+}
+
+#[test]
+fn a_learner_that_has_stopped_on_a_running_node_does_not_become_a_voter() {
+    let mut survey = survey(2, &[&[1]]);
+    survey.shards[0].members.insert(NodeId(2), Member { is_voter: false, has_answered: false, ..VOTER });
+    assert_eq!(changes(&survey), []);
+}
+
+#[test]
+fn a_leaving_leader_hands_over_only_to_a_voter_that_has_just_answered() {
+    let mut survey = survey(4, &[&[1, 2, 3]]);
+    survey.hosts.remove(&NodeId(1));
+    survey.shards[0].members.insert(NodeId(4), Member { is_voter: false, ..VOTER });
+    silence(&mut survey, 2, Duration::ZERO);
+    assert_eq!(changes(&survey), [MemberChange::Lead(NodeId(3))]);
 }
 
 #[test]

@@ -131,6 +131,13 @@ impl NodeStatus {
         self.shards.iter().any(|shard| shard.is_stalled)
     }
 
+    /// Returns whether the node's member of `shard` runs and stores new entries. A node with a full disk stores none. A
+    /// stalled member stops storing entries once too many of them wait to be applied.
+    pub(crate) fn has_working_member(&self, shard: ShardId) -> bool {
+        let works = |member: &ShardStatus| member.shard == shard && member.failure.is_empty() && !member.is_stalled;
+        !self.is_full && self.shards.iter().any(works)
+    }
+
     /// Returns the certificates and names that the node refuses.
     pub fn refusals(&self) -> Refusals {
         Refusals {

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject};
 use cairn_catalog::format::Release;
+use cairn_runtime::select::select;
 use cairn_runtime::sim::{SimWorld, seeds};
 use cairn_runtime::{Context, OnExit, TaskHandle};
 use cairn_types::planted::Bug;
@@ -221,9 +222,14 @@ async fn begin_change(cluster: &mut TestCluster, shard: ShardId) -> usize {
         let stays = from.iter().copied().find(|node| *node != id(leader));
         let to: Vec<NodeId> = [id(leader), new].into_iter().chain(stays).collect();
         let voters = VoterChange { from, to, ..VoterChange::default() };
-        // A voter change takes two log entries. This deadline ends the call before the second is written.
-        let until = Context::current().clock.now() + std::time::Duration::from_micros(300);
-        let _ = service.change_members(change(MemberChange::SetVoters(voters)), until).await;
+        // A voter change takes two log entries. Drop the call after the first one is written.
+        let call = service.change_members(change(MemberChange::SetVoters(voters)), cluster.deadline(5));
+        let has_begun = async {
+            while !is_joint(cluster, shard).await {
+                cluster.sleep(std::time::Duration::from_micros(100)).await;
+            }
+        };
+        select(call, has_begun).await;
         cluster.sleep(std::time::Duration::from_millis(5)).await;
         if is_joint(cluster, shard).await {
             cluster.crash(leader).await;

@@ -14,6 +14,7 @@ mod restarts;
 mod restores;
 mod retries;
 mod sessions;
+mod silent_voters;
 mod storage_suite;
 mod support;
 mod threads;
