@@ -60,8 +60,8 @@ pub use service::{
     JoinClusterCall, MemberChange, MemberStatus, MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice,
     PlaceName, RebuildProgress, Redundancy, RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall,
     RoomNeeded, RowRecord, SERVICE_NAME, ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall,
-    SnapshotMetaRecord, StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded, identity_of,
-    known_peers,
+    SnapshotMetaRecord, StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded, Wait,
+    WaitReason, identity_of, known_peers,
 };
 pub use session::{BlobTicket, OpenRead, SessionOwner, WriterSession};
 

@@ -88,10 +88,13 @@ pub enum ObjectError {
     #[error("could not decrypt the checksums")]
     Sealed(#[source] Damaged),
 
-    /// The staged bytes cannot be published: their session has ended, or they were published before. The caller must
-    /// stage the body again.
+    /// The staged bytes cannot be published: their session has ended, their disks have left, or they were published
+    /// before. The caller must stage the body again.
     #[error("the uploaded bytes can no longer be added to an object; send them again")]
     StagedLost,
+    /// The command has taken effect, but disks of the body may have left the cluster meanwhile.
+    #[error("could not confirm that the disks still have the uploaded bytes; send them again")]
+    Unconfirmed,
     /// The shard did not answer.
     #[error("could not ask the catalog")]
     Metadata(#[source] MetadataError),
@@ -165,7 +168,7 @@ impl HasKind for ObjectError {
             | Self::ChecksumMissing(_) => ErrorKind::Invalid,
             Self::Sealed(_) => ErrorKind::Corrupt,
             Self::Metadata(source) => source.kind(),
-            Self::Stopped => ErrorKind::Unknown,
+            Self::Stopped | Self::Unconfirmed => ErrorKind::Unknown,
         }
     }
 }

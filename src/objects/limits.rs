@@ -113,6 +113,13 @@ pub const SESSION_PAUSE: Duration = Duration::from_millis(50);
 /// Interval at which every process looks up the cluster map.
 pub const MAP_REFRESH: Duration = Duration::from_secs(2);
 
+/// If staging a body has taken longer, its disks are asked for the fragments before the body is published. In a shorter
+/// time, nobody can notice a dead disk and remove it. Beside such an upload, the extra call costs next to nothing.
+pub const STAGED_TRUSTED_MAX: Duration = Duration::from_secs(2);
+
+/// Fragments that a disk is asked about in one call, before a body is published.
+pub const FRAGMENTS_PER_CONFIRMATION: usize = 1_000;
+
 /// Time limit for one lookup of the cluster map.
 pub const MAP_CALL_MAX: Duration = Duration::from_secs(5);
 

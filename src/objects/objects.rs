@@ -156,16 +156,24 @@ impl Core {
     ) -> Result<Reply, ObjectError> {
         let core = Arc::clone(self);
         let task = async move {
-            let result = core.submit_here(&scope, body, held.is_none()).await;
-            if let (Ok(_), Some(held)) = (&result, &held) {
-                held.published();
+            match held {
+                Some(held) => Box::pin(core.publish(&scope, body, &held)).await,
+                None => Ok(core.submit_here(&scope, body, true).await?),
             }
-            result
         };
-        match self.context.tasks.spawn("publish", OnExit::Ignore, trace::inherit(task)).await {
-            Ok(result) => result.map_err(ObjectError::from),
-            Err(_) => Err(ObjectError::Stopped),
-        }
+        self.context
+            .tasks
+            .spawn("publish", OnExit::Ignore, trace::inherit(task))
+            .await
+            .unwrap_or(Err(ObjectError::Stopped))
+    }
+
+    async fn publish(&self, scope: &KeyScope, body: CommandBody, held: &HeldRun) -> Result<Reply, ObjectError> {
+        let confirmed = self.confirm_staged(held).await?;
+        let reply = self.submit_here(scope, body, false).await?;
+        held.published();
+        self.confirm_published(held, confirmed).await?;
+        Ok(reply)
     }
 
     async fn submit_here(&self, scope: &KeyScope, body: CommandBody, may_repeat: bool) -> Result<Reply, MetadataError> {

@@ -9,20 +9,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cairn_metadata::{MetadataClient, MetadataError};
+use cairn_placement::limits::MAP_AGE_MAX;
 use cairn_placement::{ClusterMap, PlacementGroup, PlacementTable};
-use cairn_runtime::Context;
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Context, Instant};
 use cairn_storage::FragmentServices;
 use cairn_types::record::Record;
 use cairn_types::{Epoch, GroupId, ShardId};
 use parking_lot::RwLock;
 
-use crate::limits::{MAP_CALL_MAX, MAP_REFRESH};
+use crate::limits::{CATALOG_CALL_MAX, MAP_CALL_MAX, MAP_REFRESH};
 
 pub(crate) struct PlacementView {
     client: MetadataClient,
     services: Arc<dyn FragmentServices>,
     known: RwLock<Option<(Epoch, Arc<PlacementTable>)>>,
+    /// When the last successful lookup began. `known` has every change of the map from before that time.
+    looked_up: RwLock<Option<Instant>>,
     /// Number of lookups that have begun.
     begun: AtomicU64,
     /// The last lookup that has ended. Locked while the next one runs.
@@ -37,7 +40,14 @@ struct Lookup {
 impl PlacementView {
     pub(crate) fn new(client: MetadataClient, services: Arc<dyn FragmentServices>) -> Self {
         let last = tokio::sync::Mutex::new(Lookup { number: 0, result: Ok(()) });
-        Self { client, services, known: RwLock::default(), begun: AtomicU64::new(0), last }
+        Self {
+            client,
+            services,
+            known: RwLock::default(),
+            looked_up: RwLock::default(),
+            begun: AtomicU64::new(0),
+            last,
+        }
     }
 
     /// Returns the current table. Looks it up if this process has none yet.
@@ -45,6 +55,24 @@ impl PlacementView {
         match self.known() {
             Some(table) => Ok(table),
             None => self.refresh(context).await,
+        }
+    }
+
+    /// Returns a table that has every change of the map from more than [`MAP_AGE_MAX`] ago. Waits for a root shard that
+    /// is slow, as long as any call to a shard would.
+    pub(crate) async fn recent(&self, context: &Context) -> Result<Arc<PlacementTable>, MetadataError> {
+        let now = context.clock.now();
+        let is_recent = || self.looked_up.read().is_some_and(|began| now < began + MAP_AGE_MAX);
+        if is_recent() {
+            return self.table(context).await;
+        }
+        loop {
+            let began = context.clock.now();
+            let result = self.refresh_unless(context, |_| is_recent()).await;
+            let ended = context.clock.now();
+            if result.is_ok() || ended < began + MAP_REFRESH || ended >= now + CATALOG_CALL_MAX {
+                return result;
+            }
         }
     }
 
@@ -119,7 +147,11 @@ impl PlacementView {
         // one.
         if last.number <= begun {
             let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
+            let began = context.clock.now();
             let result = self.look_up(context).await;
+            if result.is_ok() {
+                *self.looked_up.write() = Some(began);
+            }
             *last = Lookup { number, result };
         }
         last.result.clone()?;

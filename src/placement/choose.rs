@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_types::{DiskId, FragmentIndex, Geometry, GroupId};
+use cairn_types::{DiskId, FragmentIndex, FragmentSet, Geometry, GroupId};
 
-use crate::cluster_map::{ClusterMap, PlacementGroup};
+use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup};
 use crate::group_builder::mix;
 use crate::limits::RANDOM_TRIES;
 
@@ -16,6 +16,8 @@ pub struct PlacementTable {
     /// The usable groups, best tier first. The target geometry comes before smaller ones. Within a geometry, groups
     /// with a better spread over zones come first.
     tiers: Vec<Tier>,
+    /// The groups of the target geometry that have two disks in one failure domain, because a disk was moved.
+    last_resort: Tier,
 }
 
 /// Groups that are equally good: same geometry, same spread over zones.
@@ -27,7 +29,7 @@ struct Tier {
 struct Candidate {
     /// Index of the group in the map.
     index: usize,
-    /// Bit `i` is set if the disk of fragment `i` takes writes according to the map.
+    /// Bit `i` is set if the map allows fragment `i` to be written.
     writable: u32,
 }
 
@@ -52,21 +54,30 @@ impl PlacementTable {
     pub fn new(map: Arc<ClusterMap>) -> Self {
         let target = map.target;
         let mut tiers: BTreeMap<(bool, u8, usize), Vec<Candidate>> = BTreeMap::new();
+        let mut last_resort = Tier { geometry: target.geometry, groups: Vec::new() };
         for (index, group) in map.groups.iter().enumerate() {
             let fits = group.geometry.parity() == target.geometry.parity()
                 && group.geometry.data() <= target.geometry.data()
                 && group.disks.len() == usize::from(group.geometry.fragments())
                 && (group.domain >= target.domain || target.needs_both_nodes());
-            if fits && !map.is_broken(group) {
-                let candidate = Candidate { index, writable: bits(&group.disks, |disk| map.takes_writes(disk)) };
+            if !fits || map.is_broken(group) {
+                continue;
+            }
+            let mut candidate = Candidate { index, writable: bits(&group.disks, |disk| map.takes_writes(disk)) };
+            if map.is_spread(group) {
                 let narrower = target.geometry.data() - group.geometry.data();
                 let is_on_one_node = group.domain < target.domain;
                 tiers.entry((is_on_one_node, narrower, crowding(&map, group))).or_default().push(candidate);
+            } else if group.geometry == target.geometry {
+                let closed = group.geometry.indexes().filter(|index| candidate.writable & 1 << index.get() == 0);
+                let doubled = map.doubled_places(group, FailureDomain::Node, closed.collect::<FragmentSet>());
+                doubled.numbers().for_each(|number| candidate.writable &= !(1 << number));
+                last_resort.groups.push(candidate);
             }
         }
         let tier = |groups: Vec<Candidate>| Tier { geometry: map.groups[groups[0].index].geometry, groups };
         let tiers = tiers.into_values().map(tier).collect();
-        Self { map, tiers }
+        Self { map, tiers, last_resort }
     }
 
     pub fn map(&self) -> &Arc<ClusterMap> {
@@ -78,6 +89,10 @@ impl PlacementTable {
     /// 1. groups of the target geometry with all disks `up`;
     /// 2. groups of a smaller geometry with all disks up, those with the most data fragments first;
     /// 3. groups of the target geometry that can still reach the write floor. The more disks are up, the better.
+    ///
+    /// A group with two disks in one failure domain is chosen only if the blob could not be written otherwise. Each
+    /// node then gets at most one fragment. So a moved disk or a changed zone does not stop the writes of a small
+    /// cluster.
     ///
     /// Among equally good groups, two are picked at random (`random` is the seed), and the one with more free space
     /// wins. `filled` returns how full a disk is, in percent. A group is as full as its fullest disk.
@@ -94,11 +109,12 @@ impl PlacementTable {
         let search = Search { map: &self.map, up, filled, random, exclude };
         let whole = self.tiers.iter().find_map(|tier| search.all_up(tier));
         let targets = self.tiers.iter().filter(|tier| tier.geometry == self.map.target.geometry);
-        let index = whole.or_else(|| search.most_up(targets))?;
-        let group = &self.map.groups[index];
-        let writable = |disk: DiskId| self.map.takes_writes(disk) && up(disk);
-        let missing = group.geometry.indexes().zip(&group.disks).filter(|(_, disk)| !writable(**disk));
-        Some(PlacementChoice { group, missing: missing.map(|(index, _)| index).collect() })
+        let spread = whole.or_else(|| search.most_up(targets));
+        let chosen = spread.or_else(|| search.most_up(std::iter::once(&self.last_resort)))?;
+        let group = &self.map.groups[chosen.index];
+        let writable = chosen.writable & bits(&group.disks, up);
+        let missing = group.geometry.indexes().filter(|index| writable & 1 << index.get() == 0);
+        Some(PlacementChoice { group, missing: missing.collect() })
     }
 }
 
@@ -113,18 +129,18 @@ struct Search<'a> {
 impl Search<'_> {
     /// Returns a group of the tier whose disks are all up. Makes a few random tries to find two such groups, and picks
     /// the emptier one. If the tries find no group, searches the whole tier.
-    fn all_up(&self, tier: &Tier) -> Option<usize> {
+    fn all_up<'t>(&self, tier: &'t Tier) -> Option<&'t Candidate> {
         let count = tier.groups.len() as u64;
         let is_up = |candidate: &&Candidate| self.up_count(candidate) == u32::from(tier.geometry.fragments());
         let random_groups =
             (0..RANDOM_TRIES).map(|number| &tier.groups[(mix(self.random.wrapping_add(number)) % count) as usize]);
         let found = random_groups.filter(is_up).take(2).min_by_key(|candidate| self.fullest(candidate));
-        found.or_else(|| self.pick_evenly(|| tier.groups.iter().filter(is_up))).map(|candidate| candidate.index)
+        found.or_else(|| self.pick_evenly(|| tier.groups.iter().filter(is_up)))
     }
 
     /// Returns one of the groups with the most disks up, or `None` if even that number of disks is below the write
     /// floor.
-    fn most_up<'t>(&self, tiers: impl Iterator<Item = &'t Tier> + Clone) -> Option<usize> {
+    fn most_up<'t>(&self, tiers: impl Iterator<Item = &'t Tier> + Clone) -> Option<&'t Candidate> {
         let all = || tiers.clone().flat_map(|tier| tier.groups.iter());
         let most = all().map(|candidate| self.up_count(candidate)).max()?;
         let floor = tiers.clone().next()?.geometry.write_floor();
@@ -132,7 +148,7 @@ impl Search<'_> {
             return None;
         }
         let best = || all().filter(|candidate| self.up_count(candidate) == most);
-        self.pick_evenly(best).map(|candidate| candidate.index)
+        self.pick_evenly(best)
     }
 
     /// Returns one of the candidates, each with the same probability.

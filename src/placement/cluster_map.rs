@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use cairn_types::record::{record, record_enum};
-use cairn_types::{DiskId, Epoch, Geometry, GroupCount, GroupId, NodeId, NodeState};
+use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupCount, GroupId, NodeId, NodeState};
 
 record! {
     #[derive(Eq)]
@@ -148,12 +148,30 @@ impl ClusterMap {
         self.node(self.disk(disk)?.node)
     }
 
-    /// Returns the groups that have blobs, and the groups that can still be chosen for new blobs. The other groups are
-    /// empty leftovers from before the cluster grew or lost disks. They no longer need disks.
+    /// Returns the groups that have published blobs, and the groups that are not [retired](Self::is_retired). A disk of
+    /// such a group can leave only when another disk has taken over its place.
     pub fn live_groups(&self, counts: &[GroupCount]) -> BTreeSet<GroupId> {
         let used = counts.iter().filter(|count| count.blobs > 0).map(|count| count.group);
-        let usable = self.groups.iter().filter(|group| !self.is_broken(group) && !self.is_outdated(group));
+        let usable = self.groups.iter().filter(|group| !self.is_retired(group));
         used.chain(usable.map(|group| group.id)).collect()
+    }
+
+    /// Returns whether no blob stays in the group for good, because the group is broken or outdated. An outdated group
+    /// may still get blobs: as a fallback while disks are down, or from an upload that began before the cluster grew.
+    pub fn is_retired(&self, group: &PlacementGroup) -> bool {
+        self.is_broken(group) || self.is_outdated(group)
+    }
+
+    /// Returns the disks on which a blob that is not published yet may count for its fragment `index`.
+    ///
+    /// A drain does not wait for an [abandoned place](crate::AbandonedPlace). So in a retired group, a draining disk
+    /// counts only once another disk is taking over its place.
+    pub fn reliable_holders(&self, group: &PlacementGroup, index: FragmentIndex) -> Vec<DiskId> {
+        let present = group.disks.get(usize::from(index.get())).copied();
+        let may_leave = |disk: DiskId| Some(disk) == present && self.is_draining(disk) && self.is_retired(group);
+        let mut holders = group.holders(index, group.epoch);
+        holders.retain(|disk| !self.is_gone(*disk) && !may_leave(*disk));
+        holders
     }
 
     /// Returns the disks that hold a place in some group. Includes the former disks of places that are being filled,
@@ -168,6 +186,13 @@ impl ClusterMap {
         let Some(disk) = self.disk(disk) else { return true };
         let node = self.node(disk.node);
         disk.state == MappedDiskState::Gone || node.is_none_or(|node| node.state == NodeState::Removed)
+    }
+
+    /// Returns whether `disk` or its node is being drained.
+    pub fn is_draining(&self, disk: DiskId) -> bool {
+        let is_told = self.disk(disk).is_some_and(|disk| disk.state == MappedDiskState::Draining)
+            || self.node_of(disk).is_some_and(|node| node.state == NodeState::Draining);
+        is_told && !self.is_gone(disk)
     }
 
     /// Returns whether the map allows `disk` to take new fragments. Such a disk might still be down.

@@ -12,7 +12,8 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 
 /// The blobs below full redundancy.
 ///
-/// This includes blobs that are missing a fragment, and blobs that [could be safer](ClusterMap::could_be_safer).
+/// This includes blobs that are missing a fragment, blobs with two fragments in one failure domain, and blobs that
+/// [could be safer](ClusterMap::could_be_safer).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Danger {
     /// Blobs that cannot be read now.
@@ -75,10 +76,10 @@ impl Survey<'_> {
     fn add_blobs(&mut self, group: &PlacementGroup, count: &GroupCount) {
         let is_missing = |disk| (self.missing)(disk) && !Bug::MissingDisksNotCounted.is_planted();
         let lost = self.map.lost_places(group, &is_missing).union(count.missing);
-        let can_lose = group.geometry.parity().checked_sub(lost.count());
+        let can_lose = self.map.spare_domains(group, lost);
         match can_lose {
             None => self.danger.unreadable += count.blobs,
-            Some(_) if lost.is_empty() && !self.map.could_be_safer(group) => {}
+            Some(spare) if spare == group.geometry.parity() && !self.map.could_be_safer(group) => {}
             Some(can_lose) => *self.danger.can_lose.entry(can_lose).or_default() += count.blobs,
         }
         for index in group.geometry.indexes().filter(|index| lost.contains(*index)) {

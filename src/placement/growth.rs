@@ -38,7 +38,7 @@ pub fn growth(map: &ClusterMap) -> Option<Growth> {
         let on_one_node = PlacementTarget { domain: FailureDomain::Disk, ..target };
         for node in &map.nodes {
             let is_here = |disk: &DiskId| map.disk(*disk).is_some_and(|disk| disk.node == node.id);
-            let is_on_node = |group: &PlacementGroup| group.disks.iter().all(is_here);
+            let is_on_node = |group: &PlacementGroup| group.disks.iter().all(is_here) && map.is_spread(group);
             grower.add(&Topology::of_node(map, node.id), on_one_node, GeometryRole::Smaller, is_on_node);
         }
     }

@@ -3,8 +3,9 @@
 //!
 //! # Invariants
 //! The disks of a group are in distinct failure domains (P1 in docs/architecture.md). Each group says whether its
-//! domains are disks, nodes or zones. Groups are never removed, and a given group id and epoch always refer to the same
-//! disks. Building groups is deterministic: from the same map, every machine builds the same groups.
+//! domains are disks, nodes or zones. If an operator moves a disk into the domain of another, the planner spreads their
+//! groups again. Groups are never removed, and a given group id and epoch always refer to the same disks. Building
+//! groups is deterministic: from the same map, every machine builds the same groups.
 //!
 //! # Limits
 //! [`limits`]: groups per disk and per geometry, and how full a disk may get when places are moved to it.
@@ -17,6 +18,7 @@ mod choose;
 mod cluster_map;
 mod combinations;
 mod danger;
+mod domains;
 mod durability;
 mod geometry_rule;
 mod group_builder;
@@ -37,7 +39,7 @@ pub use durability::{DiskFailures, loss_per_year, survives};
 pub use geometry_rule::{fitting_target, geometry_of, smaller_geometries};
 pub use growth::{Growth, growth};
 pub use places::PlaceMove;
-pub use planner::{DiskLoad, Evacuation, StuckPlace, StuckReason, evacuate, rebalance};
+pub use planner::{AbandonedPlace, DiskLoad, Evacuation, StuckPlace, StuckReason, evacuate, rebalance};
 pub use shard_map::{ShardInfo, ShardMap, ShardRange};
 pub use strays::StrayFragments;
 

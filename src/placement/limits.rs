@@ -44,3 +44,8 @@ const _: () = assert!(SMALLER_GROUPS_MIN <= GROUPS_PER_GEOMETRY_MAX);
 /// No data moves while more than 1/N of all disks are missing, where N is this value. The likely cause is a network or
 /// power failure, and the disks themselves are fine.
 pub const MISSING_DISKS_MAX_DIVISOR: usize = 3;
+
+/// A gateway publishes staged blobs only under a map that it has looked up within this time. So this long after a
+/// change of the map, every acknowledged blob is either counted by its shard, or was checked against the new map.
+/// Gateways look up the map every 2 seconds, and this limit leaves room for an election in the root shard.
+pub const MAP_AGE_MAX: std::time::Duration = std::time::Duration::from_secs(10);

@@ -155,9 +155,13 @@ pub const COUNTS_WAIT_MAX: Duration = Duration::from_secs(5);
 /// restart of their node.
 pub const REBUILD_AFTER_DEFAULT: Duration = Duration::from_secs(15 * 60);
 
-/// If a disk refuses writes for this long, other disks take over the places that it is filling. The healer does not act
-/// at once, because a move discards the work done so far, and most stalled or full disks recover within seconds.
+/// If a disk refuses writes for this long, other disks take over its places that lack fragments. The healer does not
+/// act at once, because a move discards the work done so far, and most stalled or full disks recover within seconds.
 pub const WRITES_REFUSED_MAX: Duration = Duration::from_secs(60);
+
+/// Repairs that make no progress for this long stop holding back the moves that even out the disks. In this time a node
+/// tries a place three times ([`FILL_RETRY`]).
+pub const REPAIR_IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum number of places that one plan moves. The map that gateways fetch changes at most once for each plan.
 pub const MOVES_PER_TURN_MAX: usize = 1_024;

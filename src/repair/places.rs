@@ -105,6 +105,13 @@ impl Places {
         map.group(blob_group.group).is_some_and(|group| map.could_be_safer(group))
     }
 
+    /// Returns how many more failure domains a blob can lose, if it lacks the fragments in `lost`. Returns `None` if
+    /// the blob cannot be read.
+    pub(crate) fn spare_domains(&self, blob_group: BlobGroup, lost: FragmentSet) -> Option<u8> {
+        let map = self.map.read();
+        map.spare_domains(map.group(blob_group.group)?, lost)
+    }
+
     /// Returns a number that rises with each restore from a backup.
     pub(crate) fn restored_epoch(&self) -> Epoch {
         self.map.read().restored_epoch

@@ -133,10 +133,10 @@ impl<'a> Verification<'a> {
         let mut endangered = Vec::new();
         for (label, blob) in blobs {
             let geometry = blob.geometry;
-            let found =
-                geometry.indexes().filter(|index| present.contains(&FragmentId::new(blob.blob, *index))).count() as u8;
-            if found < geometry.fragments() || round.places.could_be_safer(BlobGroup::from(&blob)) {
-                endangered.push((label, blob, found.checked_sub(geometry.data())));
+            let lost = geometry.indexes().filter(|index| !present.contains(&FragmentId::new(blob.blob, *index)));
+            let spare = round.places.spare_domains(BlobGroup::from(&blob), lost.collect());
+            if spare != Some(geometry.parity()) || round.places.could_be_safer(BlobGroup::from(&blob)) {
+                endangered.push((label, blob, spare));
             }
         }
         let is_used = still_used(round, shard, &endangered).await?;

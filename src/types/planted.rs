@@ -45,6 +45,11 @@ pub enum Bug {
     MissingDisksNotCounted,
     /// Disks are never compared with each other, so an old copy of a disk counts as complete.
     OldDiskTrusted,
+    /// A drain skips outdated groups without a published blob, and a body is published without a look at its disks. So
+    /// a slow upload can lose its staged blobs with a disk that was called drained.
+    StagedBlobsIgnored,
+    /// Nothing notices that two disks of a group have come into one failure domain, because one of them was moved.
+    MovedDiskIgnored,
     /// A re-encoded blob replaces the original in its run (the list of blobs of one body), although the run has
     /// meanwhile become garbage.
     SwappedIntoGarbage,
@@ -82,7 +87,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 31] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -98,6 +103,8 @@ impl Bug {
         Self::MovedCopiesKept,
         Self::MissingDisksNotCounted,
         Self::OldDiskTrusted,
+        Self::StagedBlobsIgnored,
+        Self::MovedDiskIgnored,
         Self::SwappedIntoGarbage,
         Self::JointConfigurationKept,
         Self::SilentVotersTrusted,

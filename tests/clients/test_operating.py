@@ -29,6 +29,7 @@ def status_check(deployment):
 def test_the_metrics_agree_with_the_status(store):
     # An earlier test's write may have been answered before its last fragment was stored.
     wait_until(lambda: metrics(store)["cairn_degraded_versions"] == 0, "all fragments are stored")
+    wait_until(lambda: metrics(store).get("cairn_degraded_blobs") == 0, "the healer has counted the blobs")
     status, found = store.admin.status(), metrics(store)
     for disk in status["disks"]:
         labels = f'{{disk="{disk["disk"]}",node="{disk["node"]}"}}'

@@ -62,6 +62,7 @@ fn state(disk: &DiskSummary) -> String {
     let is_empty = disk.places == 0 && disk.successors == 0;
     match (disk.missing_minutes, disk.state.as_str()) {
         (Some(minutes), _) => format!("missing for {minutes} min"),
+        (None, "draining") if is_empty && disk.holds_metadata => "draining: it still holds metadata".to_owned(),
         (None, "draining") if is_empty => "drained: it can be removed".to_owned(),
         (None, "draining") => "draining".to_owned(),
         (None, "fenced") => "fenced".to_owned(),
@@ -130,6 +131,8 @@ mod tests {
             places_not_whole: 0,
             left_bytes: 0,
             successors: 0,
+            unchecked: false,
+            holds_metadata: false,
         }
     }
 
@@ -138,6 +141,7 @@ mod tests {
         assert_eq!(state(&disk("draining", 3)), "draining");
         assert_eq!(state(&DiskSummary { successors: 1, ..disk("draining", 0) }), "draining");
         assert_eq!(state(&disk("draining", 0)), "drained: it can be removed");
+        assert!(state(&DiskSummary { holds_metadata: true, ..disk("draining", 0) }).starts_with("draining"));
         assert_eq!(state(&DiskSummary { missing_minutes: Some(5), ..disk("active", 3) }), "missing for 5 min");
         assert_eq!(state(&disk("active", 3)), "active");
         assert_eq!(state(&DiskSummary { places_not_whole: 1, ..disk("fenced", 3) }), "fenced");

@@ -99,7 +99,7 @@ fn text(page: &HealPage) -> String {
         let done = part_text(page.rebuilt_bytes, all);
         let _ = writeln!(text, "rebuilt {done} of {} at {rate} MiB/s, {left}", size_text(all));
     }
-    text.extend(page.notices.iter().map(|notice| format!("{notice}\n")));
+    text.extend(page.notices.iter().chain(&page.waits).map(|notice| format!("{notice}\n")));
     text.extend(page.stuck.iter().map(|stuck| {
         let StuckLine { bucket, key, version, blob, reason } = stuck;
         let (Some(bucket), Some(key)) = (bucket, key) else {
@@ -130,9 +130,12 @@ fn blobs(page: &HealPage) -> String {
             Some(3) => "3 voters each".to_owned(),
             Some(fewest) => format!("fewest voters in a shard: {fewest}"),
         };
-        let places = match page.places_not_whole {
-            0 => "all places whole".to_owned(),
-            places => format!("{places} places are being filled"),
+        // A place on a missing disk has no published blob here, but it may have the blobs of an upload.
+        let away = page.disks.iter().filter(|disk| disk.missing_minutes.is_some() || disk.state == "removed");
+        let places = match (page.places_not_whole, away.map(|disk| disk.places).sum::<u64>()) {
+            (0, 0) => "all places whole".to_owned(),
+            (0, places) => format!("{places} places are on missing or removed disks"),
+            (places, _) => format!("{places} places are being filled"),
         };
         return format!(
             "blobs below full redundancy: 0 ({places}, {0} of {0} shards answered, {voters})\n",
@@ -162,7 +165,7 @@ fn numbers(unreadable: u64, can_lose: &BTreeMap<u8, u64>) -> String {
 mod tests {
     use cairn_metadata::{
         DiskHealth, DomainNeeded, EndangeredBlobs, Health, NodeHealth, Notice, RebuildProgress, Redundancy,
-        SilentShards, StuckBlob, TooManyMissing, VoterNeeded,
+        SilentShards, StuckBlob, TooManyMissing, VoterNeeded, Wait, WaitReason,
     };
     use cairn_placement::FailureDomain;
     use cairn_types::{DiskId, GIB, Geometry, NodeId, ObjectKey, ShardId, UnixMillis};
@@ -238,6 +241,20 @@ mod tests {
             text(&HealPage::from(&Health { disks, ..Health::default() })),
             "blobs below full redundancy: unknown, because disks are not yet compared with all others: 6\n"
         );
+    }
+
+    #[test]
+    fn places_on_a_missing_disk_are_not_called_whole_and_say_why_they_wait() {
+        let health = Health {
+            redundancy: Redundancy::Known(EndangeredBlobs::default()),
+            fewest_voters: Some(3),
+            disks: vec![DiskHealth { missing_since: Some(UnixMillis(1)), places: 3, ..DiskHealth::default() }],
+            waits: vec![Wait { reason: WaitReason::OnlyCopy, places: 3, disks: vec![DiskId(4)], ..Wait::default() }],
+            ..Health::default()
+        };
+        let shown = text(&HealPage::from(&health));
+        assert!(shown.contains("0 (3 places are on missing or removed disks, "), "{shown}");
+        assert!(shown.contains("no other copy exists for 3 places of disk 4"), "{shown}");
     }
 
     #[test]

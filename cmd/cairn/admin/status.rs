@@ -146,6 +146,7 @@ mod tests {
             groups: Some(GroupCounts { all: 60, impaired: 12 }),
             degraded_versions: Some(3),
             degraded_blobs: Some(5),
+            obstacles: Vec::new(),
             garbage_rows: None,
             diverged_shards: Vec::new(),
             upgrade: None,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cairn_catalog::rows;
-use cairn_metadata::{DiskHealth, Health, NodeHealth, Notice, Redundancy};
+use cairn_metadata::{DiskHealth, Health, NodeHealth, Notice, Redundancy, Wait, WaitReason};
 use cairn_placement::FailureDomain;
 use cairn_types::{NodeState, UnixMillis, size_text};
 use serde::{Deserialize, Serialize};
@@ -36,6 +36,9 @@ pub(crate) struct HealPage {
     pub(crate) left_seconds: Option<u64>,
     /// Problems that block the rebuilding, with advice for the operator.
     pub(crate) notices: Vec<String>,
+    /// The reasons for which places wait.
+    #[serde(default)]
+    pub(crate) waits: Vec<String>,
     /// Blobs that cannot be rebuilt.
     pub(crate) stuck: Vec<StuckLine>,
 }
@@ -64,6 +67,9 @@ pub(crate) struct DiskSummary {
     /// Whether the disk has not been compared with all other disks of its groups since it was opened.
     #[serde(default)]
     pub(crate) unchecked: bool,
+    /// Whether the disk is being drained, and a metadata member still keeps its files there.
+    #[serde(default)]
+    pub(crate) holds_metadata: bool,
 }
 
 /// A node, as the healer sees it.
@@ -123,6 +129,7 @@ impl From<&Health> for HealPage {
             bytes_per_second: rebuild.bytes_per_second,
             left_seconds: rebuild.left_seconds,
             notices: health.notices.iter().map(notice).collect(),
+            waits: health.waits.iter().map(wait).collect(),
             stuck: stuck.collect(),
         }
     }
@@ -153,6 +160,7 @@ fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
         left_bytes: disk.left_bytes,
         successors: disk.successors,
         unchecked: disk.is_unchecked,
+        holds_metadata: disk.holds_metadata,
     }
 }
 
@@ -173,6 +181,34 @@ fn node_state(node: &NodeHealth, now: UnixMillis) -> NodeSummary {
 
 fn minutes(since: UnixMillis, now: UnixMillis) -> u64 {
     now.0.saturating_sub(since.0) / 60_000
+}
+
+/// Describes the obstacles that keep places on their disks until an operator acts.
+pub(crate) fn obstacles(health: &Health) -> Vec<String> {
+    let is_obstacle = |notice: &&Notice| matches!(notice, Notice::DomainNeeded(_) | Notice::RoomNeeded(_));
+    health.notices.iter().filter(is_obstacle).map(notice).collect()
+}
+
+fn wait(wait: &Wait) -> String {
+    let numbers: Vec<String> = wait.disks.iter().map(|disk| disk.0.to_string()).collect();
+    let disks = format!("{} {}", if numbers.len() == 1 { "disk" } else { "disks" }, numbers.join(", "));
+    let places = format!("{} {}", wait.places, if wait.places == 1 { "place" } else { "places" });
+    match wait.reason {
+        WaitReason::SharedDomain => format!(
+            "{places} of {disks} share a node or zone with another place of their group: move a disk back, or add one \
+             elsewhere"
+        ),
+        WaitReason::WritesRefused => {
+            format!("writes are refused for {places} of {disks}: after a minute, other disks take over if they can")
+        }
+        WaitReason::GroupIsBusy => format!("other moves in the same groups come first for {places} of {disks}"),
+        WaitReason::OnlyCopy => format!("no other copy exists for {places} of {disks}: bring the missing disks back"),
+        WaitReason::Uploads => format!("the drain of {disks} waits some seconds for uploads that are just ending"),
+        WaitReason::NoProgress => {
+            format!("filling makes no progress for {places} of {disks}: the log of the storage node says why")
+        }
+        WaitReason::Repairs => format!("evening out the disks waits for the repairs, with {places} for {disks}"),
+    }
 }
 
 fn notice(notice: &Notice) -> String {

@@ -9,7 +9,7 @@ mod problems;
 mod status;
 mod verify_job;
 
-pub(crate) use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine};
+pub(crate) use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
 pub(crate) use health::{HealthCheck, Readiness};
 pub(crate) use listener::{AdminListener, Job};
 pub(crate) use problems::problems;

@@ -28,12 +28,14 @@ pub(crate) enum ProblemKind {
     ShardWithoutLeader,
     MetadataMember,
     BelowFullRedundancy,
+    /// Places cannot leave their disks, for example in a drain.
+    MovesBlocked,
     RestoreUnfinished,
     Unknown,
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::NodeDown,
         Self::DiskDown,
         Self::DiskMissing,
@@ -42,6 +44,7 @@ impl ProblemKind {
         Self::ShardWithoutLeader,
         Self::MetadataMember,
         Self::BelowFullRedundancy,
+        Self::MovesBlocked,
         Self::RestoreUnfinished,
         Self::Unknown,
     ];
@@ -57,6 +60,7 @@ impl ProblemKind {
             Self::ShardWithoutLeader => "shard_without_leader",
             Self::MetadataMember => "metadata_member",
             Self::BelowFullRedundancy => "below_full_redundancy",
+            Self::MovesBlocked => "moves_blocked",
             Self::RestoreUnfinished => "restore_unfinished",
             Self::Unknown => "unknown",
         }
@@ -73,7 +77,7 @@ pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(shards)
         .chain(of_members(page))
         .chain(of_catching_up(page))
-        .chain(of_redundancy(page))
+        .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
         .chain(of_restore(page))
         .chain(unknowns(page))
         .collect()
@@ -182,6 +186,12 @@ fn of_redundancy(page: &StatusPage) -> Option<Problem> {
     Some(problem(ProblemKind::BelowFullRedundancy, text))
 }
 
+/// Reports moves that are blocked although no blob is in danger. Otherwise `of_redundancy` points to the same advice.
+fn of_obstacles(page: &StatusPage) -> Option<Problem> {
+    let obstacle = page.obstacles.first()?;
+    Some(problem(ProblemKind::MovesBlocked, format!("data cannot move to other disks, because {obstacle}")))
+}
+
 fn of_restore(page: &StatusPage) -> Option<Problem> {
     let taken = page.unfinished_restore.as_ref()?;
     let text = format!(
@@ -202,6 +212,8 @@ fn unknowns(page: &StatusPage) -> Vec<Problem> {
     }
     if page.degraded_versions.is_none() {
         unknown.push("the number of versions below full redundancy is unknown: a shard does not answer");
+    } else if page.degraded_blobs.is_none() {
+        unknown.push("the number of blobs below full redundancy is unknown: see `cairn admin heal status`");
     }
     unknown.into_iter().map(|text| problem(ProblemKind::Unknown, text.to_owned())).collect()
 }
@@ -224,6 +236,7 @@ mod tests {
             disks: vec![disk(1, "active", 0), disk(2, "draining", 0)],
             shards: vec![ShardLine { shard: 0, leader: Some(1), members: Vec::new() }],
             degraded_versions: Some(0),
+            degraded_blobs: Some(0),
             ..StatusPage::default()
         }
     }
@@ -255,6 +268,13 @@ mod tests {
     fn blobs_of_a_removed_disk_are_a_problem_until_they_are_rebuilt() {
         let found = problems(&StatusPage { degraded_blobs: Some(12), ..well() });
         assert_eq!(found.iter().map(|problem| problem.kind).collect::<Vec<_>>(), [ProblemKind::BelowFullRedundancy]);
+    }
+
+    #[test]
+    fn an_unknown_number_of_endangered_blobs_and_a_blocked_drain_are_problems() {
+        let kinds = |page| problems(&page).iter().map(|problem| problem.kind).collect::<Vec<_>>();
+        assert_eq!(kinds(StatusPage { degraded_blobs: None, ..well() }), [ProblemKind::Unknown]);
+        assert_eq!(kinds(StatusPage { obstacles: vec!["no room".to_owned()], ..well() }), [ProblemKind::MovesBlocked]);
     }
 
     #[test]

@@ -50,6 +50,9 @@ pub(crate) struct StatusPage {
     /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
     /// the healer's summary.
     pub(crate) degraded_blobs: Option<u64>,
+    /// Reasons why places cannot leave their disks, with advice for the operator.
+    #[serde(default)]
+    pub(crate) obstacles: Vec<String>,
     /// Deleted objects and parts whose space is still to be freed.
     pub(crate) garbage_rows: Option<u64>,
     /// While a restore is unfinished: the time at which its backup was taken.

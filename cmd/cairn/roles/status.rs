@@ -12,7 +12,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
-use cairn_metadata::{MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
+use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
@@ -20,15 +20,15 @@ use cairn_types::{DiskId, NodeId, ShardId};
 
 use self::lines::Responses;
 use super::frame::Process;
-use crate::admin_listener::{ClusterVerdict, HealPage, StatusPage, StatusSource};
+use crate::admin_listener::{ClusterVerdict, HealPage, StatusPage, StatusSource, obstacles};
 
 pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::verdict::metadata_obstacle;
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
 /// Longest time that the status page waits for the healer's count of blobs that lack a fragment. After an election in
-/// the root shard, this count is unavailable for some seconds.
-const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
+/// the root shard, this count is unavailable until the healer's next turn.
+const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Like `SUMMARY_WAIT_MAX`, but for `cairn admin heal status`. This wait is longer, so that a new leader has time to
 /// find out which disks are missing.
 const NEW_LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
@@ -104,12 +104,9 @@ impl ClusterStatus {
         remote.status(deadline).await.ok()
     }
 
-    /// Returns the number of blobs below full redundancy, including those on missing disks; `None` while it is unknown.
-    async fn endangered_blobs(&self) -> Option<u64> {
-        match self.client.health(self.context.clock.now() + SUMMARY_WAIT_MAX).await.ok()?.redundancy {
-            Redundancy::Known(blobs) => Some(blobs.unreadable + blobs.by_spare_fragments.values().sum::<u64>()),
-            Redundancy::Unknown(_) => None,
-        }
+    /// Returns the healer's summary; `None` while there is none.
+    async fn summary(&self) -> Option<Health> {
+        self.client.health(self.context.clock.now() + SUMMARY_WAIT_MAX).await.ok()
     }
 
     /// Returns two counts: the versions and parts that lack a fragment, and the rows of the garbage table. A count is
@@ -158,6 +155,14 @@ impl ClusterStatus {
     }
 }
 
+/// Returns the number of blobs below full redundancy, including those on missing disks; `None` while it is unknown.
+fn endangered_blobs(health: &Health) -> Option<u64> {
+    match &health.redundancy {
+        Redundancy::Known(blobs) => Some(blobs.unreadable + blobs.by_spare_fragments.values().sum::<u64>()),
+        Redundancy::Unknown(_) => None,
+    }
+}
+
 /// Returns the status of each metadata node that answers.
 async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
     let asked = client.status(deadline).await.into_iter();
@@ -170,13 +175,13 @@ impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
-        let ((members, responses), cluster, format, map, (degraded_versions, garbage), degraded_blobs) = futures::join!(
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
             self.client.format(ShardId::ROOT, deadline),
             self.client.cluster_map(deadline),
             self.counts(deadline),
-            self.endangered_blobs()
+            self.summary()
         );
         let disks = lines::disks(&members, &responses);
         StatusPage {
@@ -190,7 +195,8 @@ impl StatusSource for ClusterStatus {
             disks,
             shards: lines::shards(&responses),
             degraded_versions,
-            degraded_blobs,
+            degraded_blobs: summary.as_ref().and_then(endangered_blobs),
+            obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
             garbage_rows: garbage,
             diverged_shards: lines::diverged_shards(&responses),
             upgrade: format.ok().and_then(|root| lines::upgrade(&root, &members, &responses)),

@@ -173,7 +173,7 @@ impl Perform for RemoveDisk {
         let (_, line) = health_of(by, disk).await?;
         // A disk whose device has only just begun to hang is reported as missing, but still counts as present here.
         let is_there = line.missing_since.is_none() || line.hangs_briefly;
-        if is_there && is_in_use(&line) {
+        if is_there && (is_in_use(&line) || by.needs_any_of(&BTreeSet::from([disk.disk])).await?) {
             let advice = match disk.row.state {
                 DiskState::Draining => "wait until it is drained. `cairn admin heal status` shows the progress",
                 _ => "drain it first",

@@ -148,8 +148,19 @@ impl Perform for RemoveNode {
         if member.row.state == NodeState::Removed {
             return Ok(Done {});
         }
-        let disks = disks_of(&health, member.node);
-        if disks.iter().any(|disk| (disk.missing_since.is_none() || disk.hangs_briefly) && is_in_use(disk)) {
+        // Take the disks from their rows. The health summary may not know yet that a disk has come to this node.
+        let rows = by.members().await?.disks;
+        let rows = rows.iter().filter(|disk| disk.row.node == member.node && disk.row.state != DiskState::Removed);
+        let ids: BTreeSet<DiskId> = rows.map(|disk| disk.disk).collect();
+        let mut lines = disks_of(&health, member.node);
+        lines.retain(|line| ids.contains(&line.disk));
+        if lines.len() < ids.len() {
+            let refusal = format!("a disk of node {} was just added: try again in a few seconds", self.node);
+            return Err(AdminError::Refused(refusal));
+        }
+        lines.retain(|line| line.missing_since.is_none() || line.hangs_briefly);
+        let present = lines.iter().map(|line| line.disk).collect();
+        if lines.iter().any(|line| is_in_use(line)) || by.needs_any_of(&present).await? {
             return Err(AdminError::Refused(format!("disks of node {} are in use: drain it first", self.node)));
         }
         if by.metadata_nodes().await?.contains(&member.node) {
@@ -158,7 +169,6 @@ impl Perform for RemoveNode {
                 self.node
             )));
         }
-        let ids: BTreeSet<DiskId> = disks.iter().map(|disk| disk.disk).collect();
         accept_loss(by, &ids, self.lose).await?;
         set_state(by, member.node, NodeState::Removed).await
     }

@@ -95,6 +95,17 @@ impl Administrator {
         loss(&map, disks, &counts, &missing).ok_or(outdated_map)
     }
 
+    /// Returns whether one of `disks` has a place that cannot be abandoned, or fragments that another disk is still
+    /// taking over. The health summary says that too, but may be older than the last commands and uploads.
+    pub(super) async fn needs_any_of(&self, disks: &BTreeSet<DiskId>) -> Result<bool, AdminError> {
+        if disks.is_empty() {
+            return Ok(false);
+        }
+        let map = self.present_map().await?;
+        let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.map_err(AdminError::Catalog)?;
+        Ok(is_any_needed(&map, disks, &counts))
+    }
+
     /// Refuses to drain the disks in `leaving` if the other working disks have too little free space or too few failure
     /// domains. Missing and fenced disks do not count as working. With `narrower`, it is enough if the remaining
     /// failure domains allow a geometry with fewer fragments. `owner` names the disk or node in the error message.
@@ -178,6 +189,13 @@ impl Administrator {
 
 fn missing_disks(health: &Health) -> BTreeSet<DiskId> {
     health.disks.iter().filter(|disk| disk.missing_since.is_some()).map(|disk| disk.disk).collect()
+}
+
+fn is_any_needed(map: &ClusterMap, disks: &BTreeSet<DiskId>, counts: &[GroupCount]) -> bool {
+    let live = map.live_groups(counts);
+    let present = map.groups.iter().filter(|group| live.contains(&group.id)).flat_map(|group| &group.disks);
+    let former = map.groups.iter().flat_map(|group| &group.filling).flat_map(|filling| &filling.former);
+    present.chain(former).any(|disk| disks.contains(disk))
 }
 
 /// Counts the blobs that are lost if the disks in `leaving` go. `counts` has the number of blobs in each placement
@@ -307,7 +325,7 @@ mod tests {
 
     use super::{
         ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GroupCount, Loss, MappedDiskState, NodeId,
-        loss, missing_domains, missing_room, needs_failed_disk,
+        is_any_needed, loss, missing_domains, missing_room, needs_failed_disk,
     };
 
     /// Returns a map with one disk in each node. Disk 4 is being drained.
@@ -395,6 +413,15 @@ mod tests {
         assert!(reason(7, 2).unwrap().contains("because disk 2 is fenced"));
         assert_eq!(reason(8, 2), None);
         assert_eq!(reason(7, 4), None, "the fenced disk is the one that leaves");
+    }
+
+    #[test]
+    fn a_disk_is_needed_again_when_a_blob_is_published_in_its_abandoned_place() {
+        let mut map = map(7);
+        let geometry = Geometry::new(1, 0).expect("a geometry");
+        map.put_group(PlacementGroup { geometry, disks: vec![DiskId(4)], ..PlacementGroup::default() });
+        assert!(!is_any_needed(&map, &[DiskId(4)].into(), &[]));
+        assert!(is_any_needed(&map, &[DiskId(4)].into(), &[GroupCount { blobs: 1, ..GroupCount::default() }]));
     }
 
     #[test]

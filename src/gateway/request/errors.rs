@@ -101,6 +101,7 @@ impl From<ObjectError> for CallFailure {
             ObjectError::PartChanged(_)
             | ObjectError::Sealed(_)
             | ObjectError::StagedLost
+            | ObjectError::Unconfirmed
             | ObjectError::Metadata(_)
             | ObjectError::Stopped => log_and_convert(&error),
         })

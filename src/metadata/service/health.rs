@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use cairn_catalog::rows::DiskState;
 use cairn_placement::FailureDomain;
-use cairn_types::record::{record, record_choice};
+use cairn_types::record::{record, record_choice, record_enum};
 use cairn_types::{BlobId, DiskId, Epoch, Geometry, GroupId, Label, NodeId, NodeState, ShardId, UnixMillis};
 
 use crate::limits::{REPORT_PLACES_MAX, STUCK_BLOBS_MAX, STUCK_REASON_BYTES_MAX};
@@ -187,6 +187,8 @@ record! {
         14 => pub free_bytes: u64,
         /// Whether the disk is present, but has not been compared with all other disks of its groups yet.
         15 => pub is_unchecked: bool,
+        /// Whether the disk is being drained, and a metadata member of `cairn server` still keeps its files there.
+        16 => pub holds_metadata: bool,
     }
 }
 
@@ -274,6 +276,39 @@ record_choice! {
     }
 }
 
+record_enum! {
+    /// Why places wait.
+    pub enum WaitReason {
+        /// The places are in the failure domain of another place of their group, because a disk was moved.
+        1 => SharedDomain,
+        /// The places lack fragments, and their disks take no writes.
+        2 => WritesRefused,
+        /// The places must move, but other places of their groups are still being filled.
+        3 => GroupIsBusy,
+        /// The places have no parity, and their disks do not answer.
+        4 => OnlyCopy,
+        /// The places stay on their draining disks, and a gateway might still publish a blob there.
+        5 => Uploads,
+        /// The places lack fragments, and no place has got one for a while.
+        6 => NoProgress,
+        /// The places would move to emptier disks, but repairs come first.
+        7 => Repairs,
+    }
+}
+
+record! {
+    /// Places that wait for the same reason. Waits are not [`Notice`]s, because release 0.1.0 cannot read a summary
+    /// with an unknown notice.
+    #[derive(Eq)]
+    pub struct Wait {
+        1 => pub reason: WaitReason,
+        /// Number of places.
+        2 => pub places: u64,
+        /// The disks concerned, by id.
+        3 => pub disks: Vec<DiskId>,
+    }
+}
+
 record! {
     /// The healer's summary: how many blobs are at risk, the progress of rebuilds, and which resources the cluster
     /// lacks.
@@ -295,6 +330,8 @@ record! {
         8 => pub shards: u64,
         /// The lowest number of live voters in any shard; `None` while unknown.
         9 => pub fewest_voters: Option<u64>,
+        /// At most one entry for each reason.
+        10 => pub waits: Vec<Wait>,
     }
 }
 

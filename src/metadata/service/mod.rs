@@ -33,7 +33,7 @@ pub use handler::MetadataHandler;
 pub use health::{
     DiskHealth, DiskReport, DomainNeeded, EndangeredBlobs, FillReport, Health, NodeHealth, Notice, PlaceName,
     RebuildProgress, Redundancy, ReportAnswer, ReportCall, RoomNeeded, SilentShards, StuckBlob, TooManyMissing,
-    VoterNeeded,
+    VoterNeeded, Wait, WaitReason,
 };
 pub use remote::RemoteMetadata;
 pub use rights::{identity_of, known_peers};

@@ -38,7 +38,7 @@ impl Core {
         let filled = self.fill_again(label, old, known, &group, &ticket).await?;
         let (publish_signal, (sender, written)) = (PublishSignal::open(), oneshot::channel());
         let (geometry, label) = (group.geometry, label.clone());
-        let run = label.run;
+        let (run, begun) = (label.run, self.context.clock.now());
         // The new blob needs all of its fragments, so always wait the longest time for a slow disk.
         let writer = Writer { core: Arc::clone(self), label, filled, ticket, rest_wait_min: REST_WAIT_MAX };
         let writing = writer.write(group, publish_signal.watch(), sender);
@@ -50,7 +50,7 @@ impl Core {
             return Err(BlobError::NoPlacement.into());
         }
         let staged = StagedRun { run, blobs: vec![written.place.clone()], ..StagedRun::default() };
-        let held = Arc::new(HeldRun::new(staged, vec![written.ticket], publish_signal));
+        let held = Arc::new(HeldRun::new(staged, begun, vec![written.ticket], publish_signal));
         Ok(StagedBlob { place: written.place, held })
     }
 

@@ -20,6 +20,7 @@
 
 mod again;
 mod blob;
+mod confirm;
 mod group;
 mod hashers;
 mod intake;

@@ -26,7 +26,7 @@ use super::hashers::{Batch, BodyMd5};
 use super::intake::Intake;
 use super::lengths::Lengths;
 use super::measured::Tally;
-use super::staged::{PublishSignal, Staged};
+use super::staged::{HeldRun, PublishSignal, Staged};
 use super::writer::{Writer, Written};
 use crate::error::{BlobError, StageError};
 use crate::limits::{
@@ -87,6 +87,7 @@ impl RunStager {
         S: Stream<Item = Result<Bytes, E>>,
         E: Error + 'static,
     {
+        let begun = self.core.context.clock.now();
         while intake.has_more().await? {
             let group = self.core.choose_group(&[]).await?;
             let ticket = self.core.session.next_blob();
@@ -103,7 +104,7 @@ impl RunStager {
         }
         let measured = measured.ok_or(BlobError::Stopped)?;
         let run = StagedRun { run: self.label.run, blobs: self.places, ..StagedRun::default() };
-        Ok(Staged::run(measured, run, self.tickets, self.publish_signal))
+        Ok(Staged::run(measured, HeldRun::new(run, begun, self.tickets, self.publish_signal)))
     }
 
     /// Fills the next blob. First reserves memory for only the blob's beginning (about `BEGINNING_BYTES`). Reserves

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::command::Body;
-use cairn_catalog::rows::{BodyFacts, StagedRun};
+use cairn_catalog::rows::{BlobPlace, BodyFacts, StagedRun};
 use cairn_encryption::ChecksumKey;
 use cairn_metadata::BlobTicket;
-use cairn_runtime::{Entropy, watch};
+use cairn_runtime::{Entropy, Instant, watch};
 
 use super::measured::{Measured, VerifiedChecksum};
 use crate::checksum::sealed;
@@ -30,13 +30,23 @@ enum Place {
 /// task that publishes the run holds this value until the shard replies.
 pub(crate) struct HeldRun {
     run: StagedRun,
+    /// When staging began.
+    begun: Instant,
     _tickets: Vec<BlobTicket>,
     publish_signal: PublishSignal,
 }
 
 impl HeldRun {
-    pub(super) fn new(run: StagedRun, tickets: Vec<BlobTicket>, publish_signal: PublishSignal) -> Self {
-        Self { run, _tickets: tickets, publish_signal }
+    pub(super) fn new(run: StagedRun, begun: Instant, tickets: Vec<BlobTicket>, publish_signal: PublishSignal) -> Self {
+        Self { run, begun, _tickets: tickets, publish_signal }
+    }
+
+    pub(super) fn blobs(&self) -> &[BlobPlace] {
+        &self.run.blobs
+    }
+
+    pub(super) fn begun(&self) -> Instant {
+        self.begun
     }
 
     /// Tells the tasks that write fragments that the body was published. The metadata now marks the late fragments as
@@ -69,14 +79,8 @@ impl Staged {
         Self { measured, place: Place::Inline(bytes), checksums: None }
     }
 
-    pub(super) fn run(
-        measured: Measured,
-        run: StagedRun,
-        tickets: Vec<BlobTicket>,
-        publish_signal: PublishSignal,
-    ) -> Self {
-        let place = Place::Run(Arc::new(HeldRun::new(run, tickets, publish_signal)));
-        Self { measured, place, checksums: None }
+    pub(super) fn run(measured: Measured, held: HeldRun) -> Self {
+        Self { measured, place: Place::Run(Arc::new(held)), checksums: None }
     }
 
     pub(super) fn sealed(self, checksums: Option<ChecksumKey>) -> Self {

@@ -4,6 +4,7 @@
 mod appends;
 mod arrivals;
 mod copies;
+mod drains;
 mod encrypted;
 mod keys;
 mod losses;

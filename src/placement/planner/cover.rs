@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_types::Geometry;
+use cairn_types::{Geometry, GroupId};
 
 use super::disks::{Disks, PlannedDisk};
 use crate::cluster_map::{ClusterMap, PlacementGroup};
@@ -19,11 +19,18 @@ use crate::places::PlaceMove;
 use crate::topology::distinct;
 
 /// Some combinations of domains have no group, and others have several. Where possible, moves a spare group to each
-/// combination that has none. Groups with many blobs stay where they are. `most` limits the number of moves returned.
-pub(super) fn cover_domains(map: &ClusterMap, disks: &mut Disks, most: usize) -> Vec<PlaceMove> {
+/// combination that has none. Groups with many blobs and the `pinned` groups stay where they are. `most` limits the
+/// number of moves returned.
+pub(super) fn cover_domains(
+    map: &ClusterMap,
+    disks: &mut Disks,
+    pinned: &BTreeSet<GroupId>,
+    most: usize,
+) -> Vec<PlaceMove> {
     let mut moves = Vec::new();
     for geometry in smaller_geometries(map.target.geometry) {
         let mut cover = Cover::new(map, disks, geometry);
+        cover.movable.retain(|group| !pinned.contains(&group.id));
         for wanted in cover.missing_sets() {
             let planned = cover.move_to(&wanted, disks);
             if moves.len() + planned.len() > most {
@@ -49,19 +56,19 @@ struct Cover<'a> {
 impl<'a> Cover<'a> {
     fn new(map: &'a ClusterMap, disks: &Disks, geometry: Geometry) -> Self {
         let domain = map.target.domain;
-        let is_whole = |group: &PlacementGroup| {
+        let takes_blobs = |group: &PlacementGroup| {
             let in_use = |disk| disks.get(disk).is_some_and(|disk| disk.is_in_use);
-            group.filling.is_empty() && group.disks.iter().all(|disk| in_use(*disk))
+            group.disks.iter().all(|disk| in_use(*disk)) && map.is_spread(group) && !map.is_broken(group)
         };
         let groups = map.groups.iter().filter(|group| group.geometry == geometry && group.domain == domain);
-        let groups: Vec<&PlacementGroup> = groups.filter(|group| is_whole(group)).collect();
+        let groups: Vec<&PlacementGroup> = groups.filter(|group| takes_blobs(group)).collect();
         let mut groups_on = BTreeMap::new();
         groups.iter().for_each(|group| *groups_on.entry(domains_of(group, disks)).or_default() += 1);
         let in_use = disks.iter().filter(|disk| disk.is_in_use);
         Self {
             geometry,
             domains: distinct(in_use.map(|disk| disk.domain(domain))),
-            movable: groups.into_iter().filter(|group| disks.is_light(group.id)).collect(),
+            movable: groups.into_iter().filter(|group| group.filling.is_empty() && disks.is_light(group.id)).collect(),
             groups_on,
         }
     }
@@ -98,8 +105,9 @@ impl<'a> Cover<'a> {
             let to = ready.min_by(|a, b| a.level().total_cmp(&b.level()))?.id;
             Some(PlaceMove { group: group.id, index, to })
         });
-        let moves = moves.collect::<Option<Vec<_>>>().filter(|moves| moves.len() <= group.filling_max());
-        let Some(moves) = moves else { return Vec::new() };
+        let Some(mut moves) = moves.collect::<Option<Vec<_>>>() else { return Vec::new() };
+        // A 1 + 2 group cannot fill all three places at once. A later plan moves the last one.
+        moves.truncate(group.filling_max());
         for planned in &moves {
             disks.note(group.disks[usize::from(planned.index.get())], *planned);
         }

@@ -1,9 +1,10 @@
-//! Moves places away from disks that are missing or must be emptied.
+//! Moves places away from disks that are missing, must be emptied, or share a failure domain with another place.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_types::{DiskId, FragmentIndex, GroupCount, GroupId};
+use cairn_types::planted::Bug;
+use cairn_types::{DiskId, FragmentIndex, FragmentSet, GroupCount, GroupId};
 
 use super::DiskLoad;
 use super::disks::{Disks, PlannedDisk};
@@ -33,6 +34,14 @@ pub struct StuckPlace {
     pub bytes: u64,
 }
 
+/// A place that cannot leave its disk, and does not have to: its group is [retired](ClusterMap::is_retired) and has no
+/// published blob. An example is a place of an empty 4 + 2 group, after the cluster has shrunk to five disks.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct AbandonedPlace {
+    pub group: GroupId,
+    pub disk: DiskId,
+}
+
 /// The plan that empties disks.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Evacuation {
@@ -40,12 +49,17 @@ pub struct Evacuation {
     pub moves: Vec<PlaceMove>,
     /// Places that should move to another disk, but cannot.
     pub stuck: Vec<StuckPlace>,
+    pub abandoned: Vec<AbandonedPlace>,
     /// Total room left on the disks that would be allowed to take a stuck place, but are
     /// [too full](StuckReason::NeedsRoom) for it.
     pub room_bytes: u64,
 }
 
-/// Finds another disk for each place whose disk is `leaving`. `most` limits the number of moves returned.
+/// Finds another disk for each place whose disk is `leaving`, or is in the failure domain of another place. `most`
+/// limits the number of moves returned.
+///
+/// Groups without a counted blob move too. They may hold the staged blobs of a slow upload, and the fallback groups
+/// must have all their disks when they are needed.
 ///
 /// The work is spread over all disks in proportion to their capacity, so that they rebuild a dead disk together.
 pub fn evacuate(
@@ -57,15 +71,22 @@ pub fn evacuate(
 ) -> Evacuation {
     let disks = Disks::new(map, loads, counts);
     let live = map.live_groups(counts);
-    let groups = map.groups.iter().filter(|group| live.contains(&group.id));
-    let mut impaired: Vec<ImpairedGroup> = groups.filter_map(|group| ImpairedGroup::new(group, leaving)).collect();
+    let impaired = map.groups.iter().filter_map(|group| ImpairedGroup::new(map, group, leaving));
+    let mut impaired: Vec<ImpairedGroup> = impaired.collect();
     // Among equally urgent groups, assign large places first. The small places then even out the load.
     impaired.sort_by(|a, b| {
+        let urgency = |impaired: &ImpairedGroup| (!live.contains(&impaired.group.id), impaired.spare());
         let sizes = disks.bytes_of(b.group.id).total_cmp(&disks.bytes_of(a.group.id));
-        a.spare().cmp(&b.spare()).then(sizes)
+        urgency(a).cmp(&urgency(b)).then(sizes)
     });
-    let mut plan = Plan { disks, leaving, too_full: BTreeSet::new(), found: Evacuation::default() };
-    impaired.iter().for_each(|group| plan.empty(group));
+    let mut plan = Plan { disks, leaving, live: &live, too_full: BTreeSet::new(), found: Evacuation::default() };
+    for one in &impaired {
+        if !live.contains(&one.group.id) && (map.is_broken(one.group) || Bug::StagedBlobsIgnored.is_planted()) {
+            plan.abandon(one.group, &one.places);
+        } else {
+            plan.empty(one);
+        }
+    }
     plan.found.moves.truncate(most);
     let too_full = plan.disks.iter().filter(|disk| plan.too_full.contains(&disk.id));
     plan.found.room_bytes = too_full.map(|disk| disk.room() as u64).sum();
@@ -79,9 +100,15 @@ struct ImpairedGroup<'a> {
 }
 
 impl<'a> ImpairedGroup<'a> {
-    fn new(group: &'a PlacementGroup, leaving: &dyn Fn(&PlacementGroup, DiskId) -> bool) -> Option<Self> {
+    fn new(
+        map: &ClusterMap,
+        group: &'a PlacementGroup,
+        leaving: &dyn Fn(&PlacementGroup, DiskId) -> bool,
+    ) -> Option<Self> {
         let places = group.geometry.indexes().zip(&group.disks).filter(|(_, disk)| leaving(group, **disk));
-        let places: Vec<_> = places.map(|(index, _)| index).collect();
+        let told: FragmentSet = places.map(|(index, _)| index).collect();
+        let all = told.union(map.doubled_places(group, group.domain, told));
+        let places: Vec<_> = group.geometry.indexes().filter(|index| all.contains(*index)).collect();
         (!places.is_empty()).then_some(Self { group, places })
     }
 
@@ -94,6 +121,7 @@ impl<'a> ImpairedGroup<'a> {
 struct Plan<'a> {
     disks: Disks,
     leaving: &'a dyn Fn(&PlacementGroup, DiskId) -> bool,
+    live: &'a BTreeSet<GroupId>,
     /// Disks that could take a stuck place if they had more room.
     too_full: BTreeSet<DiskId>,
     found: Evacuation,
@@ -111,6 +139,10 @@ impl Plan<'_> {
             group.give_place(planned.index, to);
             self.found.moves.push(planned);
         }
+        let is_only_busy = rest.iter().all(|index| self.new_disk(&group, *index) == Err(StuckReason::GroupIsBusy));
+        if !self.live.contains(&group.id) && !is_only_busy {
+            return self.abandon(&group, &rest);
+        }
         for index in rest {
             if let Err(reason) = self.new_disk(&group, index) {
                 let bytes = self.disks.bytes_of(group.id) as u64;
@@ -120,6 +152,11 @@ impl Plan<'_> {
                 self.too_full.extend(allowed);
             }
         }
+    }
+
+    fn abandon(&mut self, group: &PlacementGroup, places: &[FragmentIndex]) {
+        let disks = places.iter().map(|index| group.disks[usize::from(index.get())]);
+        self.found.abandoned.extend(disks.map(|disk| AbandonedPlace { group: group.id, disk }));
     }
 
     /// Finds the first of `places` that can move. Returns its position in `places`, and its new disk.

@@ -13,7 +13,7 @@ mod disks;
 mod evacuate;
 mod rebalance;
 
-pub use evacuate::{Evacuation, StuckPlace, StuckReason, evacuate};
+pub use evacuate::{AbandonedPlace, Evacuation, StuckPlace, StuckReason, evacuate};
 pub use rebalance::rebalance;
 
 use crate::limits::FILLED_MAX;

@@ -23,7 +23,8 @@ use crate::places::PlaceMove;
 ///
 /// A group is skipped if one of its disks is missing, if one of its places is being filled, or if its blobs are due to
 /// be re-encoded. There is one exception: a place that is being filled may return to a former disk. This way, a disk
-/// that comes back after a long outage gets its places back.
+/// that comes back after a long outage gets its places back. A group with a lost blob is skipped too, because its moved
+/// place might never become whole.
 pub fn rebalance(
     map: &ClusterMap,
     loads: &BTreeMap<DiskId, DiskLoad>,
@@ -31,10 +32,13 @@ pub fn rebalance(
     most: usize,
 ) -> Vec<PlaceMove> {
     let mut disks = Disks::new(map, loads, counts);
-    let mut moves = cover_domains(map, &mut disks, most);
-    let is_moving: BTreeSet<GroupId> = moves.iter().map(|planned| planned.group).collect();
-    let may_move =
-        |group: &&PlacementGroup| !is_moving.contains(&group.id) && !map.is_broken(group) && !map.is_outdated(group);
+    let is_lost = |count: &&GroupCount| {
+        count.blobs > 0 && map.group(count.group).is_some_and(|group| count.missing.count() > group.geometry.parity())
+    };
+    let mut pinned: BTreeSet<GroupId> = counts.iter().filter(is_lost).map(|count| count.group).collect();
+    let mut moves = cover_domains(map, &mut disks, &pinned, most);
+    pinned.extend(moves.iter().map(|planned| planned.group));
+    let may_move = |group: &&PlacementGroup| !pinned.contains(&group.id) && !map.is_retired(group);
     let mut waiting: Vec<&PlacementGroup> = map.groups.iter().filter(may_move).collect();
     let largest = disks.iter().max_by(|a, b| a.capacity.total_cmp(&b.capacity)).map(|disk| disk.id);
     let mut plan = Plan { disks, emptiest: Vec::new(), largest: largest.unwrap_or_default() };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_types::{DiskId, Epoch, FragmentIndex, FragmentSet, GroupCount, GroupId};
+use cairn_types::{DiskId, Epoch, FragmentIndex, FragmentSet, GroupCount, GroupId, NodeId};
 use proptest::prelude::{any, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::strategy::{Just, Strategy};
 use proptest::test_runner::TestCaseError;
@@ -10,6 +10,7 @@ use proptest::test_runner::TestCaseError;
 use super::groups::{clusters, domain_of};
 use super::{TIB, add_disk, add_node, bare, cases, choice, cluster, geometry, grown, masks, table};
 use crate::cluster_map::{ClusterMap, FailureDomain, MappedDiskState, PlacementGroup};
+use crate::danger::danger;
 use crate::group_builder::mix;
 use crate::limits::GROUPS_PER_GEOMETRY_MAX;
 use crate::places::PlaceMove;
@@ -417,6 +418,132 @@ fn groups_are_spread_over_the_zones_again_once_a_lost_zone_is_replaced() {
     assert_eq!(in_one_zone(&cluster), Some(2));
 }
 
+impl Cluster {
+    /// Asserts that a new blob gets all its fragments in the widest possible geometry, whichever three disks of six are
+    /// down.
+    fn assert_has_all_fallbacks(&self) {
+        let table = table(self.map.clone());
+        let disks: Vec<DiskId> = ids(&self.map).into_iter().filter(|disk| self.map.takes_writes(*disk)).collect();
+        for (down, data) in [(1, 3), (2, 2), (3, 1)] {
+            for mask in masks(6, down) {
+                let up = |disk| disks.iter().position(|other| *other == disk).is_some_and(|bit| mask & 1 << bit == 0);
+                let found = table.choose(&up, &|_| 0, mask, &[]).map(|choice| (choice.group.geometry, choice.missing));
+                assert_eq!(found, Some((geometry(data, 2), Vec::new())), "{disks:?}, down: {mask:06b}");
+            }
+        }
+    }
+
+    fn can_lose(&self) -> Vec<u8> {
+        danger(&self.map, &|_| false, &self.counts()).expect("the map has all groups").can_lose.into_keys().collect()
+    }
+}
+
+#[test]
+fn any_disks_may_be_down_after_each_disk_was_replaced_in_turn() {
+    // The healer may see the removal before the new disk, or both at once. A drain needs the new disk first.
+    for (nodes, state, is_seen_early) in [
+        (vec![1; 6], MappedDiskState::Gone, true),
+        (vec![1; 6], MappedDiskState::Gone, false),
+        (vec![1; 6], MappedDiskState::Draining, false),
+        (vec![6], MappedDiskState::Gone, true),
+        (vec![6], MappedDiskState::Draining, false),
+    ] {
+        let mut cluster = Cluster::new(cluster(&nodes), 40);
+        for old in 0..6 {
+            cluster.map.disks[old].state = state;
+            if is_seen_early {
+                cluster.settle();
+            }
+            let node = cluster.map.disks[old].node;
+            add_disk(&mut cluster.map, node, TIB);
+            cluster.map = grown(cluster.map.clone());
+            assert_eq!(cluster.settle(), []);
+            cluster.map.disks[old].state = MappedDiskState::Gone;
+            cluster.assert_has_all_fallbacks();
+        }
+    }
+}
+
+#[test]
+fn a_drain_moves_the_outdated_groups_without_a_counted_blob() {
+    for disks in [1, 2, 4] {
+        let mut map = cluster(&[disks]);
+        for _ in 0..6 {
+            add_disk(&mut map, NodeId(1), TIB);
+        }
+        let mut cluster = Cluster::new(grown(map), 0);
+        (0..disks).for_each(|disk| cluster.map.disks[disk].state = MappedDiskState::Draining);
+        assert_eq!(cluster.settle(), []);
+        assert!(cluster.map.disks_in_use().iter().all(|disk| cluster.map.takes_writes(*disk)), "{disks} disks");
+    }
+}
+
+#[test]
+fn a_staged_blob_cannot_count_on_a_place_that_a_drain_abandons() {
+    // Each of two nodes has 1 + 1 groups on its own two disks. These groups cannot do without disk 1.
+    let mut cluster = Cluster::new(cluster(&[2, 2]), 0);
+    cluster.map.disks[0].state = MappedDiskState::Draining;
+    assert_eq!(cluster.settle(), []);
+    let abandoned = cluster.evacuation(usize::MAX).abandoned;
+    assert!(!abandoned.is_empty());
+    for place in abandoned {
+        let group = cluster.map.group(place.group).expect("the group exists");
+        let reliable = group.geometry.indexes().flat_map(|index| cluster.map.reliable_holders(group, index));
+        assert_eq!(reliable.collect::<Vec<_>>(), [DiskId(2)]);
+    }
+}
+
+#[test]
+fn the_groups_of_a_moved_disk_are_in_danger_and_take_no_blobs_until_they_are_spread_again() {
+    let into_node: fn(&mut ClusterMap) = |map| map.disks[5].node = NodeId(5);
+    let into_zone: fn(&mut ClusterMap) = |map| map.nodes[5].zone = "e".into();
+    for change in [into_node, into_zone] {
+        let mut cluster = Cluster::new(grown(bare(&[1; 6], &["a", "b", "c", "d", "e", "f"])), 40);
+        change(&mut cluster.map);
+        assert_eq!(cluster.can_lose(), [1]);
+        assert!(cluster.settle().iter().all(|(_, _, reason)| *reason == StuckReason::NeedsDomain));
+        assert_eq!(cluster.can_lose(), [1]);
+        let table = table(cluster.map.clone());
+        for random in 0..50 {
+            let group = table.choose(&|_| true, &|_| 0, random, &[]).expect("five domains are up").group;
+            assert!(!(group.disks.contains(&DiskId(5)) && group.disks.contains(&DiskId(6))), "{group:?}");
+        }
+        let node = add_node(&mut cluster.map, "g");
+        add_disk(&mut cluster.map, node, TIB);
+        cluster.apply(&cluster.evacuation(usize::MAX).moves);
+        assert_eq!(cluster.can_lose(), [1], "the fragments are still on the former disks");
+        assert_eq!((cluster.settle(), cluster.can_lose()), (Vec::new(), Vec::new()));
+        assert!(cluster.map.groups.iter().all(|group| cluster.map.is_spread(group)));
+    }
+}
+
+#[test]
+fn a_small_cluster_takes_writes_although_all_its_groups_have_a_moved_disk() {
+    let mut map = cluster(&[1; 3]);
+    map.disks[2].node = NodeId(2);
+    assert_eq!(choice(&table(grown(map.clone())), 0, 1), Some((geometry(1, 2), 1)), "one fragment for each node");
+    assert_eq!(choice(&table(map), 0b001, 1), None, "one node is below the write floor");
+
+    let mut map = grown(bare(&[1; 3], &["a", "b", "c"]));
+    map.nodes.iter_mut().for_each(|node| node.zone.clear());
+    assert_eq!(choice(&table(grown(map)), 0, 1), Some((geometry(1, 2), 0)));
+
+    let mut map = cluster(&[1; 2]);
+    map.disks[1].node = NodeId(1);
+    assert_eq!(choice(&table(grown(map)), 0, 1), Some((geometry(1, 1), 0)));
+}
+
+#[test]
+fn rebalancing_leaves_a_group_with_a_lost_blob_alone() {
+    let mut cluster = Cluster::new(cluster(&[6]), 50);
+    add_disk(&mut cluster.map, NodeId(1), TIB);
+    let group = cluster.rebalancing(usize::MAX).last().expect("the new disk gets its share").group;
+    let mut counts = cluster.counts();
+    counts.push(GroupCount { group, missing: geometry(4, 2).indexes().take(3).collect(), blobs: 1 });
+    let moves = rebalance(&cluster.map, &cluster.loads(), &counts, usize::MAX);
+    assert!(!moves.is_empty() && moves.iter().all(|planned| planned.group != group));
+}
+
 /// Something that happens to a cluster.
 #[derive(Clone, Copy, Debug)]
 enum Event {
@@ -511,11 +638,12 @@ proptest! {
         cluster.settle();
         let evacuation = cluster.evacuation(usize::MAX);
         prop_assert!(evacuation.moves.is_empty());
-        // Every place that remains on a leaving disk must be reported as stuck.
+        // Every place that remains on a leaving disk must be reported. Only a group that is not live may abandon one.
         let leaving = |group: &PlacementGroup| group.disks.iter().filter(|disk| cluster.is_leaving(**disk)).count();
+        let reported = evacuation.stuck.len() + evacuation.abandoned.len();
+        prop_assert_eq!(cluster.map.groups.iter().map(leaving).sum::<usize>(), reported);
         let live = cluster.map.live_groups(&cluster.counts());
-        let groups = cluster.map.groups.iter().filter(|group| live.contains(&group.id));
-        prop_assert_eq!(groups.map(leaving).sum::<usize>(), evacuation.stuck.len());
+        prop_assert!(evacuation.abandoned.iter().all(|place| !live.contains(&place.group)));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use cairn_placement::{ClusterMap, PlacementGroup};
-use cairn_types::{DiskId, GroupCount, GroupId, ShardId};
+use cairn_types::{DiskId, GroupCount, ShardId};
 
 use super::disks::Disks;
 
@@ -19,15 +19,6 @@ impl Counts {
     /// Returns the counts if every shard has answered.
     pub(super) fn complete(&self) -> Option<&[GroupCount]> {
         self.silent.is_empty().then_some(&self.known)
-    }
-
-    /// Returns the groups that have blobs or can get some. Returns all groups if a shard is silent, because that shard
-    /// might have blobs in any of them.
-    pub(super) fn live_groups(&self, map: &ClusterMap) -> BTreeSet<GroupId> {
-        match self.complete() {
-            Some(counts) => map.live_groups(counts),
-            None => map.groups.iter().map(|group| group.id).collect(),
-        }
     }
 
     /// Returns the known counts, followed by estimates for the silent shards. The disks report how many fragments they
@@ -62,9 +53,9 @@ fn with_uncounted(
 #[cfg(test)]
 mod tests {
     use cairn_placement::{FailureDomain, MappedDisk, MappedNode, PlacementTarget};
-    use cairn_types::Geometry;
+    use cairn_types::{Geometry, GroupId};
 
-    use super::{ClusterMap, DiskId, GroupCount, GroupId, PlacementGroup, with_uncounted};
+    use super::{ClusterMap, DiskId, GroupCount, PlacementGroup, with_uncounted};
 
     #[test]
     fn fragments_that_no_shard_has_counted_are_spread_over_the_groups() {

@@ -51,7 +51,7 @@ impl<'a> Disks<'a> {
 
     /// Updates `refusals`, and finds the disks that have refused writes for the duration [`WRITES_REFUSED_MAX`].
     pub(super) fn with_refusals(self, refusals: &mut WriteRefusals) -> Self {
-        let reports = self.reports.nodes.values().flat_map(|received| &received.report.disks);
+        let reports = self.all().filter_map(|disk| self.report(disk.disk));
         let refusing = reports.filter(|report| !report.takes_writes).map(|report| report.disk);
         refusals.0 = refusing.map(|disk| (disk, refusals.0.get(&disk).copied().unwrap_or(self.now))).collect();
         let for_long = refusals.0.iter().filter(|(_, since)| self.now >= **since + WRITES_REFUSED_MAX);
@@ -123,6 +123,10 @@ impl<'a> Disks<'a> {
             Presence::Unknown => known,
             Presence::Here | Presence::Missing => Some(known.unwrap_or(self.wall)),
         }
+    }
+
+    pub(super) fn reports(&self) -> &'a Reports {
+        self.reports
     }
 
     pub(super) fn now(&self) -> Instant {

@@ -7,11 +7,11 @@ use cairn_catalog::rows::DiskState;
 use cairn_metadata::limits::VOTERS_MAX;
 use cairn_metadata::{
     DiskHealth, DomainNeeded, EndangeredBlobs, Health, NodeHealth, Notice, PlaceName, RebuildProgress, Redundancy,
-    Reports, RoomNeeded, SilentShards, StuckBlob, TooManyMissing, VoterLack, VoterNeeded,
+    Reports, RoomNeeded, SilentShards, StuckBlob, TooManyMissing, VoterLack, VoterNeeded, Wait,
 };
-use cairn_placement::{ClusterMap, Danger, FailureDomain, PlacementGroup, StuckPlace, StuckReason};
+use cairn_placement::{AbandonedPlace, ClusterMap, Danger, FailureDomain, PlacementGroup, StuckPlace, StuckReason};
 use cairn_runtime::Instant;
-use cairn_types::{DiskId, GroupId, ShardId, UnixMillis};
+use cairn_types::{DiskId, NodeId, ShardId, UnixMillis};
 
 use super::disks::Disks;
 
@@ -32,8 +32,11 @@ pub(super) struct Summary<'a> {
     pub(super) shards: u64,
     /// Bytes that each place still lacks.
     pub(super) left: &'a BTreeMap<PlaceName, u64>,
-    /// Groups that have blobs, or can still be chosen for new blobs.
-    pub(super) live_groups: &'a BTreeSet<GroupId>,
+    /// Places that do not count, because they are empty for good.
+    pub(super) released: &'a BTreeSet<AbandonedPlace>,
+    pub(super) waits: &'a [Wait],
+    /// The nodes that keep metadata. Filled only while a disk is being drained.
+    pub(super) metadata_nodes: &'a BTreeSet<NodeId>,
     /// Shards with fewer than three live voters (members that count for the Raft majority). `None` if this is not known
     /// yet.
     pub(super) lacking_voters: Option<&'a [VoterLack]>,
@@ -51,6 +54,7 @@ impl Summary<'_> {
             stuck: self.stuck_blobs(),
             shards: self.shards,
             fewest_voters: self.fewest_voters(),
+            waits: self.waits.to_vec(),
             ..Health::default()
         }
     }
@@ -90,8 +94,15 @@ impl Summary<'_> {
             successors: self.successors(disk.disk),
             is_unchecked: self.disks.is_unchecked(disk.disk),
             hangs_briefly: self.disks.hangs_briefly(disk.disk),
+            holds_metadata: self.map.is_draining(disk.disk) && self.holds_metadata(disk),
             ..DiskHealth::default()
         }
+    }
+
+    /// Returns whether a metadata node keeps its files on the disk. The claim of such a node starts with the disk's.
+    fn holds_metadata(&self, disk: &MemberDisk) -> bool {
+        let mut nodes = self.members.nodes.iter().filter(|node| self.metadata_nodes.contains(&node.node));
+        nodes.any(|node| node.row.claim.starts_with(&disk.row.claim))
     }
 
     /// Returns the places of a disk, and whether each is whole.
@@ -101,7 +112,8 @@ impl Summary<'_> {
             let name = crate::fill::name_of(group, index)?;
             Some((name, !group.filling.iter().any(|filling| filling.index == index)))
         };
-        self.map.groups.iter().filter(|group| self.live_groups.contains(&group.id)).filter_map(place).collect()
+        let counts = |group: &&PlacementGroup| !self.released.contains(&AbandonedPlace { group: group.id, disk });
+        self.map.groups.iter().filter(counts).filter_map(place).collect()
     }
 
     /// Returns the number of disks that are taking over places of `disk`.
@@ -161,6 +173,7 @@ impl Summary<'_> {
             .loads()
             .keys()
             .filter(|disk| self.map.takes_writes(**disk) && self.disks.out_since(**disk).is_none())
+            .filter(|disk| !self.disks.keeps_refusing_writes(**disk))
             .map(|disk| self.domain_of(*disk, group.domain))
             .collect();
         Notice::DomainNeeded(DomainNeeded {

@@ -8,27 +8,38 @@
 //! The healer stores only one thing, in each disk's row: the time at which the disk went missing or was fenced (closed
 //! to writes after a failure). A new leader plans again from the map, the rows and new reports.
 
+mod abandoned;
 mod counts;
 mod disks;
 mod health;
 mod plan;
 mod progress;
+mod repairs;
+#[cfg(test)]
+mod tests;
+mod waits;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::command::{DiskNote, NoteDisks};
 use cairn_catalog::limits::DISKS_NOTED_MAX;
 use cairn_metadata::{HealthBoard, MetadataClient, MetadataError, Route};
+use cairn_placement::ClusterMap;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::NodeId;
 use futures::future::join_all;
 
+use self::abandoned::Abandoned;
 use self::counts::Counts;
 use self::disks::{Disks, WriteRefusals};
 use self::health::Summary;
 use self::plan::{plan, work};
 use self::progress::{Rate, left_bytes};
+use self::repairs::Repairs;
+use self::waits::waits;
 use crate::limits::{COUNTS_WAIT_MAX, HEAL_INTERVAL, HEAL_TURN_MAX, REBUILD_AFTER_DEFAULT};
 use crate::map::{MapUpdate, current_map, members, take_members};
 
@@ -50,6 +61,15 @@ pub struct Healer {
     client: MetadataClient,
     leading_board: LeadingBoard,
     settings: HealerSettings,
+}
+
+/// The observations that a healer keeps from one turn to the next, as long as its member leads.
+#[derive(Default)]
+struct Memory {
+    rate: Rate,
+    refusals: WriteRefusals,
+    repairs: Repairs,
+    abandoned: Abandoned,
 }
 
 /// Returns the [`HealthBoard`] of the root shard's leader, or `None` if the leader is not in this process.
@@ -75,27 +95,20 @@ impl Healer {
     }
 
     async fn run(self) {
-        let mut rate = Rate::default();
-        let mut refusals = WriteRefusals::default();
+        let mut memory = Memory::default();
         loop {
             self.context.clock.sleep_about(HEAL_INTERVAL).await;
             let Some(board) = (self.leading_board)() else {
-                rate = Rate::default();
-                refusals = WriteRefusals::default();
+                memory = Memory::default();
                 continue;
             };
-            if let Err(error) = self.turn(&board, &mut rate, &mut refusals).await {
+            if let Err(error) = self.turn(&board, &mut memory).await {
                 tracing::warn!(%error, "could not plan the healing; retrying");
             }
         }
     }
 
-    async fn turn(
-        &self,
-        board: &HealthBoard,
-        rate: &mut Rate,
-        refusals: &mut WriteRefusals,
-    ) -> Result<(), MetadataError> {
+    async fn turn(&self, board: &HealthBoard, memory: &mut Memory) -> Result<(), MetadataError> {
         let deadline = self.context.clock.now() + HEAL_TURN_MAX;
         // `take_members` copies the states of nodes and disks from their rows into the map. Read the map before these
         // rows, so that the rows cannot be older than the map.
@@ -103,11 +116,13 @@ impl Healer {
         let members = members(&self.client, deadline).await?;
         let before = map.clone();
         take_members(&mut map, &members);
-        let counts = self.counts(self.context.clock.now() + COUNTS_WAIT_MAX).await?;
+        let metadata_nodes = self.metadata_nodes(&map, deadline).await?;
+        let counted = self.context.clock.now();
+        let counts = self.counts(counted + COUNTS_WAIT_MAX).await?;
         // Read the reports last. Otherwise they could look stale just because a shard was slow to answer.
         let Some(reports) = board.reports() else { return Ok(()) };
         let (now, wall) = (self.context.clock.now(), self.context.clock.wall());
-        let disks = Disks::new(&members, &reports, now, wall).with_refusals(refusals);
+        let disks = Disks::new(&members, &reports, now, wall).with_refusals(&mut memory.refusals);
         if disks.any_unknown() {
             // A new leader waits until it knows the state of every disk. Until then it publishes no summary, because a
             // summary might wrongly say that no blobs are in danger.
@@ -117,9 +132,9 @@ impl Healer {
             tracing::info!(%error, "could not record which disks are missing; retrying");
         }
 
-        let plan = plan(map, &disks, &reports, &counts, self.settings);
+        let plan = plan(map, &disks, &counts, &mut memory.repairs, self.settings);
         let lacking_voters = board.lacking_voters();
-        let live_groups = counts.live_groups(&plan.map);
+        let released = memory.abandoned.released(&plan.map, &plan.abandoned, counted);
         let left = left_bytes(&plan, &reports, &counts.known);
         let summary = Summary {
             wall,
@@ -134,10 +149,12 @@ impl Healer {
             // `counts.shards` leaves out the root shard.
             shards: counts.shards + 1,
             left: &left,
-            live_groups: &live_groups,
+            released: &released,
+            waits: &waits(&plan, &disks, &memory.repairs, &released),
+            metadata_nodes: &metadata_nodes,
             lacking_voters: lacking_voters.as_deref(),
         };
-        let progress = rate.progress(&reports, left.values().sum(), now);
+        let progress = memory.rate.progress(&reports, left.values().sum(), now);
         let update = MapUpdate { expected: epoch, map: &plan.map };
         let is_current = if plan.map == before { Ok(true) } else { update.submit(&self.client, deadline).await };
         if is_current == Ok(false) {
@@ -148,6 +165,7 @@ impl Healer {
         // failed, because operators also need the numbers while the root shard cannot write.
         board.set_health(reports.term, summary.health(progress));
         is_current?;
+        memory.abandoned.note(&plan.map, &plan.abandoned, self.context.clock.now());
         board.set_work(reports.term, work(&plan.map, &disks, plan.danger.as_ref(), &counts.known));
         Ok(())
     }
@@ -161,6 +179,16 @@ impl Healer {
             self.client.submit(Route::ROOT, command, deadline).await?;
         }
         Ok(())
+    }
+
+    /// Returns the nodes that keep metadata. Skips the call unless a disk is being drained.
+    async fn metadata_nodes(&self, map: &ClusterMap, deadline: Instant) -> Result<BTreeSet<NodeId>, MetadataError> {
+        if !map.disks.iter().any(|disk| map.is_draining(disk.id)) {
+            return Ok(BTreeSet::new());
+        }
+        let map = self.client.refresh_shard_map(deadline).await?;
+        let members = map.shards.iter().flat_map(|shard| &shard.members);
+        Ok(map.hosts.iter().chain(&map.root_members).chain(members).copied().collect())
     }
 
     async fn counts(&self, deadline: Instant) -> Result<Counts, MetadataError> {

@@ -1,14 +1,14 @@
-//! Plans one turn of the healer. The plan is a pure function of the map, the node and disk rows, the nodes' reports and
-//! the blob counts.
+//! Plans one turn of the healer. The plan is a pure function of the map, the node and disk rows, the nodes' reports,
+//! the blob counts and the progress of repairs.
 //!
 //! # Rules
-//! A place moves if its disk is draining or removed. It also moves if the disk has been missing or fenced (closed to
-//! writes after a failure) for longer than `rebuild_after`. In two cases the place moves sooner. The first case is a
-//! missing disk in a group where some blobs cannot afford to lose another fragment. The second is a disk that is still
-//! filling the place, but has refused writes for a minute.
+//! A place moves if its disk is draining or removed, or has come into the failure domain of another place. It also
+//! moves if the disk has been missing or fenced (closed to writes after a failure) for longer than `rebuild_after`. In
+//! two cases the place moves sooner. The first case is a missing disk in a group where some blobs cannot afford to lose
+//! another fragment. The second is a place that lacks fragments, on a disk that has refused writes for a minute.
 //!
-//! When no such move is needed and no blob is in danger, places move to make the disks equally full. While more than a
-//! third of all disks are missing, nothing moves.
+//! When no such move is possible and no repair makes progress, places move to make the disks equally full. While more
+//! than a third of all disks are missing, nothing moves.
 //!
 //! A shard that does not answer (a "silent" shard) delays only the moves that make the disks equally full. The other
 //! moves are planned with an estimate of that shard's blob counts.
@@ -17,13 +17,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_metadata::{PlaceName, Reports};
 use cairn_placement::{
-    ClusterMap, Danger, Evacuation, Filling, PlacementGroup, StuckPlace, danger, evacuate, growth, rebalance,
+    AbandonedPlace, ClusterMap, Danger, Evacuation, PlaceMove, PlacementGroup, StuckPlace, danger, evacuate, growth,
+    rebalance,
 };
 use cairn_types::{DiskId, GroupCount, GroupId, NodeId};
 
 use super::HealerSettings;
 use super::counts::Counts;
 use super::disks::Disks;
+use super::repairs::Repairs;
 use crate::limits::{MOVES_PER_TURN_MAX, PLACES_FILLING_MAX};
 
 /// The decisions of one turn.
@@ -36,17 +38,21 @@ pub(super) struct Plan {
     pub(super) stuck: Vec<StuckPlace>,
     /// Free bytes on the disks that could take a place in `stuck` if they had more room.
     pub(super) room_bytes: u64,
+    /// Empty if a shard did not answer, because that shard might have blobs in any group.
+    pub(super) abandoned: Vec<AbandonedPlace>,
+    /// Moves that would even out the disks, but wait for repairs.
+    pub(super) held_back: Vec<PlaceMove>,
 }
 
 /// Plans one turn.
 pub(super) fn plan(
     mut map: ClusterMap,
     disks: &Disks<'_>,
-    reports: &Reports,
     counts: &Counts,
+    repairs: &mut Repairs,
     settings: HealerSettings,
 ) -> Plan {
-    finish_whole_places(&mut map, reports, counts.complete());
+    finish_whole_places(&mut map, disks.reports(), counts.complete());
     // Leave a map without groups alone. A separate command creates the first groups, once all disks of the new cluster
     // are registered.
     if !map.groups.is_empty()
@@ -54,13 +60,32 @@ pub(super) fn plan(
     {
         map.grow(growth);
     }
-    let Evacuation { moves, stuck, room_bytes } = match disks.too_many_missing() {
-        Some(_) => Evacuation::default(),
-        None => planned_moves(&map, disks, counts, &disks.leaving(settings.rebuild_after)),
-    };
+    let danger_of = |map: &ClusterMap| danger(map, &|disk| disks.is_missing(disk), counts.complete()?);
+    let before = danger_of(&map);
+    match &before {
+        Some(danger) => repairs.watch(&map, disks, danger, &counts.known),
+        None => *repairs = Repairs::default(),
+    }
+    let may_move = disks.too_many_missing().is_none();
+    let Evacuation { mut moves, stuck, abandoned, room_bytes } =
+        if may_move { evacuation(&map, disks, counts, settings) } else { Evacuation::default() };
+    let mut held_back = Vec::new();
+    if may_move && moves.is_empty() && before.is_some() {
+        moves = rebalance(&map, &disks.loads(), &counts.known, moves_max(&map));
+        if repairs.make_progress(disks.now()) {
+            (moves, held_back) = moves.into_iter().partition(|planned| is_cheap(&map, &counts.known, planned));
+        }
+    }
     map.move_places(&moves);
-    let danger = counts.complete().and_then(|counts| danger(&map, &|disk| disks.is_missing(disk), counts));
-    Plan { map, danger, stuck, room_bytes }
+    let danger = if moves.is_empty() { before } else { danger_of(&map) };
+    Plan { map, danger, stuck, room_bytes, abandoned, held_back }
+}
+
+/// Returns whether a move copies next to nothing, so that it does not slow down repairs. Either a former disk has come
+/// back and gets its place again, or the group is an empty fallback.
+fn is_cheap(map: &ClusterMap, counts: &[GroupCount], planned: &PlaceMove) -> bool {
+    map.group(planned.group).is_some_and(|group| !group.filling.is_empty())
+        || !counts.iter().any(|count| count.group == planned.group && count.blobs > 0)
 }
 
 /// Marks a place as whole if the node that holds the place has reported it as whole.
@@ -94,73 +119,44 @@ fn exposed_groups(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) ->
     counts.iter().filter(is_exposed).map(|count| count.group).collect()
 }
 
-/// Plans the moves of places that must leave their disks. If there are none, plans moves that make the disks equally
-/// full.
-fn planned_moves(map: &ClusterMap, disks: &Disks<'_>, counts: &Counts, leaving: &BTreeSet<DiskId>) -> Evacuation {
-    let Some(counts) = counts.complete() else { return estimated_evacuation(map, disks, counts, leaving) };
-    let mut planned = evacuation(map, disks, counts, leaving, &exposed_groups(map, disks, counts));
-    if planned.moves.is_empty() && planned.stuck.is_empty() {
-        planned.moves = rebalance(map, &disks.loads(), counts, moves_max(map));
-        if has_endangered(map, disks, counts) {
-            // While data is being rebuilt, allow only one kind of move: a former disk has come back and gets its place
-            // again.
-            planned.moves.retain(|one| map.group(one.group).is_some_and(|group| !group.filling.is_empty()));
-        }
+/// Returns the places that lack fragments, by group and disk: those that are being filled, and those in which a
+/// readable blob has lost its fragment.
+fn lacking_places(map: &ClusterMap, counts: &[GroupCount]) -> BTreeSet<(GroupId, DiskId)> {
+    let mut places = BTreeSet::new();
+    for group in &map.groups {
+        places.extend(group.filling.iter().map(|filling| (group.id, group.disks[usize::from(filling.index)])));
     }
-    planned
+    for count in counts.iter().filter(|count| count.blobs > 0) {
+        let readable = map.group(count.group).filter(|group| count.missing.count() <= group.geometry.parity());
+        let Some(group) = readable else { continue };
+        let disks = count.missing.numbers().filter_map(|index| group.disks.get(usize::from(index)));
+        places.extend(disks.map(|disk| (group.id, *disk)));
+    }
+    places
 }
 
-/// Plans the evacuation while some shards are silent.
-fn estimated_evacuation(
-    map: &ClusterMap,
-    disks: &Disks<'_>,
-    counts: &Counts,
-    leaving: &BTreeSet<DiskId>,
-) -> Evacuation {
-    let mut estimated = counts.estimated(map, disks);
-    let exposed = exposed_groups(map, disks, &estimated);
-    // The planner skips outdated groups (those that no longer take new blobs) if they are empty. A silent shard might
-    // have blobs there, so pretend that each such group has one blob.
-    let live = map.live_groups(&estimated);
-    let doubtful = map.groups.iter().filter(|group| !live.contains(&group.id) && !map.is_broken(group));
-    estimated.extend(doubtful.map(|group| GroupCount { group: group.id, blobs: 1, ..GroupCount::default() }));
-    let mut planned = evacuation(map, disks, &estimated, leaving, &exposed);
-    // For a stuck place, the healer asks the operator for more disks. Do not ask if the group is probably empty.
-    planned.stuck.retain(|stuck| live.contains(&stuck.group));
-    planned
-}
-
-/// Finds other disks for the places that must leave their disks.
-fn evacuation(
-    map: &ClusterMap,
-    disks: &Disks<'_>,
-    counts: &[GroupCount],
-    leaving: &BTreeSet<DiskId>,
-    exposed: &BTreeSet<GroupId>,
-) -> Evacuation {
+/// Finds other disks for the places that must leave their disks. The counts of silent shards are estimated.
+fn evacuation(map: &ClusterMap, disks: &Disks<'_>, counts: &Counts, settings: HealerSettings) -> Evacuation {
+    let all = counts.complete().map_or_else(|| counts.estimated(map, disks), <[GroupCount]>::to_vec);
+    let leaving = disks.leaving(settings.rebuild_after);
+    let (exposed, lacking) = (exposed_groups(map, disks, &all), lacking_places(map, &all));
     let must_leave = |group: &PlacementGroup, disk: DiskId| {
         let is_held = || map.node_of(disk).is_some_and(|node| disks.is_held(node.id));
-        // If a disk keeps refusing writes while it fills a place, for example because it is full, the place moves to
-        // another disk.
-        let is_stalled = || {
-            let present = |filling: &Filling| group.disks[usize::from(filling.index)] == disk;
-            group.filling.iter().any(present) && disks.keeps_refusing_writes(disk)
-        };
+        let is_stalled = || lacking.contains(&(group.id, disk)) && disks.keeps_refusing_writes(disk);
         let is_gone = || disks.is_missing(disk) && !disks.hangs_briefly(disk);
         leaving.contains(&disk) || is_stalled() || (exposed.contains(&group.id) && is_gone() && !is_held())
     };
-    evacuate(map, &disks.loads(), counts, &must_leave, moves_max(map))
+    let mut planned = evacuate(map, &disks.loads(), &all, &must_leave, moves_max(map));
+    if counts.complete().is_none() {
+        planned.abandoned.clear();
+    }
+    planned
 }
 
 /// Returns how many places may move in this turn.
 fn moves_max(map: &ClusterMap) -> usize {
     let filling = map.groups.iter().map(|group| group.filling.len()).sum::<usize>();
     MOVES_PER_TURN_MAX.min(PLACES_FILLING_MAX.saturating_sub(filling))
-}
-
-fn has_endangered(map: &ClusterMap, disks: &Disks<'_>, counts: &[GroupCount]) -> bool {
-    let danger = danger(map, &|disk| disks.is_missing(disk), counts);
-    danger.is_none_or(|danger| danger.unreadable > 0 || danger.can_lose.values().any(|blobs| *blobs > 0))
 }
 
 /// Lists the places that each node must fill, the most endangered first. `known` holds the counts

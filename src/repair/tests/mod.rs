@@ -8,6 +8,7 @@ mod faults;
 mod healing;
 mod moves;
 mod old_maps;
+mod operator;
 mod planted;
 mod restores;
 mod rounds;

@@ -3,7 +3,7 @@
 
 use cairn_types::planted::Bug;
 
-use super::{audits, moves};
+use super::{audits, moves, operator};
 
 #[test]
 fn a_copy_that_was_never_read_back_is_found() {
@@ -38,4 +38,16 @@ fn a_sweep_that_deletes_the_only_copy_is_found() {
 fn an_old_copy_of_a_disk_that_is_trusted_is_found() {
     let test = audits::the_count_is_not_zero_until_an_old_copy_of_a_disk_is_healed;
     Bug::OldDiskTrusted.assert_found_by(test, "the count is 0 although fragments lack");
+}
+
+#[test]
+fn a_drain_that_leaves_staged_blobs_behind_is_found() {
+    let test = operator::a_drain_moves_the_staged_blobs_of_an_outdated_group;
+    Bug::StagedBlobsIgnored.assert_found_by(test, "the staged blobs have left the draining disk");
+}
+
+#[test]
+fn a_moved_disk_that_nothing_notices_is_found() {
+    let test = operator::a_disk_that_moved_into_the_zone_of_another_is_counted_and_healed;
+    Bug::MovedDiskIgnored.assert_found_by(test, "two of three copies are in one zone");
 }
