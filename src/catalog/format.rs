@@ -22,6 +22,13 @@ pub const CURRENT_FORMAT: FormatNumber = FormatNumber(FIRST_RELEASES.len() as u3
 /// From this format on, `ForgetRemoval` notes every row that it deletes, and keeps the rows that a comparison may need.
 pub const NOTED_REMOVALS_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, a replica can be marked as removed at its source (`NoteRemoval`), and a removal that has
+/// bypassed governance retention bypasses it in the other bucket too.
+pub const SHARED_REMOVALS_FORMAT: FormatNumber = FormatNumber(2);
+
+/// From this format on, the shards know the filter `VersionFilter::LeftOut`.
+pub const LEFT_OUT_FILTER_FORMAT: FormatNumber = FormatNumber(2);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);
@@ -139,6 +146,7 @@ impl CommandBody {
             | Self::DeleteAccount(_)
             | Self::RaiseFormat(_)
             | Self::RequireRelease(_) => FIRST_FORMAT,
+            Self::NoteRemoval(_) => SHARED_REMOVALS_FORMAT,
             Self::StandIn => STAND_IN_FORMAT,
         }
     }

@@ -19,7 +19,7 @@ use std::error::Error;
 use bytes::Bytes;
 use cairn_catalog::command::{
     AbortArrivingUpload, ArrivalSender, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody,
-    BeginArrivingUpload, ForgetRemoval, KeyScope, PartState, Replacements, SenderAccess,
+    BeginArrivingUpload, ForgetRemoval, KeyScope, NoteRemoval, PartState, Replacements, SenderAccess,
 };
 use cairn_catalog::reply::{Arrived, Refusal};
 use cairn_catalog::rows::{BodyFacts, RemovalRow, VersionName, VersionState};
@@ -154,6 +154,21 @@ impl Objects {
         let command = ArriveRemoval { terms: arrival.terms(bucket), order, removal, ..ArriveRemoval::default() };
         let scope = bucket.key_scope(&arrival.key);
         Ok(self.0.submit(scope, command, None).await?)
+    }
+
+    /// Marks the sender's replica as removed at its source. Does nothing in a shard of format 1.
+    #[boxed]
+    pub async fn note_removal(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        order: VersionOrder,
+    ) -> Result<(), ArrivalError> {
+        let command = NoteRemoval { terms: arrival.terms(bucket), order, ..NoteRemoval::default() };
+        match self.0.submit(bucket.key_scope(&arrival.key), command, None).await {
+            Ok(_) | Err(ObjectError::Metadata(MetadataError::Refused(Refusal::FormatNotReached(_)))) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Begins the arriving upload of a version, or finds the unfinished upload of an earlier attempt.

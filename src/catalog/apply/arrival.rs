@@ -20,7 +20,8 @@ use super::key_edit::KeyEdit;
 use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
 use super::{arriving_upload, removal, sender};
-use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, SenderAccess};
+use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, NoteRemoval, SenderAccess};
+use crate::format::SHARED_REMOVALS_FORMAT;
 use crate::keys::{removal_key, reserved_id_key, version_key};
 use crate::limits::ARRIVING_METADATA_BYTES_MAX;
 use crate::reply::{Arrived, Refusal};
@@ -70,7 +71,8 @@ pub(super) fn arrive_removal<S: CatalogRead>(
             let stamps = Stamps { retention: stamps.retention, legal_hold: stamps.legal_hold, ..Stamps::default() };
             let meta = ObjectMeta { lock: command.removal.lock.clone(), ..ObjectMeta::default() };
             merge(&mut version, &VersionState { meta, stamps, ..VersionState::default() }, draft.now)?;
-            check_removable(&version, draft.now, Bypass::No)?;
+            let bypasses = has_bypassed(&command.removal, &version) && draft.has_reached(SHARED_REMOVALS_FORMAT)?;
+            check_removable(&version, draft.now, if bypasses { Bypass::Governance } else { Bypass::No })?;
             share.feed_arrival(draft, &scope.key, &version, FeedEvent::Removed, source);
             let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
             edit.remove_arrived(draft, &mut share, &version)?;
@@ -88,6 +90,30 @@ pub(super) fn arrive_removal<S: CatalogRead>(
     arriving_upload::discard_unneeded(draft, &mut share, terms, order)?;
     share.store(draft);
     Ok(Arrived::Removed)
+}
+
+/// Returns whether the sender has removed its copy in spite of the retention that `version` has. Only a bypass allows
+/// that. A retention that was set later in this bucket is another one, and still protects the version.
+fn has_bypassed(removal: &RemovalRow, version: &VersionRow) -> bool {
+    let retention = |lock: &Option<ObjectLock>| lock.as_ref().and_then(|lock| lock.retention);
+    let overridden = retention(&removal.lock).filter(|retention| retention.until > removal.removed);
+    overridden.is_some() && overridden == retention(&version.meta.lock)
+}
+
+/// Marks a replica whose source has removed the version. Changes nothing that a client can see.
+pub(super) fn note_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteRemoval) -> Result<Arrived, Halt> {
+    let terms = &command.terms;
+    sender::enter(draft, terms)?;
+    let key = version_key(terms.scope.bucket, &terms.scope.key, command.order);
+    let Some(mut version) = draft.get::<VersionRow>(&key)? else { return Ok(Arrived::Missing) };
+    let Some(replica) = version.replica.as_mut().filter(|replica| replica.source == terms.sender.source) else {
+        return Ok(Arrived::Missing);
+    };
+    if std::mem::replace(&mut replica.removed_at_source, true) {
+        return Ok(Arrived::Unchanged);
+    }
+    draft.put(key, &version);
+    Ok(Arrived::Changed)
 }
 
 /// Refuses the state of an arriving version if it is invalid or too large, or if its timestamps lie in the future.

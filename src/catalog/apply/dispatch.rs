@@ -56,6 +56,7 @@ fn run_data<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Res
         CommandBody::ArrivePart(command) => handle(arriving_upload::add_part, draft, command),
         CommandBody::AbortArrivingUpload(command) => handle(arriving_upload::abort, draft, command),
         CommandBody::ForgetRemoval(command) => handle(removal::forget, draft, command),
+        CommandBody::NoteRemoval(command) => handle(arrival::note_removal, draft, command),
         CommandBody::RecordConfiguration(command) => handle(configuration::record, draft, command),
         CommandBody::SealBucket(command) => handle(configuration::seal, draft, command),
         CommandBody::ForgetBuckets(command) => handle(configuration::forget, draft, command),
@@ -146,6 +147,7 @@ fn applied_by(body: &CommandBody) -> AppliedBy {
         | CommandBody::ArrivePart(_)
         | CommandBody::AbortArrivingUpload(_)
         | CommandBody::ForgetRemoval(_)
+        | CommandBody::NoteRemoval(_)
         | CommandBody::RecordConfiguration(_)
         | CommandBody::SealBucket(_)
         | CommandBody::SetRange(_)

@@ -165,6 +165,7 @@ fn session_rule(body: &CommandBody) -> SessionRule {
         | CommandBody::ArrivePart(_)
         | CommandBody::AbortArrivingUpload(_)
         | CommandBody::ForgetRemoval(_)
+        | CommandBody::NoteRemoval(_)
         | CommandBody::RecordConfiguration(_)
         | CommandBody::ReplaceBlob(_)
         | CommandBody::PutRegionDocument(_)

@@ -103,6 +103,15 @@ record! {
 }
 
 record! {
+    /// Marks a replica whose source has removed the version. The replica stays. The reply is an
+    /// [`Arrived`](crate::reply::Arrived): `Missing` if this bucket has no such replica from the sender.
+    pub struct NoteRemoval {
+        1 => pub terms: ArrivalTerms,
+        2 => pub order: VersionOrder,
+    }
+}
+
+record! {
     /// Begins the arriving upload of a version, unless the version has one already. The reply holds the upload's id.
     pub struct BeginArrivingUpload {
         1 => pub terms: ArrivalTerms,

@@ -3,7 +3,9 @@
 use cairn_types::record::record_choice;
 use cairn_types::{FormatNumber, RegionNumber};
 
-use super::arrival::{AbortArrivingUpload, Arrive, ArrivePart, ArriveRemoval, BeginArrivingUpload, ForgetRemoval};
+use super::arrival::{
+    AbortArrivingUpload, Arrive, ArrivePart, ArriveRemoval, BeginArrivingUpload, ForgetRemoval, NoteRemoval,
+};
 use super::bucket::{
     CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument, SetBucketState,
 };
@@ -56,6 +58,8 @@ record_choice! {
         27 => ArriveRemoval(Box<ArriveRemoval>),
         /// Marks or deletes a removal row that is no longer needed.
         28 => ForgetRemoval(Box<ForgetRemoval>),
+        /// Marks a replica whose source has removed the version.
+        120 => NoteRemoval(Box<NoteRemoval>),
         /// Begins a multipart upload.
         30 => CreateUpload(Box<CreateUpload>),
         /// Publishes a part of an upload.

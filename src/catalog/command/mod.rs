@@ -23,7 +23,7 @@ use cairn_types::{RequestNumber, SessionId, UnixMillis};
 
 pub use arrival::{
     AbortArrivingUpload, ArrivalSender, ArrivalTerms, Arrive, ArrivePart, ArriveRemoval, ArrivingBody,
-    BeginArrivingUpload, ForgetRemoval, PartState, Replacements, SenderAccess,
+    BeginArrivingUpload, ForgetRemoval, NoteRemoval, PartState, Replacements, SenderAccess,
 };
 pub use body::CommandBody;
 pub use bucket::{

@@ -6,11 +6,11 @@ use super::{
     AbortArrivingUpload, AbortUpload, AddReader, AdvanceReader, AppendObject, Arrive, ArrivePart, ArriveRemoval,
     BeginArrivingUpload, CloseSession, CommandBody, CompleteUpload, CreateBucket, CreateUpload, CutFeed,
     DeleteAccessKey, DeleteAccount, DeleteObject, DeleteUser, Fence, FenceSessions, FinishDeleteBucket, ForgetBuckets,
-    ForgetRemoval, FragmentNote, GarbageDone, HoldNode, InitCluster, NoteComparison, NoteDisks, OpenGap, OpenSession,
-    PublishPart, PublishVersion, PutAccessKey, PutAccount, PutIdentityDocument, PutRegionDocument, PutUser,
-    RecordConfiguration, RecordGeneration, RegisterDisk, RegisterNode, RemoveReader, RenameObject, RenewSession,
-    ReplaceBlob, ReplaceMetadata, ReportReplicator, ResolveBlobs, RevokeCertificate, SealBucket, SetBucketDocument,
-    SetBucketState, SetDiskState, SetMaps, SetNodeState, UnrollGarbage, UpdateVersion,
+    ForgetRemoval, FragmentNote, GarbageDone, HoldNode, InitCluster, NoteComparison, NoteDisks, NoteRemoval, OpenGap,
+    OpenSession, PublishPart, PublishVersion, PutAccessKey, PutAccount, PutIdentityDocument, PutRegionDocument,
+    PutUser, RecordConfiguration, RecordGeneration, RegisterDisk, RegisterNode, RemoveReader, RenameObject,
+    RenewSession, ReplaceBlob, ReplaceMetadata, ReportReplicator, ResolveBlobs, RevokeCertificate, SealBucket,
+    SetBucketDocument, SetBucketState, SetDiskState, SetMaps, SetNodeState, UnrollGarbage, UpdateVersion,
 };
 use crate::reply::{Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Reply, ReplyValue, Stepped};
 use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster};
@@ -90,6 +90,7 @@ typed_commands! {
     Arrive(command) => Arrived,
     ArriveRemoval(command) => Arrived,
     ForgetRemoval(command) => Stepped,
+    NoteRemoval(command) => Arrived,
     CreateUpload(command) => (),
     PublishPart(command) => PartPublished,
     CompleteUpload(command) => Completed,

@@ -52,6 +52,8 @@ record_choice! {
         1 => Selected(Selection),
         /// At the destination: the replicas that came from the given source bucket.
         2 => ReplicasOf(BucketAddress),
+        /// At the source: the versions that were written there, and that no rule selects. Needs format 2.
+        120 => LeftOut(Selection),
     }
 }
 
@@ -59,6 +61,7 @@ impl VersionFilter {
     pub fn admits(&self, key: &ObjectKey, version: &VersionRow) -> bool {
         match self {
             Self::Selected(selection) => selection.selects(key, version),
+            Self::LeftOut(selection) => version.replica.is_none() && !selection.selects(key, version),
             Self::ReplicasOf(source) => version.replica.as_ref().is_some_and(|replica| replica.source == *source),
         }
     }

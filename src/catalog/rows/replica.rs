@@ -53,6 +53,8 @@ record! {
         4 => pub class: Option<StorageClass>,
         /// ARN of the original KMS key, if the replica got another one.
         5 => pub key_id: Option<String>,
+        /// Whether the source has removed the version by its id. The source never fetches such a replica back.
+        6 => pub removed_at_source: bool,
     }
 }
 

@@ -81,10 +81,19 @@ impl Selection {
     /// Returns whether the destination should remove its copy too. If the removed version was a replica, the caller
     /// must check that the destination is the replica's source. A rule never applies to removals that are older than
     /// the rule: the client that removed the version expected the other copy to stay.
+    ///
+    /// The removal of a delete marker destroys no data. So every rule that replicates markers selects it.
     pub fn selects_removal(&self, key: &ObjectKey, removal: &RemovalRow) -> bool {
         let by_first_tags = || self.first_match(key, &removal.first_tags.as_ref()?.tags);
         let filter = self.first_match(key, &removal.tags).or_else(by_first_tags);
-        filter.is_some_and(|filter| filter.removals && removal.config_version >= filter.removals_since)
+        filter.is_some_and(|filter| {
+            (removal.marker && filter.markers) || (filter.removals && removal.config_version >= filter.removals_since)
+        })
+    }
+
+    /// Returns whether a key meets the conditions on prefixes of any rule.
+    pub fn covers_key(&self, key: &ObjectKey) -> bool {
+        self.filters.iter().any(|filter| filter.covers(key))
     }
 
     fn first_match(&self, key: &ObjectKey, tags: &[(String, String)]) -> Option<&RuleFilter> {

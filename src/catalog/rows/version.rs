@@ -226,6 +226,11 @@ impl VersionRow {
         UnixMillis(self.order.time)
     }
 
+    /// Returns whether this is a replica of a version that its source has removed.
+    pub fn is_removed_at_source(&self) -> bool {
+        self.replica.as_ref().is_some_and(|replica| replica.removed_at_source)
+    }
+
     pub fn is_marker(&self) -> bool {
         self.kind == VersionKind::DeleteMarker
     }

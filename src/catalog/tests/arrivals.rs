@@ -202,6 +202,29 @@ fn a_removal_respects_the_destinations_lock_but_carries_a_lifted_hold() {
 }
 
 #[test]
+fn a_bypass_travels_from_format_2_on_and_overrides_only_the_retention_that_was_bypassed() {
+    for (format, is_prolonged, is_removed) in [(1, false, false), (2, false, true), (2, true, false)] {
+        let (mut east, mut west, name) = replicated();
+        west.shard.internal(CommandBody::RaiseFormat(cairn_types::FormatNumber(format)));
+        east.change(&name, retention(RetentionMode::Governance, 20_000));
+        west.receive(&east.export(&name));
+        if is_prolonged {
+            west.shard.now += 100;
+            west.change(&name, retention(RetentionMode::Governance, 30_000));
+        }
+        east.send(CommandBody::DeleteObject(Box::new(DeleteObject {
+            scope: scope("key"),
+            versioning: VersioningMode::Enabled,
+            target: cairn_types::s3::VersionSelector::Ordered(name.order),
+            bypass_governance: true,
+            ..DeleteObject::default()
+        })));
+        west.try_receive(&east.export(&name));
+        assert_eq!((east.row(&name), west.row(&name).is_none()), (None, is_removed), "format {format}");
+    }
+}
+
+#[test]
 fn replaced_values_leave_the_fingerprint_equal_and_a_local_acl_stays_local() {
     let (mut east, mut west) = (Site::new(1), Site::plain(2));
     let encryption = |key_id: &str| {

@@ -48,6 +48,7 @@ fn senders_of_command(body: &CommandBody) -> &'static [Role] {
         | CommandBody::ArrivePart(_)
         | CommandBody::AbortArrivingUpload(_)
         | CommandBody::ForgetRemoval(_)
+        | CommandBody::NoteRemoval(_)
         | CommandBody::GarbageDone(_)
         | CommandBody::UnrollGarbage(_)
         | CommandBody::AddReader(_)

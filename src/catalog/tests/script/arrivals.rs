@@ -40,6 +40,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     match words.verb {
         "arrive" => CommandBody::Arrive(Box::new(arrive(words))),
         "arrive-removal" => CommandBody::ArriveRemoval(Box::new(ArriveRemoval { terms, order, ..Default::default() })),
+        "arrive-note" => CommandBody::NoteRemoval(Box::new(NoteRemoval { terms, order, ..Default::default() })),
         "arrive-forget" => CommandBody::ForgetRemoval(Box::new(ForgetRemoval { scope, order, ..Default::default() })),
         "arrive-begin" => {
             let command = BeginArrivingUpload { terms, order, upload, ..BeginArrivingUpload::default() };
