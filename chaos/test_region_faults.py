@@ -167,6 +167,25 @@ def test_a_region_that_is_restored_from_a_backup_gets_its_lost_versions_back(own
     regions.wait_in_step(regions.replicate("later", "--two-way"))
 
 
+def test_a_restore_does_not_fetch_back_a_version_that_was_deleted_by_its_id(own_regions):
+    regions = own_regions.link()
+    east, request = regions.east, {"Bucket": regions.replicate(BUCKET), "Key": "key"}
+    east.s3().put_object(**request, Body=b"good")
+    regions.wait_in_step(BUCKET)
+    runbook(east, "Take a backup")
+    bad = east.s3().put_object(**request, Body=b"bad")["VersionId"]
+    regions.wait_in_step(BUCKET)
+    east.s3().delete_object(**request, VersionId=bad)
+    regions.wait_in_step(BUCKET)
+
+    east.kill()
+    lose_metadata(east.disks())
+    restore_server(east)
+    regions.wait_in_step(BUCKET)
+    assert east.s3().get_object(**request)["Body"].read() == b"good"
+    assert len(versions_of(regions.west, BUCKET)) == 2
+
+
 def test_a_full_destination_is_named_and_gets_everything_when_it_has_space(request, work_directory, small_device):
     def on_small_device(directory):
         server = SmallServer(directory)

@@ -280,3 +280,6 @@ pub const PEER_ANSWER_BYTES_MAX: usize = 16 << 20;
 /// A region sends one byte at this interval while it works on another region's administrative request. So the call
 /// does not time out.
 pub const PEER_SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(2);
+
+/// A handover names at most this many of the versions that differ, so that its message stays readable.
+pub(crate) const HANDOVER_VERSIONS_NAMED_MAX: usize = 20;

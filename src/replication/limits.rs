@@ -218,5 +218,9 @@ pub const RULE_STORE_WAIT: std::time::Duration = std::time::Duration::from_secs(
 pub const ARRIVING_UPLOAD_AGE_MAX: std::time::Duration = std::time::Duration::from_secs(7 * 24 * 60 * 60);
 /// Removal rows that the janitor (the daily clean-up) deletes at once, so that the commands share syncs.
 pub const REMOVALS_FORGOTTEN_AT_ONCE: usize = 32;
+/// Time for which a removal row waits for a region that is not linked. After that, the region counts as gone for good.
+pub const UNLINKED_REMOVAL_KEPT: std::time::Duration = std::time::Duration::from_secs(30 * 24 * 60 * 60);
+/// Keys whose latest version a comparison looks up at once.
+pub const LATEST_LOOKUPS_AT_ONCE: usize = 32;
 /// Time between two passes of the janitor.
 pub const JANITOR_PERIOD: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);

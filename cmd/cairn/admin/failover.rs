@@ -29,6 +29,11 @@ pub(super) fn commands() -> [Command; 5] {
         .default_value("60")
         .value_parser(value_parser!(u32))
         .help("give up if the last writes are not delivered within this time");
+    let accept = Arg::new("accept")
+        .long("accept")
+        .value_name("VERSIONS")
+        .value_parser(value_parser!(u64))
+        .help("hand over although the regions differ in up to this many versions");
     let cancel = Arg::new("cancel")
         .long("cancel")
         .action(ArgAction::SetTrue)
@@ -37,7 +42,7 @@ pub(super) fn commands() -> [Command; 5] {
         command("carry", "Lets accounts of this region work in a linked region too").arg(accounts),
         command("homes", "Shows the home region of each carried account, and the writing region of each bucket"),
         command("handover", "Moves writes and carried accounts to a linked region, without a loss")
-            .args([wait, cancel]),
+            .args([wait, accept, cancel]),
         command("takeover", "Takes over the writes and the carried accounts of a lost region"),
         command("stranded", "Lists the versions that a lost region delivered after the takeover"),
     ]
@@ -58,7 +63,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         }
         "handover" => {
             let wait_seconds = *matches.get_one("wait").expect("the argument has a default");
-            output.print(&client.call(&HandOver { region, wait_seconds })?, handed_over)
+            let accept = matches.get_one("accept").copied();
+            output.print(&client.call(&HandOver { region, wait_seconds, accept })?, handed_over)
         }
         "takeover" => output.print(&client.call(&TakeOver { region })?, took_over),
         "stranded" => output.print(&all_stranded(client, &region)?, |list| stranded(list, &region)),
@@ -144,7 +150,18 @@ fn handed_over(done: &HandedOver) -> String {
         ("writes refused for", &format!("{:.1} s", done.frozen_seconds)),
     ]) + &staying(&done.stays)
         + &unreplicated(&done.without_rule, region)
-        + &format!("Nothing was lost: {region} has every replicated version. Send the clients to {region}.\n")
+        + &done.accepted_versions.iter().map(|version| format!("Accepted: {version}\n")).collect::<String>()
+        + &format!("{}. Send the clients to {region}.\n", outcome(done))
+}
+
+fn outcome(done: &HandedOver) -> String {
+    let HandedOver { region, accepted, .. } = done;
+    match (*accepted, done.leaves_data) {
+        (0, false) => format!("Nothing was lost: {region} has every replicated version"),
+        (0, true) => format!("The buckets have moved, but {region} lacks the data that stays in this region"),
+        (_, false) => format!("The regions differ in {accepted} accepted versions"),
+        (_, true) => format!("The regions differ in {accepted} accepted versions, and some data stays in this region"),
+    }
 }
 
 fn took_over(done: &TookOver) -> String {

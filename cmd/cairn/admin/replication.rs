@@ -38,7 +38,7 @@ pub(super) fn command() -> Command {
             flag("two-way", "let both buckets take writes, and replicate them to each other"),
             flag("one-writer", "replicate both ways, but let the other region refuse writes until a failover")
                 .conflicts_with("two-way"),
-            flag("deletes", "also replicate deletes by version id. Delete markers are always replicated"),
+            flag("deletes", "also replicate deletes by version id. Delete markers and their removals always are"),
             Arg::new("prefix")
                 .long("prefix")
                 .value_name("PREFIX")
@@ -93,7 +93,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     let bucket = required(matches, "bucket").to_owned();
     let routes = RouteChoice { bucket, region: optional("region"), other_bucket: optional("other") };
     let action = match verb {
-        "enable" => return output.print(&client.call(&enabling(routes, matches))?, enabled_text),
+        "enable" => {
+            let deletes = matches.get_flag("deletes");
+            return output.print(&client.call(&enabling(routes, matches))?, |enabled| enabled_text(enabled, deletes));
+        }
         "accept" => {
             let allow = !matches.get_flag("revoke");
             let text = format!("The replication of {routes} is {}.\n", if allow { "accepted" } else { "refused" });
@@ -132,12 +135,17 @@ fn enabling(route: RouteChoice, matches: &ArgMatches) -> EnableReplication {
     EnableReplication { route, mode, options }
 }
 
-fn enabled_text(enabled: &ReplicationEnabled) -> String {
+fn enabled_text(enabled: &ReplicationEnabled, deletes: bool) -> String {
     let ReplicationEnabled { source, destination, .. } = enabled;
     let lines = [
         enabled.created.then(|| format!("Created the bucket {destination}.")),
         Some(format!("Replicating {source} to {destination}{}.", if enabled.two_way { ", and back" } else { "" })),
         enabled.one_writer.then(|| "Only this region takes writes until a failover.".to_owned()),
+        (enabled.one_writer && !deletes).then(|| {
+            "Warning: a version that is deleted by its id stays in the other region, and can be the latest again after \
+             a failover. To replicate such deletes, add --deletes."
+                .to_owned()
+        }),
         (!enabled.existing)
             .then(|| "Versions that exist already are left out. To send them, add --existing.".to_owned()),
         enabled.owner_problem.as_ref().map(|problem| format!("Warning: {problem}.")),
@@ -275,7 +283,9 @@ fn verified_text(verified: &Verified) -> String {
     let directions = verified.directions.iter().map(direction_text);
     let identities = verified.identities.iter().map(|difference| format!("identity: {}\n", printable(difference)));
     let in_flight: u64 = verified.directions.iter().map(|verified| verified.tally.in_flight).sum();
-    let is_partial = verified.directions.iter().any(|verified| !verified.left_out.is_empty());
+    let is_partial = verified.directions.iter().any(|VerifiedDirection { tally, left_out, .. }| {
+        !left_out.is_empty() || tally.noted > 0 || tally.left_out.is_some_and(|count| count > 0)
+    });
     let equal = if is_partial { "equal within the rules" } else { "equal" };
     let has_way_back = |to: &Direction| {
         let mut directions = verified.directions.iter().map(|verified| &verified.direction);
@@ -298,6 +308,13 @@ fn direction_text(VerifiedDirection { direction, tally, left_out }: &VerifiedDir
          {repaired} repaired\n"
     );
     text.extend(left_out.iter().map(|kind| format!("not replicated: {kind}\n")));
+    if let Some(count @ 1..) = tally.left_out {
+        text += &format!("not replicated: {count} versions that no rule selects\n");
+    }
+    if tally.changed_latest > 0 {
+        text +=
+            &format!("removed in only one bucket, and not behind a newer version: {} versions\n", tally.changed_latest);
+    }
     let row = |difference: &Difference| {
         let remark = if difference.repaired { "repaired" } else { difference.reason.as_deref().unwrap_or_default() };
         [&difference.key, &difference.version_id, difference.kind.words(), remark].map(printable)

@@ -8,7 +8,7 @@ mod consent;
 pub(super) mod coverage;
 mod enable;
 mod peer;
-mod places;
+pub(super) mod places;
 mod routes;
 mod verify;
 

@@ -196,7 +196,7 @@ impl Comparison {
     /// Does the same as `return_changes` for the replicas that clients have removed.
     async fn return_removals(&self, from: &VersionCursor) -> Result<VersionCursor, SiteError> {
         let Shipper { replication, source, route, .. } = &self.shipper;
-        if !route.selection.filters.iter().any(|filter| filter.removals) {
+        if !route.selection.filters.iter().any(|filter| filter.removals || filter.markers) {
             return Ok(VersionCursor::end());
         }
         let mut page = replication.objects.list_removals(&source.view, from).await?;

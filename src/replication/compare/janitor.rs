@@ -2,21 +2,23 @@
 //! *arriving upload* collects the parts of a large version that comes from another bucket.
 //!
 //! # Invariants
-//! A removal row stays as long as another bucket holds the version. The row also stays if the other bucket is
-//! unreachable. Without the row, a comparison could bring the version back.
+//! A removal row stays as long as another bucket holds the version, unless that copy is marked as removed.
+//! The row also stays if the other bucket is unreachable, and for `UNLINKED_REMOVAL_KEPT` if its region is not linked.
+//! Without the row, a comparison could bring the version back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cairn_catalog::query::{ListedRemoval, VersionCursor};
-use cairn_catalog::rows::{BucketAddress, VersionName};
+use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
+use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
+use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
 use cairn_runtime::boxed;
-use cairn_types::UnixMillis;
+use cairn_types::{ShardId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::deadline;
 use crate::Replication;
-use crate::limits::{ARRIVING_UPLOAD_AGE_MAX, REMOVALS_FORGOTTEN_AT_ONCE};
+use crate::limits::{ARRIVING_UPLOAD_AGE_MAX, REMOVALS_FORGOTTEN_AT_ONCE, UNLINKED_REMOVAL_KEPT};
 use crate::link::LinkError;
 use crate::rules::Rules;
 use crate::site::{LocalBucket, SiteError, reason};
@@ -68,8 +70,10 @@ async fn forget_removals(replication: &Replication, bucket: &Arc<LocalBucket>) -
     let mut from = VersionCursor::start();
     while !from.is_end() {
         let page = replication.objects.list_removals(&bucket.view, &from).await?;
-        let needed = held_elsewhere(replication, bucket, &destinations, &page.entries).await?;
-        let unneeded = page.entries.iter().filter(|entry| !needed.contains(&entry.name));
+        let Needs { held: needed, unlinked } = find_needs(replication, bucket, &destinations, &page.entries).await?;
+        let now = replication.context.clock.wall();
+        let waits = |entry: &ListedRemoval| unlinked.contains(&entry.name) && awaits_link(&entry.row, now);
+        let unneeded = page.entries.iter().filter(|entry| !needed.contains(&entry.name) && !waits(entry));
         let commands: Vec<_> = unneeded.map(|entry| forget(replication, bucket, &entry.name)).collect();
         stream::iter(commands).buffered(REMOVALS_FORGOTTEN_AT_ONCE).try_collect::<()>().await?;
         // An earlier pass may have marked a row as unneeded. If the row is needed after all, clear that mark.
@@ -88,32 +92,81 @@ async fn forget(replication: &Replication, bucket: &LocalBucket, name: &VersionN
     forgotten.map(drop).map_err(|error| SiteError::unavailable(&error))
 }
 
-/// Returns the removed versions that another bucket still holds. For a replica, that bucket is its source. For a
+/// The removal rows that other buckets may still need.
+#[derive(Default)]
+struct Needs {
+    /// Another bucket holds the version, and only the row says that the version was removed.
+    held: BTreeSet<VersionName>,
+    /// The region of the other bucket is not linked, but may be linked again.
+    unlinked: BTreeSet<VersionName>,
+}
+
+/// Returns whether a row still waits for a region that is not linked. The wait begins when the row is marked.
+pub(super) fn awaits_link(row: &RemovalRow, now: UnixMillis) -> bool {
+    row.unneeded_since.is_some_and(|since| now.since(since) < UNLINKED_REMOVAL_KEPT)
+}
+
+/// Asks the other buckets which of the removed versions they hold. For a replica, the other bucket is its source. For a
 /// version that was written in `bucket`, it is any of `destinations`.
-async fn held_elsewhere(
+async fn find_needs(
     replication: &Replication,
     bucket: &Arc<LocalBucket>,
     destinations: &BTreeSet<BucketAddress>,
     removals: &[ListedRemoval],
-) -> Result<BTreeSet<VersionName>, SiteError> {
-    let mut questions: BTreeMap<&BucketAddress, Vec<VersionName>> = BTreeMap::new();
-    for ListedRemoval { name, row, .. } in removals {
-        let mut others: BTreeSet<&BucketAddress> = row.source.iter().chain(&row.sent_by).collect();
-        others.extend(destinations.iter().filter(|_| row.source.is_none()));
+) -> Result<Needs, SiteError> {
+    let mut questions: BTreeMap<&BucketAddress, Vec<&ListedRemoval>> = BTreeMap::new();
+    for entry in removals {
+        let mut others: BTreeSet<&BucketAddress> = entry.row.source.iter().chain(&entry.row.sent_by).collect();
+        others.extend(destinations.iter().filter(|_| entry.row.source.is_none()));
         for other in others {
-            questions.entry(other).or_default().push(name.clone());
+            questions.entry(other).or_default().push(entry);
         }
     }
-    let mut held = BTreeSet::new();
-    for (other, names) in questions {
-        match replication.counterpart(bucket, other).holds(&names).await {
-            Ok(answers) => held.extend(names.into_iter().zip(answers).filter(|pair| pair.1).map(|pair| pair.0)),
-            // The region may be linked again later, so assume that it still holds the versions.
-            Err(SiteError::Link(LinkError::NotLinked)) => held.extend(names),
+    let mut needs = Needs::default();
+    for (other, entries) in questions {
+        match needed_by(replication, bucket, other, &entries).await {
+            Ok(names) => needs.held.extend(names),
+            Err(SiteError::Link(LinkError::NotLinked)) => {
+                for ListedRemoval { name, row, .. } in entries {
+                    // A rule keeps its undelivered changes until it is disabled, and the removal may be one of them.
+                    let has_rule = row.source.is_none() && destinations.contains(other);
+                    let names = if has_rule { &mut needs.held } else { &mut needs.unlinked };
+                    names.insert(name.clone());
+                }
+            }
             // The other bucket is gone, and its versions with it.
             Err(SiteError::Refused(failure)) if failure.reason == reason::DST_BUCKET_NOT_FOUND => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(held)
+    Ok(needs)
+}
+
+/// Returns the removed versions that `other` holds, except the replicas that stay for good and have their mark.
+async fn needed_by(
+    replication: &Replication,
+    bucket: &Arc<LocalBucket>,
+    other: &BucketAddress,
+    entries: &[&ListedRemoval],
+) -> Result<Vec<VersionName>, SiteError> {
+    let counterpart = replication.counterpart(bucket, other);
+    let names: Vec<_> = entries.iter().map(|entry| entry.name.clone()).collect();
+    let answers = counterpart.holds(&names).await?;
+    // Before format 2, this cluster can go back to a release that does not know the mark.
+    let format = replication.metadata().format(ShardId::ROOT, deadline(replication)).await?.format;
+    let (mut needed, mut staying) = (Vec::new(), Vec::new());
+    for (ListedRemoval { name, row, .. }, is_held) in entries.iter().copied().zip(answers) {
+        let travels =
+            row.marker || bucket.route_to(other).is_some_and(|route| route.selection.selects_removal(&name.key, row));
+        let stays = row.source.is_none() && !travels && format >= SHARED_REMOVALS_FORMAT;
+        let names = if stays { &mut staying } else { &mut needed };
+        names.extend(is_held.then(|| name.clone()));
+    }
+    let replicas = counterpart.export(&staying).await?;
+    for (name, replica) in staying.into_iter().zip(replicas) {
+        if !matches!(replica, Exported::Version(replica) if replica.row.is_removed_at_source()) {
+            needed.push(name);
+        }
+    }
+    Ok(needed)
 }

@@ -27,6 +27,16 @@ pub(super) struct Finding {
     /// Why the difference exists or remains, if that is known.
     pub(super) reason: Option<String>,
     pub(super) is_repaired: bool,
+    /// Whether a removal that stays local makes the two buckets answer a plain GET of the key differently.
+    pub(super) changes_latest: bool,
+}
+
+/// What the destination says about the replicas that its clients have changed or removed.
+struct Touched {
+    /// The change or removal has not reached the source yet.
+    returning: Vec<VersionName>,
+    /// The destination's rule keeps the removal local.
+    kept_local: Vec<VersionName>,
 }
 
 impl Comparison {
@@ -57,7 +67,7 @@ impl Comparison {
         let cursors = Cursors::read(&replication.objects, &source.view, route.reader, &names, deadline(replication));
         let cursors = cursors.await?;
         let replicas = self.other_side().await.export(&names).await?;
-        let returning = self.returning(&names, &replicas).await?;
+        let touched = self.touched(&names, &replicas).await?;
         let own = cursors.export(deadline(replication)).await?;
         let judge = |((candidate, own), destination): ((Candidate, Tracked), Exported)| {
             // Compute the time `since`. From that time on, every removal has left a removal row. The bucket began to
@@ -74,7 +84,8 @@ impl Comparison {
                 source: &own.state,
                 destination: &destination,
                 is_leaving: own.delivery == LastChange::InFlight,
-                is_returning: returning.contains(&candidate.name),
+                is_returning: touched.returning.contains(&candidate.name),
+                is_kept_local: touched.kept_local.contains(&candidate.name),
                 recovered_with_removals_since: self.is_recovered.then_some(since),
                 is_recovering: self.is_recovering,
             };
@@ -82,13 +93,19 @@ impl Comparison {
                 LastChange::Failed { reason, .. } => Some(reason.clone()),
                 LastChange::InFlight | LastChange::Passed => None,
             };
-            Finding { verdict: evidence.verdict(), candidate, delivery: own.delivery, reason, is_repaired: false }
+            Finding {
+                verdict: evidence.verdict(),
+                candidate,
+                delivery: own.delivery,
+                reason,
+                is_repaired: false,
+                changes_latest: false,
+            }
         };
         Ok(candidates.into_iter().zip(own).zip(replicas).map(judge).collect())
     }
 
-    /// Returns the replicas whose change or removal at the destination has not reached the source yet.
-    async fn returning(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Vec<VersionName>, SiteError> {
+    async fn touched(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Touched, SiteError> {
         let is_touched = |replica: &Exported| match replica {
             Exported::Version(version) => version.row.feed.is_some(),
             Exported::Removed(removal) => removal.sent_by.is_none(),
@@ -97,7 +114,10 @@ impl Comparison {
         let touched = names.iter().zip(replicas).filter(|(_, replica)| is_touched(replica));
         let touched: Vec<VersionName> = touched.map(|(name, _)| name.clone()).collect();
         let answers = self.counterpart.returning(&touched).await?;
-        Ok(touched.into_iter().zip(answers).filter(|(_, is_returning)| *is_returning).map(|(name, _)| name).collect())
+        let named = |flags: Vec<bool>| -> Vec<VersionName> {
+            touched.iter().zip(flags).filter(|(_, is_set)| *is_set).map(|(name, _)| name.clone()).collect()
+        };
+        Ok(Touched { returning: named(answers.held.0), kept_local: named(answers.kept_local.0) })
     }
 
     /// Compares the bodies of the versions that were judged `Same`, and changes the verdict if the bodies differ.

@@ -23,6 +23,7 @@
 mod background;
 mod janitor;
 mod look;
+mod removals;
 mod repair;
 mod scan;
 mod tally;
@@ -31,6 +32,7 @@ mod verdict;
 use std::num::NonZeroU64;
 
 use cairn_catalog::command::{ComparisonNote, NoteComparison};
+use cairn_catalog::format::LEFT_OUT_FILTER_FORMAT;
 use cairn_catalog::query::{ListedReader, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{BucketAddress, Findings};
 use cairn_runtime::{Instant, boxed};
@@ -39,6 +41,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::background::{is_due, mend_route};
 pub use self::janitor::run_janitor;
+pub use self::removals::compare_replicas;
 use self::scan::{Candidate, Stretch};
 pub use self::tally::{Difference, Tally};
 pub use self::verdict::DifferenceKind;
@@ -152,7 +155,10 @@ impl Comparison {
             Some(id) => BucketId(id),
             None => BucketId(*progress.destination.insert(self.destination_id().await?.0)),
         };
-        self.compare_some(progress).await?;
+        let mut next = progress.clone();
+        self.compare_some(&mut next).await?;
+        next.tally.left_out = self.count_left_out(progress, &next.cursor()).await?;
+        *progress = next;
         if !progress.cursor().is_end() {
             return Ok(());
         }
@@ -164,6 +170,20 @@ impl Comparison {
         }
         progress.is_done = true;
         Ok(())
+    }
+
+    /// Returns the number of own versions before `end` that no rule selects. Returns `None` if a part of them was not
+    /// counted, for example because a process of release 0.1.0 has passed `before` on.
+    async fn count_left_out(&self, before: &Progress, end: &VersionCursor) -> Result<Option<u64>, SiteError> {
+        let (Shipper { replication, source, route, .. }, from) = (&self.shipper, before.cursor());
+        let so_far = if from == VersionCursor::start() { Some(0) } else { before.tally.left_out };
+        let Some(so_far) = so_far.filter(|_| from < *end) else { return Ok(so_far) };
+        if replication.metadata().format(ShardId::ROOT, deadline(replication)).await?.format < LEFT_OUT_FILTER_FORMAT {
+            return Ok(None);
+        }
+        let filter = VersionFilter::LeftOut(route.selection.clone());
+        let ranges = replication.objects.digest_ranges(&source.view, &filter, &from, std::slice::from_ref(end)).await?;
+        Ok(Some(ranges.iter().map(|range| range.versions).fold(so_far, u64::saturating_add)))
     }
 
     /// Returns the destination's id in its own cluster; 0 if the bucket does not exist.
@@ -205,6 +225,7 @@ impl Comparison {
     /// Examines one page of the versions between the cursor and `end`, and moves the cursor past that page.
     async fn examine_page(&self, progress: &mut Progress, end: &VersionCursor) -> Result<(), SiteError> {
         let (listed, mut next) = self.list(progress.cursor()..end.clone()).await?;
+        let hidden = removals::hidden_versions(&listed);
         let (mut candidates, mut bytes, mut versions) = (Vec::<Candidate>::new(), 0u64, 0);
         for entry in listed {
             if candidates.len() >= COMPARED_VERSIONS_AT_ONCE || bytes >= COMPARED_BYTES_AT_ONCE {
@@ -224,7 +245,9 @@ impl Comparison {
         }
         if self.options.repair {
             self.repair(&mut findings).await?;
+            self.send_missing_notices(&findings).await?;
         }
+        self.find_changed_latest(&mut findings, &hidden).await?;
         findings.into_iter().for_each(|finding| progress.tally.count(finding));
         progress.pass(&next, versions);
         Ok(())

@@ -24,6 +24,11 @@ pub struct Tally {
     pub unfetched: u64,
     /// Number of the differences that are expected under the rules, such as a delete that is not replicated.
     pub noted: u64,
+    /// Number of the `noted` versions that one bucket has removed, so that a plain GET of their key gets different
+    /// answers in the two buckets.
+    pub changed_latest: u64,
+    /// Number of the source's own versions that no rule selects. `None` if they were not counted, which needs format 2.
+    pub left_out: Option<u64>,
     /// The first differences that were found. Later ones appear only in the counts above.
     pub differences: Vec<Difference>,
 }
@@ -36,6 +41,9 @@ pub struct Difference {
     pub repaired: bool,
     /// Why the difference exists or remains, if that is known.
     pub reason: Option<String>,
+    /// Whether the difference is expected under the rules, and leaves the latest version of the key alone.
+    #[serde(default)]
+    pub is_harmless: bool,
 }
 
 impl Tally {
@@ -49,23 +57,30 @@ impl Tally {
             Judgement::Same => return,
             Judgement::InFlight => return increase(&mut self.in_flight),
             Judgement::Differs(kind, remedy) => (kind, remedy),
+            Judgement::KeptLocal(kind) => (kind, Remedy::Keep),
         };
+        let is_unequal = kind.is_unequal() && !matches!(finding.verdict, Judgement::KeptLocal(_));
         let is_set_aside = remedy == Remedy::Ship && finding.reason.is_some();
-        if kind.is_unequal() && !finding.is_repaired && !is_set_aside {
+        if is_unequal && !finding.is_repaired && !is_set_aside {
             increase(&mut self.lasting);
             if remedy == Remedy::FetchBack {
                 increase(&mut self.unfetched);
             }
         }
-        let (count, named_max) = match kind.is_unequal() {
+        let (count, named_max) = match is_unequal {
             true => (&mut self.unequal, UNEQUAL_VERSIONS_NAMED_MAX),
+            false if finding.changes_latest => {
+                increase(&mut self.noted);
+                (&mut self.changed_latest, UNEQUAL_VERSIONS_NAMED_MAX)
+            }
             false => (&mut self.noted, NOTED_VERSIONS_NAMED_MAX),
         };
         increase(count);
         if *count <= named_max {
             let (key, version_id) = (finding.candidate.name.key.as_str().to_owned(), finding.candidate.id.to_string());
             let (repaired, reason) = (finding.is_repaired, finding.reason);
-            self.differences.push(Difference { key, version_id, kind, repaired, reason });
+            let is_harmless = !is_unequal && !finding.changes_latest;
+            self.differences.push(Difference { key, version_id, kind, repaired, reason, is_harmless });
         }
         if finding.is_repaired {
             increase(&mut self.repaired);

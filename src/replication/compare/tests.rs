@@ -594,7 +594,7 @@ fn the_janitor_keeps_a_removal_row_while_the_rule_is_disabled_and_clears_a_wrong
 }
 
 #[test]
-fn the_janitor_keeps_the_removal_rows_for_a_region_that_is_not_linked() {
+fn the_janitor_keeps_the_removal_rows_for_a_region_that_is_not_linked_for_30_days() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
         let (name, view) = (east.put("a", b"body").await, west.local().await.view.clone());
@@ -602,7 +602,79 @@ fn the_janitor_keeps_the_removal_rows_for_a_region_that_is_not_linked() {
         arrival.sender.source.cluster = cairn_types::ClusterId([99; 16]);
         west.objects().arrive_removal(&view, &arrival, name.order, Default::default()).await.unwrap();
         run_janitor(&west.cluster.replication).await.unwrap();
-        assert_eq!(removals(&west).await, [("a".to_owned(), false)]);
+        let row = west.objects().list_removals(&view, &VersionCursor::start()).await.unwrap().entries.remove(0).row;
+        let waits =
+            |days: u64| super::janitor::awaits_link(&row, UnixMillis(world.context.clock.wall().0 + days * DAY));
+        assert_eq!([0, 29, 30].map(waits), [true, true, false]);
+    });
+}
+
+const DAY: u64 = 24 * 3_600_000;
+
+async fn finish_upgrade(bucket: &Bucket) {
+    let (client, deadline) = (bucket.objects().metadata(), bucket.cluster.deadline());
+    let map = client.shard_map(deadline).await.unwrap();
+    client.raise_format(&map, cairn_catalog::format::SHARED_REMOVALS_FORMAT, deadline).await.unwrap();
+}
+
+#[test]
+fn a_marked_replica_takes_the_place_of_the_removal_row_once_both_regions_have_format_2() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let name = replicated(&east, &west, "a").await;
+        east.remove(&name).await;
+        finish_upgrade(&east).await;
+        east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap();
+        pass_changes(&east).await;
+        run_janitor(&east.cluster.replication).await.unwrap();
+        assert_eq!(removals(&east).await, [("a".to_owned(), false)]);
+
+        finish_upgrade(&west).await;
+        mend(&east, &west).await;
+        run_janitor(&east.cluster.replication).await.unwrap();
+        assert_eq!(removals(&east).await, [("a".to_owned(), true)]);
+        assert_eq!(west.get(&name).await, b"a");
+    });
+}
+
+#[test]
+fn a_recovery_does_not_fetch_back_a_version_whose_removal_it_has_lost() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        finish_upgrade(&west).await;
+        let lost = lost_version(&world, &east, &west, "lost").await;
+        let removed = lost_version(&world, &east, &west, "removed").await;
+        west.objects().note_removal(&west.local().await.view, &arrival(&east, &removed), removed.order).await.unwrap();
+        fake_recovery(&east, &west).await;
+        mend(&east, &west).await;
+        assert!(east.row(&lost).await.is_some() && east.row(&removed).await.is_none());
+        assert_eq!(named(&verify(&east, &west).await), [("removed", DifferenceKind::RemovedAtSource)]);
+    });
+}
+
+#[test]
+fn without_deletes_only_the_removal_of_a_marker_travels_and_the_others_count_alike_in_both_directions() {
+    in_two_regions(async |world| {
+        let (east, west) = world.two_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        west.add(NewRule { removals: false, ..rule_to(&east) }).await;
+        for (remover, other, key) in [(&east, &west, "a"), (&west, &east, "b")] {
+            let (old, new) = (replicated(&east, &west, key).await, replicated(&east, &west, key).await);
+            let (latest, marker) = (replicated(&east, &west, key).await, east.hide(key).await);
+            east.shipper(&west).await.ship(&[created(&marker)]).await.unwrap();
+            for name in [&old, &latest, &marker] {
+                remover.remove(name).await;
+                remover.shipper(other).await.ship(&[changed(name)]).await.unwrap();
+            }
+            assert_eq!((remover.latest(&new.key).await, other.latest(&new.key).await), (new, latest));
+        }
+        pass_changes(&east).await;
+        let found = verify(&east, &west).await;
+        assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 4, 2));
+        let local = west.local().await;
+        let found = super::compare_replicas(&west.cluster.replication, &local, &local.routes[0]).await.unwrap();
+        assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 2, 1));
     });
 }
 

@@ -21,6 +21,8 @@ pub(super) struct Evidence<'a> {
     pub(super) is_leaving: bool,
     /// Whether the destination's last change of the replica is on its way to the source.
     pub(super) is_returning: bool,
+    /// Whether a client has removed the replica, and the destination's rule keeps that removal local.
+    pub(super) is_kept_local: bool,
     /// Set only if the source's metadata was recovered. From this time on, every removal has left a removal row.
     pub(super) recovered_with_removals_since: Option<UnixMillis>,
     /// Whether the comparison after that recovery is still unfinished.
@@ -33,6 +35,8 @@ pub(super) enum Judgement {
     Same,
     InFlight,
     Differs(DifferenceKind, Remedy),
+    /// One side has removed the version and the other keeps it, as the rules say. Nothing is left to send.
+    KeptLocal(DifferenceKind),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -104,7 +108,10 @@ impl Evidence<'_> {
             },
             (_, None) => Judgement::Same,
             (Exported::Version(_), Some(_)) => Judgement::Differs(DifferenceKind::NotSelected, Remedy::Keep),
-            (Exported::Removed(removal), Some(_)) => self.removed_at_source(removal),
+            (Exported::Removed(removal), Some(replica)) => self.removed_at_source(removal, replica),
+            (Exported::Absent, Some(replica)) if replica.is_removed_at_source() => {
+                Judgement::KeptLocal(DifferenceKind::RemovedAtSource)
+            }
             (Exported::Absent, Some(_)) => self.only_at_destination(),
         }
     }
@@ -134,15 +141,17 @@ impl Evidence<'_> {
     fn only_at_source(&self) -> Judgement {
         match self.destination {
             Exported::Removed(_) if self.is_returning => Judgement::InFlight,
+            Exported::Removed(_) if self.is_kept_local => Judgement::KeptLocal(DifferenceKind::RemovedAtDestination),
             Exported::Removed(_) => Judgement::Differs(DifferenceKind::RemovedAtDestination, Remedy::Keep),
             _ if self.is_leaving => Judgement::InFlight,
             _ => Judgement::Differs(DifferenceKind::Missing, Remedy::Ship),
         }
     }
 
-    fn removed_at_source(&self, removal: &RemovalRow) -> Judgement {
+    fn removed_at_source(&self, removal: &RemovalRow, replica: &VersionRow) -> Judgement {
         let is_own_removal = removal.source.is_none() && removal.sent_by.as_ref() != Some(self.destination_address);
         match is_own_removal && self.selection.selects_removal(&self.name.key, removal) {
+            false if replica.is_removed_at_source() => Judgement::KeptLocal(DifferenceKind::RemovedAtSource),
             false => Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),
             true if self.is_leaving => Judgement::InFlight,
             true => Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship),
@@ -237,6 +246,7 @@ mod tests {
                 destination,
                 is_leaving: self.is_leaving,
                 is_returning: self.is_returning,
+                is_kept_local: false,
                 recovered_with_removals_since: self.recovered,
                 is_recovering: self.recovered.is_some(),
             };

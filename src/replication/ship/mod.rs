@@ -30,6 +30,7 @@ use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
 use self::large::Transfer;
 use crate::Replication;
 use crate::limits::BATCH_CHANGES_MAX;
+use crate::link::empty_body;
 use crate::rules::ReplicationRoute;
 use crate::site::calls::{Batch, Entries, Item, ItemBody, RemovalItem, VersionItem};
 use crate::site::{Counterpart, LocalBucket, SiteError, SiteRefusal, StoredVersions};
@@ -104,7 +105,14 @@ impl Shipper {
     /// Ships one change with a body of any length. Parts that an earlier call has delivered are not sent again.
     #[boxed]
     pub async fn ship_large(&self, change: &Change) -> Result<ShipOutcome, SiteError> {
-        Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)
+        let outcome = Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)?;
+        if outcome == ShipOutcome::NothingToDo {
+            let (name, sent) = (change.name(), self.replication.context.clock.wall());
+            if self.needs_notice(&name, &self.stored().export_one(&name).await?) {
+                self.send_notices(sent, vec![name]).await?;
+            }
+        }
+        Ok(outcome)
     }
 
     /// Copies a replica from the destination into the source bucket. In the source bucket, the copy counts as an
@@ -117,6 +125,8 @@ impl Shipper {
         // still missing there, the source dropped the change. So fetch the state again; the body is not sent twice.
         if matches!(outcome, ShipOutcome::Delivered { .. }) {
             fetch().await?;
+            let (bucket, key) = (self.source.address.name.as_str(), name.key.as_str());
+            tracing::info!(bucket, key, written = %UnixMillis(name.order.time), "fetched a lost version back");
         }
         Ok(outcome)
     }
@@ -154,6 +164,28 @@ impl Shipper {
                     Some(Planned { item, row, inline: version.inline })
                 }
             },
+        }
+    }
+
+    /// Returns whether the source has removed a version whose replica stays. The destination then gets a *notice*, and
+    /// marks the replica. The mark outlives a restore of the source, and takes the place of the removal row.
+    fn needs_notice(&self, name: &VersionName, exported: &Exported) -> bool {
+        let Exported::Removed(row) = exported else { return false };
+        let selection = &self.route.selection;
+        let is_own = row.source.is_none() && row.sent_by.as_ref() != Some(&self.route.destination);
+        is_own && selection.covers_key(&name.key) && !selection.selects_removal(&name.key, row)
+    }
+
+    /// Sends notices. If the destination refuses or ignores them, the next comparison sends them again.
+    async fn send_notices(&self, sent: UnixMillis, names: Vec<VersionName>) -> Result<(), SiteError> {
+        if names.is_empty() {
+            return Ok(());
+        }
+        self.throttle.admit(0).await;
+        let batch = Batch { notices: Entries(names), ..self.batch(sent, Vec::new()) };
+        match self.destination().deliver(batch, empty_body()).await {
+            Ok(_) | Err(SiteError::Refused(_)) => Ok(()),
+            Err(error) => Err(error),
         }
     }
 

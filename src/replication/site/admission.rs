@@ -7,8 +7,8 @@
 //!
 //! # Invariants
 //! A bucket's *own versions* are those that are not replicas. A caller can change them only if the bucket replicates to
-//! the caller. The caller can remove them only if the bucket also replicates removals to the caller. A standby (see
-//! `Standing::Standby`) can do neither.
+//! the caller. The caller can remove them only if the bucket also replicates removals to the caller, or if they are
+//! delete markers. A standby (see `Standing::Standby`) can do neither.
 
 use std::sync::Arc;
 

@@ -95,6 +95,9 @@ record! {
         /// When the caller read the states.
         2 => pub sent: UnixMillis,
         3 => pub items: Entries<Item>,
+        /// Versions that the caller has removed, and whose replicas stay. They are not items, because release 0.1.0
+        /// must ignore them: it would refuse an unknown kind of item, and obey a removal with an unknown field.
+        4 => pub notices: Entries<VersionName>,
     }
 }
 
@@ -286,6 +289,9 @@ record! {
 record! {
     pub struct Held {
         1 => pub held: Entries<bool>,
+        /// Only for `Returning`: whether a client has removed the replica, and the rule for the way back keeps that
+        /// removal local. Release 0.1.0 sends an empty list.
+        2 => pub kept_local: Entries<bool>,
     }
 }
 

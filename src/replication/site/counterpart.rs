@@ -11,7 +11,7 @@ use cairn_types::Digest128;
 
 use super::calls::{
     Batch, BeginUpload, BegunUpload, BucketCall, CallingBucket, DeliverPart, DigestRanges, Entries, FingerprintRange,
-    Names, PartsFrom, Piece, Request, SiteAnswer, SiteCall, Verdict, VersionItem,
+    Held, Names, PartsFrom, Piece, Request, SiteAnswer, SiteCall, Verdict, VersionItem,
 };
 use super::stored::digest_by_pieces;
 use super::{LocalBucket, Site, SiteError, SiteRefusal, wrong_answer};
@@ -95,24 +95,29 @@ impl Counterpart {
     /// replicates to `own`.
     #[boxed]
     pub async fn holds(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
-        self.ask_about_each(names, Request::Holds).await
+        Ok(self.ask_about_each(names, Request::Holds).await?.held.0)
     }
 
-    /// Returns, for each replica, whether a change or removal is still on its way back from the other bucket.
-    #[boxed]
-    pub async fn returning(&self, names: &[VersionName]) -> Result<Vec<bool>, SiteError> {
+    /// Returns, for each replica, whether a change or removal is still on its way back from the other bucket, and
+    /// whether the other bucket's rule keeps a removal local.
+    pub(crate) async fn returning(&self, names: &[VersionName]) -> Result<Held, SiteError> {
         self.ask_about_each(names, Request::Returning).await
     }
 
-    async fn ask_about_each(&self, names: &[VersionName], of: fn(Names) -> Request) -> Result<Vec<bool>, SiteError> {
-        let mut held = Vec::with_capacity(names.len());
+    /// Returns an answer whose lists have one entry for each name.
+    async fn ask_about_each(&self, names: &[VersionName], of: fn(Names) -> Request) -> Result<Held, SiteError> {
+        let mut all = Held::default();
         for asked in names.chunks(CALL_ENTRIES_MAX) {
             match self.ask(of(names_of(asked))).await? {
-                SiteAnswer::Held(page) if page.held.0.len() == asked.len() => held.extend(page.held.0),
+                SiteAnswer::Held(page) if page.held.0.len() == asked.len() => {
+                    all.held.0.extend(page.held.0);
+                    all.kept_local.0.extend(page.kept_local.0);
+                    all.kept_local.0.resize(all.held.0.len(), false);
+                }
                 _ => return Err(wrong_answer()),
             }
         }
-        Ok(held)
+        Ok(all)
     }
 
     /// Returns a digest of the stored bytes of a replica; `None` if there is no such replica.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use cairn_catalog::command::{ArrivalSender, Replacements, SenderAccess};
+use cairn_catalog::query::Exported;
 use cairn_catalog::reply::Arrived;
 use cairn_catalog::rows::{Encryption, EncryptionMode, PartIndex, VersionName, VersioningMode};
 use cairn_objects::{
@@ -15,7 +16,7 @@ use cairn_types::record::Record;
 use cairn_types::s3::{ObjectOwnership, StorageClass};
 use cairn_types::{CanonicalId, HasKind, ObjectKey, UnixMillis, VersionOrder};
 use futures::TryStreamExt;
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use zeroize::Zeroizing;
 
 use super::admission::{Visit, not_permitted};
@@ -41,7 +42,7 @@ impl Visit<'_> {
     /// does not affect the others.
     pub(super) async fn deliver(&self, batch: Batch, body: &mut LinkBody) -> Result<SiteAnswer, SiteError> {
         let items = batch.items.0;
-        if items.len() > BATCH_CHANGES_MAX {
+        if items.len() + batch.notices.0.len() > BATCH_CHANGES_MAX {
             return Err(SiteError::protocol("the batch has too many items"));
         }
         self.require_versioning()?;
@@ -67,6 +68,7 @@ impl Visit<'_> {
                 join_all(items.into_iter().map(apply)).await
             }
         };
+        try_join_all(batch.notices.0.iter().map(|name| delivery.note_removal(name))).await?;
         let verdict = |result| match result {
             Ok(Arrived::Missing) => Ok(Verdict::Accepted(Effect::Missing)),
             Ok(Arrived::Created | Arrived::Changed | Arrived::Unchanged | Arrived::Removed) => {
@@ -153,14 +155,51 @@ impl Delivery<'_> {
         check_size(&item)?;
         match item {
             Item::Version(item) => self.merge(*item, body).await,
-            Item::Removal(item) => self.remove(*item).await,
+            Item::Removal(item) => {
+                let name = item.name.clone();
+                let removed = self.remove(*item).await;
+                if matches!(removed, Err(SiteError::Refused(_))) {
+                    self.note_removal(&name).await?;
+                }
+                removed
+            }
         }
+    }
+
+    /// Marks a replica that stays although the caller has removed the version. A refusal is not reported: the caller
+    /// keeps its removal row until it sees the mark.
+    async fn note_removal(&self, name: &VersionName) -> Result<(), SiteError> {
+        let Visit { site, bucket, .. } = self.visit;
+        let note = async {
+            self.visit.require(ReplicationRight::Object, &name.key).await?;
+            let arrival = self.arrival(name.key.clone());
+            site.objects.note_removal(&bucket.view, &arrival, name.order).await.map_err(SiteError::from)
+        };
+        match note.await {
+            Err(SiteError::Refused(_)) => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Returns whether the item removes a delete marker of this bucket. The caller's word is not enough, because a
+    /// caller that may remove only markers could otherwise remove data.
+    async fn removes_marker(&self, item: &RemovalItem) -> Result<bool, SiteError> {
+        if !item.row.marker {
+            return Ok(false);
+        }
+        let Visit { site, bucket, .. } = self.visit;
+        let states = site.objects.export(&bucket.view, std::slice::from_ref(&item.name), 0).await?;
+        Ok(matches!(states.first(), Some(Exported::Version(version)) if version.row.is_marker()))
     }
 
     async fn remove(&self, item: RemovalItem) -> Result<Arrived, SiteError> {
         let Visit { site, bucket, .. } = self.visit;
         self.visit.require(ReplicationRight::Delete, &item.name.key).await?;
-        let arrival = Arrival { access: self.visit.access_for_removals(), ..self.arrival(item.name.key) };
+        let access = match self.removes_marker(&item).await? {
+            true => self.visit.access_for_changes(),
+            false => self.visit.access_for_removals(),
+        };
+        let arrival = Arrival { access, ..self.arrival(item.name.key) };
         match site.objects.arrive_removal(&bucket.view, &arrival, item.name.order, item.row).await {
             Err(ArrivalError::Conflict) if arrival.access != self.visit.access => {
                 let message = "the original stays unless its bucket replicates deletes too (`replication enable \

@@ -90,21 +90,23 @@ impl Visit<'_> {
 
     /// Says, for each of the caller's replicas, whether a change or a removal is on its way back to the caller.
     pub(super) async fn returning(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
-        let mut held = vec![false; names.len()];
+        let (mut held, mut kept_local) = (vec![false; names.len()], vec![false; names.len()]);
         if let Some(route) = self.bucket.route_to(&self.caller.bucket) {
             let cursors =
                 Cursors::read(&self.site.objects, &self.bucket.view, route.reader, names, self.site.deadline());
             let tracked = cursors.await?.export(self.site.deadline()).await?;
-            for ((is_returning, name), tracked) in held.iter_mut().zip(names).zip(tracked) {
-                let goes_back = match self.shown(tracked.state) {
+            for (position, (name, tracked)) in names.iter().zip(tracked).enumerate() {
+                let state = self.shown(tracked.state);
+                let goes_back = match &state {
                     Exported::Version(replica) => route.selection.selects_replica_change(&name.key, &replica.row),
-                    Exported::Removed(row) => row.sent_by.is_none() && route.selection.selects_removal(&name.key, &row),
+                    Exported::Removed(row) => row.sent_by.is_none() && route.selection.selects_removal(&name.key, row),
                     Exported::Absent => false,
                 };
-                *is_returning = goes_back && tracked.delivery == LastChange::InFlight;
+                held[position] = goes_back && tracked.delivery == LastChange::InFlight;
+                kept_local[position] = !goes_back && matches!(state, Exported::Removed(row) if row.sent_by.is_none());
             }
         }
-        Ok(SiteAnswer::Held(Held { held: Entries(held), ..Held::default() }))
+        Ok(SiteAnswer::Held(Held { held: Entries(held), kept_local: Entries(kept_local), ..Held::default() }))
     }
 
     pub(super) async fn body_digest(&self, piece: &Piece) -> Result<SiteAnswer, SiteError> {

@@ -209,6 +209,13 @@ fn an_original_is_removed_only_if_its_own_bucket_replicates_removals() {
         west.remove(&name).await;
         assert_eq!(refusal_of(&west, &east, &name).await.as_deref(), Some("DstDelObjNotPermitted"));
         assert!(east.row(&name).await.is_some());
+
+        let row = cairn_catalog::rows::RemovalRow { marker: true, ..Default::default() };
+        let item = crate::site::calls::RemovalItem { name: name.clone(), row, ..Default::default() };
+        let (sent, items) = (world.context.clock.wall(), Entries(vec![Item::Removal(Box::new(item))]));
+        let counterpart = world.west.replication.counterpart(&west.local().await, &east.address);
+        counterpart.deliver(Batch { epoch: 1, sent, items, ..Batch::default() }, empty_body()).await.unwrap();
+        assert!(east.row(&name).await.is_some(), "an object was removed as if it were a delete marker");
     });
 }
 

@@ -34,6 +34,11 @@ impl VersioningExclusions {
         self.prefixes.is_empty() && !self.folders
     }
 
+    /// Returns the excluded keys as patterns, in which `*` stands for any text.
+    pub fn patterns(&self) -> Vec<String> {
+        self.prefixes.iter().map(|prefix| format!("{prefix}*")).chain(self.folders.then(|| "*/".to_owned())).collect()
+    }
+
     pub fn contains(&self, key: &str) -> bool {
         (self.folders && key.ends_with('/')) || self.prefixes.iter().any(|prefix| begins_with(key, prefix))
     }

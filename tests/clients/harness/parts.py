@@ -61,7 +61,13 @@ NEED_PROMETHEUS = {
     "test_monitoring.py::test_every_alert_has_a_runbook_and_a_passing_test",
     "test_monitoring.py::test_every_query_finds_data_and_a_lost_majority_raises_alerts",
 }
-ABOUT_REGIONS = {"test_failover.py", "test_region_link.py", "test_regions.py", "test_replication_admin.py"}
+ABOUT_REGIONS = {
+    "test_failover.py",
+    "test_region_link.py",
+    "test_regions.py",
+    "test_removals.py",
+    "test_replication_admin.py",
+}
 
 CONTAINER_FIXTURES = {"podman"}
 # The clients that take long to install, and the fixtures that run such clients.

@@ -14,13 +14,15 @@ use cairn_runtime::Instant;
 use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
+use super::evidence::Evidence;
 use super::homes::HomeList;
 use super::{Failover, Holdings, about_region, address_name, bucket_name};
 use crate::admin::administrator::Administrator;
 use crate::admin::error::AdminError;
 use crate::admin::operation::{AdminOperation, Perform};
+use crate::admin::replication::agree_to_standby;
 use crate::admin::replication::coverage::{lacks_return_rule, owner_problem};
-use crate::admin::replication::{agree_to_standby, verify_direction};
+use crate::admin::replication::places::deadline;
 use crate::failover::{HomeError, PairedBucket};
 use crate::limits::HANDOVER_LOOK_PAUSE;
 
@@ -31,6 +33,10 @@ pub struct HandOver {
     pub region: String,
     /// How long to wait for the last writes to reach the other region. The buckets refuse new writes during this wait.
     pub wait_seconds: u32,
+    /// The number of versions in which the regions may differ. Absent by default, so that release 0.1.0 understands the
+    /// request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -38,7 +44,7 @@ pub struct HandedOver {
     pub region: String,
     pub accounts: Vec<String>,
     pub buckets: Vec<String>,
-    /// The number of versions that were compared and found equal.
+    /// The number of versions that were compared.
     pub versions: u64,
     /// For how long neither region took writes.
     pub frozen_seconds: f64,
@@ -49,6 +55,15 @@ pub struct HandedOver {
     pub already_there: Vec<String>,
     /// The moved buckets that have no rule to replicate back to this region. The names are those in the other region.
     pub without_rule: Vec<String>,
+    /// The number of versions in which the regions differ. The request has accepted them.
+    #[serde(default)]
+    pub accepted: u64,
+    /// Describes the first of these versions.
+    #[serde(default)]
+    pub accepted_versions: Vec<String>,
+    /// Whether some data stays behind, or could not be counted. If false, the kinds in `stays` have no versions.
+    #[serde(default)]
+    pub leaves_data: bool,
 }
 
 impl AdminOperation for HandOver {
@@ -63,7 +78,7 @@ impl Perform for HandOver {
 
     async fn perform(self, by: &Administrator) -> Result<HandedOver, AdminError> {
         let failover = by.failover(&self.region).await?;
-        Box::pin(failover.hand_over(Duration::from_secs(self.wait_seconds.into()))).await
+        Box::pin(failover.hand_over(Duration::from_secs(self.wait_seconds.into()), self.accept.unwrap_or(0))).await
     }
 }
 
@@ -92,7 +107,7 @@ impl Perform for CancelHandover {
 }
 
 impl Failover<'_> {
-    async fn hand_over(&self, wait: Duration) -> Result<HandedOver, AdminError> {
+    async fn hand_over(&self, wait: Duration, accept: u64) -> Result<HandedOver, AdminError> {
         let unchanged =
             |error| AdminError::Refused(format!("{error}. Nothing was handed over: writes go on as before"));
         let term = self.peer.exchange_moves().await.map_err(|error| unchanged(AdminError::from(error)))?.last_move.term;
@@ -104,7 +119,9 @@ impl Failover<'_> {
         self.require_usable(&holdings).await.map_err(unchanged)?;
         let (stays, theirs) = (self.stays(&holdings).await?, self.holdings(self.region.cluster).await?);
         let already_there = [theirs.account_names.clone(), theirs.bucket_names()].concat();
-        let (frozen, mut versions) = (self.now(), 0);
+        let mut evidence = Evidence::default();
+        let unpaired = self.examine_unpaired(&holdings, &mut evidence).await.map_err(unchanged)?;
+        let frozen = self.now();
         if !holdings.is_empty() {
             let id = self.by.gateway.context().entropy.u64();
             let begin = |homes: &mut Homes| {
@@ -115,51 +132,51 @@ impl Failover<'_> {
                 Ok(())
             };
             let begun = self.peer.change_homes(begin).await?;
-            versions = match self.freeze_and_move(id, wait).await {
-                Ok(versions) => versions,
-                Err(error) => return Err(self.give_up(&begun, error).await),
-            };
+            if let Err(error) = self.freeze_and_move(id, wait, accept, &mut evidence).await {
+                return Err(self.give_up(&begun, error).await);
+            }
         }
         let moved = || format!("region {} holds the accounts and buckets now", self.region.name);
         self.open_other_region().await.map_err(|error| error.after(moved()))?;
         let (frozen_seconds, buckets) = ((self.now() - frozen).as_secs_f64(), holdings.bucket_names());
         let region = self.region.name.clone();
         let without_rule = self.partners_without_rule(&holdings).await;
+        self.note_undelivered(&unpaired, &mut evidence).await;
         Ok(HandedOver {
             region,
             accounts: holdings.account_names,
             buckets,
-            versions,
+            versions: evidence.versions,
             frozen_seconds,
-            stays,
+            stays: [stays, evidence.stays].concat(),
             already_there,
             without_rule,
+            accepted: evidence.differing,
+            accepted_versions: evidence.named,
+            leaves_data: evidence.leaves_data,
         })
     }
 
-    /// Freezes this region, proves that the other region has everything, and stores the move. Returns the number of
-    /// versions that were compared.
-    async fn freeze_and_move(&self, id: u64, wait: Duration) -> Result<u64, AdminError> {
+    /// Freezes this region, proves that the other region differs in at most `accept` versions, and stores the move.
+    async fn freeze_and_move(
+        &self,
+        id: u64,
+        wait: Duration,
+        accept: u64,
+        evidence: &mut Evidence,
+    ) -> Result<(), AdminError> {
         self.peer.settle_buckets().await?;
         let deadline = self.now() + wait;
         let holdings = self.holdings(self.here()).await?;
         // Another bucket may have been paired after the first check.
         self.require_usable(&holdings).await?;
         for pair in &holdings.pairs {
-            self.drain(pair, deadline).await?;
+            evidence.refused += self.drain(pair, deadline, accept).await?;
         }
-        let mut versions = 0;
         for pair in &holdings.pairs {
-            let tally = verify_direction(&self.by.gateway, &pair.bucket.address, &pair.partner.bucket).await?;
-            if !tally.is_equal() || tally.in_flight > 0 {
-                let name = bucket_name(pair);
-                let text = format!(
-                    "bucket '{name}' differs from its copy: run `cairn admin replication verify {name} --repair`"
-                );
-                return Err(AdminError::Refused(text));
-            }
-            versions += tally.versions;
+            self.examine_pair(pair, evidence).await?;
         }
+        evidence.require_accepted(accept)?;
         let deadline = self.now() + wait;
         for account in &holdings.accounts {
             self.await_copy(account, deadline).await?;
@@ -180,7 +197,7 @@ impl Failover<'_> {
             Ok(())
         };
         self.peer.change_homes(commit).await?;
-        Ok(versions)
+        Ok(())
     }
 
     /// Checks that the owner of each bucket can use the bucket's copy in the other region.
@@ -193,13 +210,15 @@ impl Failover<'_> {
         Ok(())
     }
 
-    /// Waits until a frozen bucket has delivered all its changes.
-    async fn drain(&self, pair: &PairedBucket, deadline: Instant) -> Result<(), AdminError> {
+    /// Waits until a frozen bucket has delivered all its changes. Returns the number of changes that the other region
+    /// refuses. A refusal can pass, so the wait goes on while more than `accept` are left.
+    async fn drain(&self, pair: &PairedBucket, deadline: Instant, accept: u64) -> Result<u64, AdminError> {
         loop {
             let status = self.drainable_status(pair).await?;
             let left = status.lag_versions.max(status.set_aside);
-            if left == 0 {
-                return Ok(());
+            let may_go_on = left <= accept || self.now() >= deadline;
+            if left == 0 || (may_go_on && left == self.refused_changes(pair).await?) {
+                return Ok(left);
             }
             if self.now() >= deadline {
                 let name = bucket_name(pair);
@@ -210,6 +229,13 @@ impl Failover<'_> {
             }
             self.by.gateway.context().clock.sleep(HANDOVER_LOOK_PAUSE).await;
         }
+    }
+
+    async fn refused_changes(&self, pair: &PairedBucket) -> Result<u64, AdminError> {
+        let gateway = &self.by.gateway;
+        let readers = gateway.metadata().readers_of(pair.bucket.view.id, deadline(gateway)).await;
+        let readers = readers.map_err(AdminError::Catalog)?.into_iter().map(|(_, reader)| reader.row);
+        Ok(readers.filter(|row| row.destination == pair.partner.bucket).map(|row| row.failed).sum())
     }
 
     /// Returns the status of a bucket's replication. Fails if the rule is missing or paused, or during a backfill.

@@ -12,7 +12,7 @@ use crate::admin::administrator::Administrator;
 use crate::admin::error::AdminError;
 use crate::admin::names::AccountReference;
 use crate::admin::operation::{AdminOperation, Perform};
-use crate::admin::replication::coverage::{buckets_of, left_out};
+use crate::admin::replication::coverage::{buckets_of, excluded_keys, left_out};
 
 /// Carries accounts of this region to a linked region. This region becomes their home: the only region in which they
 /// can be changed.
@@ -127,7 +127,12 @@ impl Failover<'_> {
         for pair in &holdings.pairs {
             let kinds = pair.bucket.route_to(&pair.partner.bucket).map(|route| left_out(&route.selection));
             let kinds = kinds.unwrap_or_else(|| vec!["any new versions, because it has no rule".to_owned()]);
-            stays.extend(kinds.into_iter().map(|kind| format!("bucket {}: {kind}", bucket_name(pair))));
+            stays.extend(
+                kinds
+                    .into_iter()
+                    .chain(excluded_keys(&pair.bucket))
+                    .map(|kind| format!("bucket {}: {kind}", bucket_name(pair))),
+            );
         }
         if stays.len() > LISTED_MAX as usize {
             let more = stays.split_off(LISTED_MAX as usize).len();

@@ -3,6 +3,7 @@
 //! handover, or a takeover after the loss of a region. After a move, one of the two regions manages all carried
 //! accounts and accepts the writes of all paired buckets.
 
+mod evidence;
 mod handover;
 mod homes;
 mod takeover;

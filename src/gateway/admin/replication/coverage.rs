@@ -11,6 +11,8 @@ use cairn_catalog::query::{ListBuckets, NamedAccount};
 use cairn_catalog::rows::{BucketAddress, RuleFilter, Selection};
 use cairn_replication::homes::is_carried;
 use cairn_replication::site::LocalBucket;
+use cairn_s3::configuration::VersioningConfiguration;
+use cairn_s3::operation::BucketConfiguration;
 use cairn_types::ClusterId;
 
 use super::BucketReference;
@@ -40,6 +42,13 @@ pub(in crate::admin) fn left_out(selection: &Selection) -> Vec<String> {
         (filters().any(|filter| !filter.kms_objects), "any objects with a KMS key"),
     ];
     kinds.into_iter().filter(|(applies, _)| *applies).map(|(_, words)| words.to_owned()).collect()
+}
+
+/// Describes the keys that the bucket excludes from versioning. No rule replicates their objects.
+pub(in crate::admin) fn excluded_keys(bucket: &LocalBucket) -> Option<String> {
+    let document = bucket.document(BucketConfiguration::Versioning.parameter())?;
+    let patterns = VersioningConfiguration::parse(document).ok()?.exclusions.patterns();
+    (!patterns.is_empty()).then(|| format!("any objects that are excluded from versioning: {patterns:?}"))
 }
 
 /// Returns all buckets of an account.

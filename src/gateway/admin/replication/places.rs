@@ -24,7 +24,7 @@ impl From<SiteError> for AdminError {
     }
 }
 
-pub(super) fn deadline(gateway: &Gateway) -> Instant {
+pub(in crate::admin) fn deadline(gateway: &Gateway) -> Instant {
     gateway.context().clock.now() + CATALOG_WAIT_MAX
 }
 

@@ -9,7 +9,7 @@ use cairn_replication::compare::{Comparison, ComparisonOptions, Progress, Tally}
 use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
 
-use super::coverage::{carried_owner_problem, enabled_destinations, left_out};
+use super::coverage::{carried_owner_problem, enabled_destinations, excluded_keys, left_out};
 use super::peer::{Pair, Task, ask};
 use super::places::named_bucket;
 use super::{BucketReference, Direction, ListDirections, ListedDirection, VerifyIdentities, VerifyReplication};
@@ -44,7 +44,8 @@ impl Perform for ListDirections {
             let there = BucketReference::of(gateway, &other).await?;
             if let Some(route) = bucket.route_to(&other) {
                 let direction = Direction { source: here.clone(), destination: there.clone() };
-                directions.push(ListedDirection { direction, left_out: left_out(&route.selection) });
+                let left_out = left_out(&route.selection).into_iter().chain(excluded_keys(&bucket)).collect();
+                directions.push(ListedDirection { direction, left_out });
             }
             if is_within_reach(gateway, &other).await? {
                 let direction = Direction { source: there, destination: here.clone() };
@@ -76,7 +77,7 @@ impl Perform for VerifyReplication {
 }
 
 /// Runs a whole comparison of one source with one destination, and changes nothing. Either bucket may be in another
-/// region.
+/// region. The result names no harmless differences.
 pub(crate) async fn verify_direction(
     gateway: &Gateway,
     source: &BucketAddress,
@@ -88,6 +89,7 @@ pub(crate) async fn verify_direction(
         let no_rule = || format!("bucket '{}' has no rule that replicates to '{}'", source.name, destination.name);
         progress = next.ok_or_else(|| AdminError::Refused(no_rule()))?;
         differences.append(&mut progress.tally.differences);
+        differences.retain(|difference| !difference.is_harmless);
         differences.truncate(UNEQUAL_VERSIONS_NAMED_MAX as usize);
     }
     Ok(Tally { differences, ..progress.tally })
