@@ -25,6 +25,8 @@ pub const KV_READ_THREADS: usize = 4;
 pub const KV_WRITE_THREADS: usize = 3;
 /// Capacity of the queue of each of an engine's two thread pools.
 pub const KV_QUEUE_MAX: usize = 1_024;
+/// Free space that an engine needs: the size of all its write buffers. They are smaller on a device below 1 GiB.
+pub const KV_RESERVE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Values of at least this size are stored in RocksDB's blob files, so that RocksDB's compaction does not copy them.
 /// These files have nothing to do with Cairn's blobs.
 pub const KV_BLOB_BYTES_MIN: u64 = 4_096;

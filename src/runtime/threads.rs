@@ -67,9 +67,19 @@ impl ThreadPool {
             // The caller may have dropped the future.
             let _ = sender.send(result.unwrap_or_else(|_| Err(io::Error::other("a blocking call panicked"))));
         });
+        self.push(job);
+        receiver.await.map_err(|_| io::Error::other("the thread pool has stopped"))?
+    }
+
+    /// Drops `value` on one of the threads, because that may block. Needs no room in the queue: the caller must limit
+    /// the number of such values.
+    pub(crate) fn discard(&self, value: impl Send + 'static) {
+        self.push(Box::new(move || drop(value)));
+    }
+
+    fn push(&self, job: Job) {
         self.shared.queue.lock().jobs.push_back(job);
         self.shared.not_empty.notify_one();
-        receiver.await.map_err(|_| io::Error::other("the thread pool has stopped"))?
     }
 }
 

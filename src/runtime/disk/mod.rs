@@ -2,7 +2,8 @@
 //!
 //! A write is durable once a later [`File::sync`] has returned `Ok` (S1 in `docs/architecture.md`).
 //! [`File::write_synced`] makes only its own bytes durable. If either call fails, the caller must never again report a
-//! write to this disk as successful (S4).
+//! write to this disk as successful (S4). The exception is a lack of space ([`is_full`]), which on a copy-on-write file
+//! system can also hit allocated space: the caller may go on after it has durably cut the failed write off.
 //!
 //! After a crash, a sector with unsynced writes may contain old bytes, new bytes or a mix of both. All
 //! other sectors are unchanged. Creating, renaming or removing a file is durable only after [`Disk::sync_names`].
@@ -61,8 +62,10 @@ pub trait Disk: Send + Sync + 'static {
     async fn space(&self) -> io::Result<Space>;
     /// Returns the path, for messages.
     fn label(&self) -> &str;
-    /// Returns the id of the device. Directories on the same device have the same id.
+    /// Returns the id of the physical device. Partitions and subvolumes of one device have the same id.
     fn device(&self) -> u64;
+    /// Returns the id of the file system. Directories with the same id share their free space.
+    fn file_system(&self) -> u64;
 }
 
 /// An open file of a [`Disk`].
@@ -91,6 +94,21 @@ pub trait File: Send + Sync + 'static {
 /// Returns whether the error means that the device is full.
 pub fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Returns whether the error means a *shortage*: a lack of space, quota or file descriptors. A shortage damages
+/// nothing, and can end at any time.
+pub fn is_shortage(error: &io::Error) -> bool {
+    is_full(error) || names_shortage(&error.to_string())
+}
+
+/// Like [`is_shortage`], for an error of which only the text is left. RocksDB and openraft pass on only texts.
+pub fn names_shortage(message: &str) -> bool {
+    [Errno::NOSPC, Errno::DQUOT, Errno::MFILE, Errno::NFILE].into_iter().any(|errno| {
+        // The wording depends on the C library. Rust appends " (os error 24)", and RocksDB does not.
+        let text = errno.to_string();
+        message.contains(text.split_once(" (").map_or(text.as_str(), |(wording, _)| wording))
+    })
 }
 
 /// Returns whether the error means that the device cannot read these bytes. Neighbouring bytes may still be readable.

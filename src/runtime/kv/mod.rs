@@ -20,6 +20,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
+use crate::limits::KV_RESERVE_BYTES_MAX;
+
 /// One change in a batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum KvWrite {
@@ -119,6 +121,22 @@ pub async fn read<T: Send + 'static>(
     }))
     .await?;
     receiver.await.map_err(|_| io::Error::other("the key-value engine abandoned a read"))
+}
+
+/// Returns the error of an engine that takes no more writes until it is opened again, for example after a flush found
+/// no free file descriptor. A full device does not count, because the engine resumes by itself. Damaged rows do not
+/// count either, because opening the engine again would not mend them. Never blocks.
+pub fn lasting_failure(kv: &dyn Kv) -> Option<io::Error> {
+    kv.try_write(&[])
+        .err()
+        .filter(|error| !matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::InvalidData))
+}
+
+/// Returns the free bytes that an engine needs on a device of `device_bytes`, to flush and to resume after the device
+/// was full.
+pub fn reserve_bytes(device_bytes: u64) -> u64 {
+    // Some file systems do not know their size, and report 0.
+    if device_bytes == 0 { KV_RESERVE_BYTES_MAX } else { KV_RESERVE_BYTES_MAX.min(device_bytes / 4) }
 }
 
 /// Refuses rows that are out of order or outside of the replaced ranges. RocksDB takes the new rows as sorted files,

@@ -65,7 +65,7 @@ impl RealFile {
     }
 }
 
-/// Allocates disk space, so that a later write cannot fail on a full disk.
+/// Allocates disk space. On a copy-on-write file system, a later write can still fail for lack of space.
 fn allocate(file: &OwnedFd, len: u64) -> io::Result<()> {
     match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, len) {
         // The file system does not support preallocation. Just set the length.

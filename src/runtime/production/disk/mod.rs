@@ -9,6 +9,7 @@
 //! # Limits
 //! [`DISK_THREADS`], [`DISK_WRITE_THREADS`], [`DISK_QUEUE_MAX`], [`DISK_POOL_BYTES`].
 
+mod device;
 mod direct;
 mod file;
 
@@ -16,7 +17,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -26,6 +26,7 @@ use metrics::Counter;
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, Mode, OFlags};
 
+use self::device::Location;
 use self::file::RealFile;
 use crate::buffers::BufferPool;
 use crate::disk::{Disk, File, Space, check_name};
@@ -44,7 +45,7 @@ pub struct RealDisk(Arc<Inner>);
 struct Inner {
     root: PathBuf,
     label: String,
-    device: u64,
+    location: Location,
     is_direct: bool,
     threads: ThreadPool,
     /// Threads for writes and syncs of files.
@@ -115,7 +116,7 @@ impl RealDisk {
         let label = root.display().to_string();
         Ok(Self(Arc::new(Inner {
             root: root.to_owned(),
-            device: metadata.dev(),
+            location: Location::of(&lock).map_err(io)?,
             is_direct,
             threads: ThreadPool::start("disk", DISK_THREADS, DISK_QUEUE_MAX).map_err(io)?,
             writers: ThreadPool::start("disk-write", DISK_WRITE_THREADS, DISK_QUEUE_MAX).map_err(io)?,
@@ -309,7 +310,11 @@ impl Disk for RealDisk {
     }
 
     fn device(&self) -> u64 {
-        self.0.device
+        self.0.location.device
+    }
+
+    fn file_system(&self) -> u64 {
+        self.0.location.file_system
     }
 }
 

@@ -120,7 +120,9 @@ async fn space_and_device_are_those_of_the_directory() {
     let disk = RealDisk::open(folder.path()).unwrap();
     let space = disk.space().await.unwrap();
     assert!(space.free_bytes > 0 && space.free_bytes <= space.total_bytes);
-    assert_eq!(disk.device(), std::os::unix::fs::MetadataExt::dev(&std::fs::metadata(folder.path()).unwrap()));
+    let neighbour = tempfile::tempdir().unwrap();
+    let neighbour = RealDisk::open(neighbour.path()).unwrap();
+    assert_eq!((disk.device(), disk.file_system()), (neighbour.device(), neighbour.file_system()));
 }
 
 #[tokio::test]

@@ -13,12 +13,15 @@
 //! [`KvProfile::Index`] can be rebuilt. So such an engine is opened empty if it is damaged, or if `condemn` has marked
 //! it as damaged.
 //!
-//! If the device is full, the engine stops writing until there is space again. It checks this every five seconds.
+//! If the device is full, the engine stops writing until there is space again. It checks this every five seconds. After
+//! any other failure of a flush or compaction, all writes fail until the owner opens the engine again and replays its
+//! log. The owner can detect this state with [`crate::kv::lasting_failure`].
 //!
 //! # Limits
 //! [`KV_READ_THREADS`], [`KV_WRITE_THREADS`], [`KV_QUEUE_MAX`]. One [`KvBudget`] limits the memory of all engines of a
 //! process.
 
+mod background;
 mod options;
 mod replace;
 mod view;
@@ -34,6 +37,7 @@ use cairn_types::{ErrorKind, HasKind};
 use parking_lot::RwLock;
 use rocksdb::{DB, DBPinnableSlice, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
 
+use self::background::BackgroundThreads;
 pub use self::options::{KvBudget, KvProfile};
 use self::replace::RocksReplace;
 use self::view::View;
@@ -64,6 +68,8 @@ pub(super) struct Inner {
     cached: ReadOptions,
     no_wait: WriteOptions,
     wait: WriteOptions,
+    /// Must stay after `db`, because fields are dropped in the order of their declaration.
+    _background: BackgroundThreads,
 }
 
 impl RocksKv {
@@ -72,7 +78,10 @@ impl RocksKv {
         let folder = |source| OpenKvError::Folder { path: path.to_owned(), source };
         make_folder(path).map_err(folder)?;
         remove_folder(&path.join(REPLACE_FOLDER)).map_err(folder)?;
-        let options = options::options(profile, budget);
+        let space = rustix::fs::statvfs(path).map_err(|error| folder(error.into()))?;
+        let options = options::options(profile, budget, space.f_blocks * space.f_frsize);
+        let background =
+            BackgroundThreads::reserve().map_err(|source| OpenKvError::Engine { path: path.to_owned(), source })?;
         let db = match profile {
             KvProfile::Metadata => open_db(&options, path)?,
             KvProfile::Index => open_or_recreate(&options, path)?,
@@ -87,6 +96,7 @@ impl RocksKv {
             cached: cached_only(),
             no_wait: write_options(true),
             wait: write_options(false),
+            _background: background,
         });
         budget.register_gauges(&inner);
         Ok(Self(inner))
@@ -288,6 +298,8 @@ impl Kv for RocksKv {
     }
 }
 
+#[cfg(test)]
+mod fault_tests;
 #[cfg(test)]
 mod tests;
 

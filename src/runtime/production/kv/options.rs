@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, LogLevel, Options, WriteBufferManager};
+use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, InfoLogger, LogLevel, Options, WriteBufferManager};
 
-use crate::gauges;
 use crate::limits::KV_BLOB_BYTES_MIN;
+use crate::{gauges, kv};
 
 const MIB: usize = 1024 * 1024;
 
@@ -36,18 +36,21 @@ impl KvProfile {
     }
 }
 
-pub(super) fn options(profile: KvProfile, budget: &KvBudget) -> Options {
+pub(super) fn options(profile: KvProfile, budget: &KvBudget, device_bytes: u64) -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
-    options.set_write_buffer_size(profile.memtable_bytes());
+    // After the device was full, RocksDB resumes only when the device has room for all memtables.
+    let fitting_bytes = kv::reserve_bytes(device_bytes) as usize / profile.memtables() as usize;
+    options.set_write_buffer_size(profile.memtable_bytes().min(fitting_bytes));
     options.set_max_write_buffer_number(profile.memtables());
     options.set_write_buffer_manager(&budget.write_buffers);
     options.set_compression_type(DBCompressionType::Lz4);
+    // One flush and one compaction at a time: `background.rs` relies on this. For the same reason
+    // `avoid_unnecessary_blocking_io` stays off. It would delete files on any number of the shared flush threads.
     options.set_max_background_jobs(2);
     // Keep every SST file (data file) open. If a file were closed, RocksDB would answer `get_cached` with an empty
     // value, instead of saying that the row is not in memory.
     options.set_max_open_files(-1);
-    options.set_avoid_unnecessary_blocking_io(true);
     // If an SST file has many deleted rows, compact it early. Otherwise scans would read these rows again and again.
     options.add_compact_on_deletion_collector_factory(4_096, 2_048, 0.5);
     options.set_block_based_table_factory(&tables(budget));
@@ -79,10 +82,12 @@ fn set_blobs(options: &mut Options, budget: &KvBudget) {
     options.set_blob_cache(&budget.cache);
 }
 
+/// Sends RocksDB's warnings to the log of the process. By default they go to a file beside the data, written under the
+/// engine's lock. On a hanging device, that write would block every thread that uses the engine.
 fn set_log(options: &mut Options) {
     options.set_log_level(LogLevel::Warn);
-    options.set_keep_log_file_num(2);
-    options.set_max_log_file_size(8 * MIB);
+    // The level is low, because the owner of the engine reports each failure, and write stalls are normal.
+    options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Warn, |_, line| tracing::debug!("{line}")));
     options.set_stats_dump_period_sec(0);
 }
 

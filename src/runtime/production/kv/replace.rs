@@ -58,6 +58,15 @@ impl RocksReplace {
     }
 }
 
+impl Drop for RocksReplace {
+    fn drop(&mut self) {
+        // Deleting the files on a hanging device must not block a thread that serves requests.
+        if let Some(files) = self.files.take() {
+            self.engine.0.writers.discard(files);
+        }
+    }
+}
+
 /// Sorts `ranges`, joins overlapping ones and removes empty ones.
 fn disjoint(mut ranges: Vec<Range<Bytes>>) -> Vec<Range<Bytes>> {
     ranges.retain(|range| range.start < range.end);
@@ -155,10 +164,10 @@ impl Replace for RocksReplace {
         Ok(())
     }
 
-    async fn commit(self: Box<Self>) -> io::Result<()> {
-        let Self { engine, files, rows, .. } = *self;
-        let mut files = files.ok_or_else(broken)?;
-        engine
+    async fn commit(mut self: Box<Self>) -> io::Result<()> {
+        let rows = std::mem::take(&mut self.rows);
+        let mut files = self.files.take().ok_or_else(broken)?;
+        self.engine
             .run(move |engine| {
                 files.write(engine, &rows, None)?;
                 files.ingest(engine)

@@ -109,7 +109,12 @@ async fn a_dropped_replacement_changes_nothing_and_leaves_no_files() {
     replace.append(vec![(Bytes::from("m1"), Bytes::from("new"))]).await.unwrap();
     drop(replace);
     assert_eq!((value(&kv, "m"), value(&kv, "m1")), (Some(Bytes::from("old")), None));
-    assert_eq!(std::fs::read_dir(folder.path().join("replace")).unwrap().count(), 0);
+    let deleted = async {
+        while std::fs::read_dir(folder.path().join("replace")).unwrap().count() > 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(std::time::Duration::from_secs(60), deleted).await.expect("the files are deleted");
 }
 
 #[tokio::test]

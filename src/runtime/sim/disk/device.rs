@@ -27,6 +27,8 @@ pub(super) struct Device {
     /// The step during which the power will be cut, if a cut is planned.
     pub(super) cut_at: Option<u64>,
     pub(super) capacity_bytes: u64,
+    /// See [`super::SimDisk::set_copy_on_write`].
+    pub(super) is_copy_on_write: bool,
     pub(super) latency: Range<Duration>,
     pub(super) faults: Faults,
     pub(super) names: Names,
@@ -47,6 +49,7 @@ impl Device {
             steps: 0,
             cut_at: None,
             capacity_bytes: DEFAULT_CAPACITY_BYTES,
+            is_copy_on_write: false,
             latency: Duration::ZERO..Duration::ZERO,
             faults: Faults::default(),
             names: Names::default(),
@@ -130,6 +133,11 @@ impl Device {
         if !offset.is_multiple_of(SECTOR_BYTES) || !(bytes.len() as u64).is_multiple_of(SECTOR_BYTES) {
             return Err(io::ErrorKind::InvalidInput.into());
         }
+        if self.is_copy_on_write && bytes.len() as u64 > self.space().free_bytes {
+            let (stamp, fitting) = (self.stamp, self.space().free_bytes / SECTOR_BYTES * SECTOR_BYTES);
+            self.inode(id).write(stamp, offset / SECTOR_BYTES, &bytes.slice(..fitting as usize));
+            return Err(faults::no_space());
+        }
         let grows = (offset + bytes.len() as u64).saturating_sub(self.inode(id).len());
         if grows > self.space().free_bytes {
             return Err(faults::no_space());
@@ -164,14 +172,14 @@ impl Device {
         Ok(())
     }
 
-    /// Ends a sync that began at the logical time `stamp`. The file's changes up to that time become durable, unless a
-    /// planned fault makes the sync fail.
-    pub(super) fn sync(&mut self, id: InodeId, stamp: u64) -> io::Result<()> {
+    /// Ends a sync that began at the logical time `stamp`. The changes of `sectors` and of the file's length up to
+    /// that time become durable, unless a planned fault makes the sync fail.
+    pub(super) fn sync(&mut self, id: InodeId, stamp: u64, sectors: &Range<u64>) -> io::Result<()> {
         if faults::take(&mut self.faults.syncs) {
             self.inode(id).lost_up_to = stamp;
             return Err(faults::input_output_error());
         }
-        self.inode(id).make_durable(stamp);
+        self.inode(id).make_durable(stamp, sectors);
         Ok(())
     }
 
@@ -194,7 +202,8 @@ impl Device {
     pub(super) fn space(&self) -> Space {
         let named: BTreeSet<InodeId> = self.names.present.values().copied().collect();
         let held = self.inodes.iter().filter(|(id, inode)| inode.handles > 0 || named.contains(id));
-        let taken: u64 = held.map(|(_, inode)| inode.len().next_multiple_of(SECTOR_BYTES)).sum();
+        let bytes = |inode: &Inode| if self.is_copy_on_write { inode.written_bytes() } else { inode.len() };
+        let taken: u64 = held.map(|(_, inode)| bytes(inode).next_multiple_of(SECTOR_BYTES)).sum();
         Space { total_bytes: self.capacity_bytes, free_bytes: self.capacity_bytes.saturating_sub(taken) }
     }
 

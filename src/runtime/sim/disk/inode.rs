@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
 
@@ -36,6 +37,13 @@ pub(super) struct Inode {
 impl Inode {
     pub(super) fn len(&self) -> u64 {
         self.pending_lens.last().map_or(self.durable_len, |version| version.value)
+    }
+
+    /// Returns the size of the sectors that are not holes.
+    pub(super) fn written_bytes(&self) -> u64 {
+        let unchanged = self.durable.keys().filter(|sector| !self.pending.contains_key(sector)).count();
+        let changed = self.pending.keys().filter(|sector| !self.sector(**sector).is_empty()).count();
+        (unchanged + changed) as u64 * SECTOR_BYTES
     }
 
     /// Returns the present bytes of a sector; empty for a hole.
@@ -104,12 +112,14 @@ impl Inode {
         }
     }
 
-    /// Makes all versions up to `stamp` durable, except those lost by a failed sync.
-    pub(super) fn make_durable(&mut self, stamp: u64) {
+    /// Makes the versions of `sectors` and of the length durable up to `stamp`, except those lost by a failed sync.
+    pub(super) fn make_durable(&mut self, stamp: u64, sectors: &Range<u64>) {
         let lost = self.lost_up_to;
         let durable = &mut self.durable;
         self.pending.retain(|sector, versions| {
-            if let Some(value) = settle_versions(versions, lost, stamp) {
+            if sectors.contains(sector)
+                && let Some(value) = settle_versions(versions, lost, stamp)
+            {
                 put_sector(durable, *sector, value);
             }
             !versions.is_empty()

@@ -99,6 +99,12 @@ impl SimDisk {
         self.0.lock().capacity_bytes = bytes;
     }
 
+    /// Imitates a copy-on-write file system such as ZFS. Allocating reserves no space, and every write needs free
+    /// space. A write that does not fit is done in part, and fails with `StorageFull`.
+    pub fn set_copy_on_write(&self) {
+        self.0.lock().is_copy_on_write = true;
+    }
+
     /// Makes each call take a random time from `range`. If that time is zero, the call only yields once.
     pub fn set_latency(&self, range: Range<Duration>) {
         self.0.lock().latency = range;

@@ -1,6 +1,7 @@
 //! A simulated disk as one process sees it.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::device::Device;
 use super::names::InodeId;
-use crate::disk::{Disk, File, ReadMode, Space};
+use crate::disk::{Disk, File, ReadMode, SECTOR_BYTES, Space};
 
 /// A mounted device. A change takes effect when its call begins. Data becomes durable at the end of a sync.
 pub(super) struct Mount {
@@ -100,6 +101,10 @@ impl Disk for Mount {
     fn device(&self) -> u64 {
         self.id
     }
+
+    fn file_system(&self) -> u64 {
+        self.id
+    }
 }
 
 struct OpenFile {
@@ -112,6 +117,14 @@ impl OpenFile {
     async fn change<T>(&self, work: impl FnOnce(&mut Device) -> io::Result<T>) -> io::Result<T> {
         step(&self.device, self.incarnation, work).await
     }
+
+    async fn sync_sectors(&self, sectors: Range<u64>) -> io::Result<()> {
+        // Note the device's logical time, and wait for the disk's latency. Writes during the wait stay unsynced.
+        let stamp = self.change(|device| Ok(device.stamp())).await?;
+        let mut device = self.device.lock();
+        device.check(self.incarnation)?;
+        device.sync(self.inode, stamp, &sectors)
+    }
 }
 
 #[async_trait]
@@ -121,8 +134,9 @@ impl File for OpenFile {
     }
 
     async fn write_synced(&self, offset: u64, pieces: Vec<Bytes>) -> io::Result<()> {
+        let end = offset + pieces.iter().map(|piece| piece.len() as u64).sum::<u64>();
         self.write_at(offset, pieces).await?;
-        self.sync().await
+        self.sync_sectors(offset / SECTOR_BYTES..end / SECTOR_BYTES).await
     }
 
     async fn read_at(&self, offset: u64, len: usize, _mode: ReadMode) -> io::Result<Bytes> {
@@ -142,11 +156,7 @@ impl File for OpenFile {
     }
 
     async fn sync(&self) -> io::Result<()> {
-        // Note the device's logical time, and wait for the disk's latency. Writes during the wait stay unsynced.
-        let stamp = self.change(|device| Ok(device.stamp())).await?;
-        let mut device = self.device.lock();
-        device.check(self.incarnation)?;
-        device.sync(self.inode, stamp)
+        self.sync_sectors(0..u64::MAX).await
     }
 
     async fn len(&self) -> io::Result<u64> {

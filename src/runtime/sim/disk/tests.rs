@@ -236,3 +236,13 @@ async fn unaligned_writes_are_refused() {
         assert_eq!(file.write_at(offset, vec![bytes]).await.unwrap_err().kind(), ErrorKind::InvalidInput);
     }
 }
+
+#[tokio::test]
+async fn a_synced_write_makes_only_its_own_bytes_durable() {
+    let (device, file) = disk_with_file(1, 2).await;
+    file.write_at(0, vec![sectors(2, 2)]).await.unwrap();
+    file.write_synced(SECTOR_BYTES, vec![sectors(3, 2)]).await.unwrap();
+    device.crash(CrashPolicy::LoseUnsynced);
+    let file = device.mount().open("f").await.unwrap();
+    assert_eq!(first_bytes(file.as_ref(), 3).await, [1, 3, 3]);
+}
