@@ -61,6 +61,12 @@ impl Journal {
         Ok((Self { folder, queue, writer: Mutex::new(Some(handle)) }, recovered))
     }
 
+    /// From now on, an append that lacks space or file descriptors waits instead of failing, and so do the appends
+    /// behind it. This is for a log that must have no gaps. Closing the journal refuses all waiting appends.
+    pub fn wait_out_shortages(&self) {
+        self.queue.wait_out_shortages();
+    }
+
     /// Appends `records` in order, all in one flush. The future resolves when they are durable. Appends become durable
     /// in the order of the calls.
     ///

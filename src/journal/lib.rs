@@ -21,6 +21,9 @@
 //! bytes cannot be trusted: after a failed sync, the operating system might return bytes that never reached the disk,
 //! and a later sync might falsely report success.
 //!
+//! A lack of space fences nothing, even if it hits a write, as it can on a copy-on-write file system. The journal cuts
+//! the failed write off, and goes on when there is space again.
+//!
 //! # Limits
 //! See [`limits`]. The queue of appends is bounded: if it is full, an append is refused as busy.
 //!

@@ -1,6 +1,8 @@
 //! Limits of the journal. A *flush* is one synced write of one or more records. A record consists of a *frame* (the
 //! journal's own header), the caller's *head* and a payload.
 
+use std::time::Duration;
+
 use cairn_runtime::disk::SECTOR_BYTES;
 use cairn_types::{KIB, MIB};
 
@@ -43,6 +45,9 @@ pub const GROWTH_BYTES_MAX: u64 = 64 * MIB;
 
 /// Number of flushes between two checks of the device's free space.
 pub const SPACE_CHECK_FLUSHES: u32 = 64;
+
+/// Pause between two attempts to write an append that waits for space or file descriptors.
+pub const SHORTAGE_PAUSE: Duration = Duration::from_millis(500);
 
 /// Size of one read when a file is scanned for its headers only. It is large enough to cover several small flushes, and
 /// small enough to skip most of a large payload.

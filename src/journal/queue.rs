@@ -62,6 +62,8 @@ struct Inner {
     bytes: u64,
     /// Callers that want the current file sealed.
     seal_waiters: Vec<oneshot::Sender<()>>,
+    /// See [`crate::Journal::wait_out_shortages`].
+    waits_out_shortages: bool,
 }
 
 pub(crate) struct Queue {
@@ -71,7 +73,13 @@ pub(crate) struct Queue {
 
 impl Queue {
     pub(crate) fn new() -> Self {
-        let inner = Inner { state: State::Open, items: VecDeque::new(), bytes: 0, seal_waiters: Vec::new() };
+        let inner = Inner {
+            state: State::Open,
+            items: VecDeque::new(),
+            bytes: 0,
+            seal_waiters: Vec::new(),
+            waits_out_shortages: false,
+        };
         Self { inner: Mutex::new(inner), changed: Notify::new() }
     }
 
@@ -122,6 +130,23 @@ impl Queue {
     /// `QUEUE_BYTES_MAX`.
     pub(crate) fn written(&self, bytes: u64) {
         self.inner.lock().bytes -= bytes;
+    }
+
+    pub(crate) fn wait_out_shortages(&self) {
+        self.inner.lock().waits_out_shortages = true;
+    }
+
+    pub(crate) fn waits_out_shortages(&self) -> bool {
+        self.inner.lock().waits_out_shortages
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self.inner.lock().state, State::Open)
+    }
+
+    /// Removes and returns all queued appends.
+    pub(crate) fn take_all(&self) -> VecDeque<Queued> {
+        std::mem::take(&mut self.inner.lock().items)
     }
 
     /// Refuses new appends. Queued ones are still written.

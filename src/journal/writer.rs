@@ -8,6 +8,9 @@
 //! directory. A fenced journal writes and acknowledges nothing more (invariant S4 in docs/architecture.md). Any other
 //! failure puts no record at risk, so only the affected append is refused.
 //!
+//! A lack of space never fences the journal. If it hits a write, the file is durably cut back to its last good flush
+//! before anything else is written. So the remains of the failed flush cannot mix with a later one.
+//!
 //! # Concurrency
 //! While one flush is written and synced, the appends for the next flush collect in the queue. The writer never waits
 //! for more appends to arrive.
@@ -17,9 +20,9 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
-use cairn_runtime::Tasks;
-use cairn_runtime::disk::{SECTOR_BYTES, is_full};
+use cairn_runtime::disk::{SECTOR_BYTES, is_full, is_shortage};
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Context, Tasks};
 use metrics::Counter;
 
 use crate::compose::{Composer, end_after, first_frame};
@@ -27,10 +30,10 @@ use crate::error::AppendError;
 use crate::fence::DurableEnd;
 use crate::files::OpenFile;
 use crate::flush::FlushHeader;
-use crate::limits::SPACE_CHECK_FLUSHES;
+use crate::limits::{SHORTAGE_PAUSE, SPACE_CHECK_FLUSHES};
 use crate::options::Reserve;
 use crate::position::{FileId, Position, RecordPlace};
-use crate::queue::{Done, Queue, Queued, Work};
+use crate::queue::{Queue, Queued, Work};
 use crate::record::JournalRecord;
 use crate::recovery::seal_sector;
 use crate::roll::Folder;
@@ -47,9 +50,31 @@ struct Current {
     number: u64,
     /// Present size of the file on disk.
     allocated: u64,
+    /// Whether a write or sync has failed for lack of space, and [`Current::cut_back`] has not succeeded since.
+    needs_cut: bool,
 }
 
 impl Current {
+    /// After a write has failed for lack of space, durably removes all bytes behind the last good flush. This also
+    /// gives up the allocated space, which has proved useless. Does nothing after a good write.
+    async fn cut_back(&mut self, folder: &Folder) -> io::Result<()> {
+        if self.needs_cut {
+            self.file.file.set_len(self.end).await?;
+            self.file.file.sync().await?;
+            folder.disk.sync_names().await?;
+            (self.allocated, self.needs_cut) = (self.end, false);
+        }
+        Ok(())
+    }
+
+    /// Writes and syncs `pieces` behind the last good flush.
+    async fn write(&mut self, folder: &Folder, pieces: Vec<Bytes>) -> io::Result<()> {
+        self.cut_back(folder).await?;
+        let written = self.file.file.write_synced(self.end, pieces).await;
+        self.needs_cut = written.as_ref().is_err_and(is_full);
+        written
+    }
+
     /// Enlarges the file so that it can hold `end` bytes. Returns `false` if that exceeds the file size limit or the
     /// free space.
     async fn grow(&mut self, folder: &Folder, end: u64, reserve: Reserve) -> io::Result<bool> {
@@ -88,17 +113,15 @@ pub(crate) struct Writer {
     /// `Reserve::Use` are then accepted.
     is_below_reserve: bool,
     flushes_until_space_check: u32,
-    /// Whether the last attempt to create or enlarge a file failed. Such a failure is logged once, not for each append.
-    is_unprepared: bool,
+    /// Whether the log already says why appends cannot be written. It says so once, not for each append.
+    is_trouble_logged: bool,
 }
 
-/// The bytes of a flush, ready to be written, with the callers that wait for it.
+/// The bytes of a flush, ready to be written, with the appends in it.
 struct Composed {
     header: FlushHeader,
     pieces: Vec<Bytes>,
-    waiters: Vec<(Done, Vec<RecordPlace>)>,
-    /// Total size of the appends in this flush. It is passed to `Queue::written` after the write.
-    bytes: u64,
+    appends: Vec<(Queued, Vec<RecordPlace>)>,
 }
 
 impl Writer {
@@ -110,7 +133,7 @@ impl Writer {
             next_id,
             is_below_reserve: false,
             flushes_until_space_check: 0,
-            is_unprepared: false,
+            is_trouble_logged: false,
         }
     }
 
@@ -131,16 +154,17 @@ impl Writer {
                         self.fence(&error).await;
                     }
                 }
-                Work::EndFile(waiters) => {
-                    if let Err(error) = self.seal().await {
-                        self.fence(&Arc::new(error)).await;
-                        continue;
+                Work::EndFile(waiters) => match self.seal().await {
+                    Ok(()) => {
+                        for waiter in waiters {
+                            // The caller may have dropped the future.
+                            let _ = waiter.send(());
+                        }
                     }
-                    for waiter in waiters {
-                        // The caller may have dropped the future.
-                        let _ = waiter.send(());
-                    }
-                }
+                    // The file stays open. Dropping the waiters tells the callers so.
+                    Err(error) if is_full(&error) => {}
+                    Err(error) => self.fence(&Arc::new(error)).await,
+                },
                 Work::Close => return self.close().await,
             }
         }
@@ -169,29 +193,50 @@ impl Writer {
             self.refuse(batch, &AppendError::Full, |queued| queued.reserve == Reserve::Keep);
         }
         let Some(first) = batch.front() else { return Ok(()) };
-        let refusal = match self.make_room(&first.records, first.reserve).await? {
-            Room::Made => {
-                self.is_unprepared = false;
-                let composed = self.compose(batch);
-                return self.write(composed).await;
-            }
-            Room::Full => AppendError::Full,
-            Room::Unprepared(error) => self.unprepared(error),
+        let refusal = match self.make_room(&first.records, first.reserve).await {
+            Ok(Room::Made) => return self.write(batch).await,
+            Ok(Room::Full) => AppendError::Full,
+            Ok(Room::Unprepared(error)) => self.unprepared(error),
+            Err(error) if is_full(&error) => AppendError::Full,
+            Err(error) => return Err(error),
         };
+        let can_end = !matches!(&refusal, AppendError::Unprepared(error) if !is_shortage(error));
+        if can_end && self.queue.waits_out_shortages() {
+            self.pause(batch, &refusal).await;
+            return Ok(());
+        }
         // Refuse only the first append. Smaller ones behind it may still fit into the current file.
         let mut is_first = true;
         self.refuse(batch, &refusal, |_| std::mem::take(&mut is_first));
         Ok(())
     }
 
-    /// Returns the error for an append that is refused because a file could not be created or enlarged. If this happens
-    /// several times in a row, logs only the first failure.
-    fn unprepared(&mut self, error: io::Error) -> AppendError {
-        if !std::mem::replace(&mut self.is_unprepared, true) {
-            let folder = &self.folder.options.folder;
-            tracing::warn!(%error, folder, "cannot enlarge the journal: appends are refused for now");
+    /// Pauses before `batch` is tried again. If the journal is closing, refuses all appends instead: writing a later
+    /// one would leave a gap.
+    async fn pause(&mut self, batch: &mut VecDeque<Queued>, refusal: &AppendError) {
+        self.log_trouble(refusal);
+        let Context { clock, tasks, .. } = Context::current();
+        if self.queue.is_open() && !tasks.is_shutting_down() {
+            select(tasks.shutdown_requested(), clock.sleep(SHORTAGE_PAUSE)).await;
+            return;
         }
+        self.queue.close();
+        batch.extend(self.queue.take_all());
+        self.refuse(batch, &AppendError::Closed, |_| true);
+    }
+
+    /// Returns the error for an append that is refused because a file could not be created or enlarged.
+    fn unprepared(&mut self, error: io::Error) -> AppendError {
+        self.log_trouble(&error);
         AppendError::Unprepared(Arc::new(error))
+    }
+
+    /// Logs why appends cannot be written, unless the log has said so since the last good flush.
+    fn log_trouble(&mut self, error: &dyn std::error::Error) {
+        if !std::mem::replace(&mut self.is_trouble_logged, true) {
+            let (directory, folder) = (self.folder.disk.label(), &self.folder.options.folder);
+            tracing::warn!(%error, directory, folder, "the journal takes no appends until the cause is gone");
+        }
     }
 
     /// Removes the appends selected by `is_refused` from `batch` and reports `refusal` to their callers.
@@ -206,10 +251,11 @@ impl Writer {
         }
     }
 
-    /// Makes room for an append: in the current file, which may grow, or in a new one. An error means that the journal
-    /// must be fenced.
+    /// Makes room for an append: in the current file, which may grow, or in a new one. An error other than a lack of
+    /// space means that the journal must be fenced.
     async fn make_room(&mut self, records: &[JournalRecord], reserve: Reserve) -> io::Result<Room> {
         if let Some(current) = &mut self.current {
+            current.cut_back(&self.folder).await?;
             let end = file_end(records, first_frame(current.end));
             if end <= current.allocated {
                 return Ok(Room::Made);
@@ -228,41 +274,70 @@ impl Writer {
         let current = self.current.as_ref().expect("a flush is composed for the current file");
         let mut composer = Composer::new(current.file.id, current.file.salt, current.end);
         let mut end = first_frame(current.end);
-        let (mut waiters, mut bytes) = (Vec::with_capacity(batch.len()), 0);
+        let mut appends = Vec::with_capacity(batch.len());
         while let Some(queued) = batch.front()
             && file_end(&queued.records, end) <= current.allocated
             && let Some(queued) = batch.pop_front()
         {
             end = queued.records.iter().fold(end, end_after);
             let places = queued.records.iter().map(|record| composer.push(record)).collect();
-            waiters.push((queued.done, places));
-            bytes += queued.bytes;
+            appends.push((queued, places));
         }
         COPIED_BYTES.increment(composer.copied());
         let (header, pieces) = composer.finish(current.number, current.number - 1);
-        Composed { header, pieces, waiters, bytes }
+        Composed { header, pieces, appends }
     }
 
-    /// Writes and syncs a flush, then reports the result to the callers.
-    async fn write(&mut self, composed: Composed) -> io::Result<()> {
+    /// Writes and syncs one flush from the front of `batch`, then reports the result to the callers.
+    async fn write(&mut self, batch: &mut VecDeque<Queued>) -> io::Result<()> {
+        let Composed { header, pieces, appends } = self.compose(batch);
         let current = self.current.as_mut().expect("a flush is written to the current file");
-        let result = current.file.file.write_synced(current.end, composed.pieces).await;
-        self.queue.written(composed.bytes);
-        if let Err(error) = result {
-            let error = Arc::new(error);
-            self.fence(&error).await;
-            for (done, _) in composed.waiters {
-                done(Err(AppendError::Failed(Arc::clone(&error))));
-            }
-            return Err(io::Error::new(error.kind(), error));
+        if let Err(error) = current.write(&self.folder, pieces).await {
+            return self
+                .after_failed_write(error, appends.into_iter().map(|(queued, _)| queued).collect(), batch)
+                .await;
         }
-        current.end += composed.header.len;
+        current.end += header.len;
         current.number += 1;
         current.file.set_durable_end(current.end);
-        for (done, places) in composed.waiters {
-            done(Ok(places));
+        self.is_trouble_logged = false;
+        self.queue.written(appends.iter().map(|(queued, _)| queued.bytes).sum());
+        for (queued, places) in appends {
+            (queued.done)(Ok(places));
         }
         Ok(())
+    }
+
+    /// Refuses the appends of a `failed` flush, or puts them back into `batch` if they are to wait for space. An error
+    /// means that the journal is fenced.
+    async fn after_failed_write(
+        &mut self,
+        error: io::Error,
+        mut failed: VecDeque<Queued>,
+        batch: &mut VecDeque<Queued>,
+    ) -> io::Result<()> {
+        let mut cut = Err(error);
+        if let Err(error) = &cut
+            && is_full(error)
+        {
+            self.log_trouble(error);
+            if self.queue.waits_out_shortages() {
+                failed.into_iter().rev().for_each(|queued| batch.push_front(queued));
+                self.pause(batch, &AppendError::Full).await;
+                return Ok(());
+            }
+            cut = self.current.as_mut().expect("a flush is written to the current file").cut_back(&self.folder).await;
+        }
+        let Err(error) = cut.map_err(Arc::new) else {
+            self.refuse(&mut failed, &AppendError::Full, |_| true);
+            return Ok(());
+        };
+        if !is_full(&error) {
+            self.fence(&error).await;
+        }
+        // The flush is not cut off, so a restart might find it.
+        self.refuse(&mut failed, &AppendError::Failed(Arc::clone(&error)), |_| true);
+        if is_full(&error) { Ok(()) } else { Err(io::Error::new(error.kind(), error)) }
     }
 
     /// Updates `is_below_reserve` from the device's free space. Checks before every flush while the free space is below
@@ -282,8 +357,8 @@ impl Writer {
         }
     }
 
-    /// Ends (*seals*) the current file and starts the next, with room for `records`. An error means that the journal
-    /// must be fenced.
+    /// Ends (*seals*) the current file and starts the next, with room for `records`. An error other than a lack of
+    /// space means that the journal must be fenced.
     async fn roll(&mut self, records: &[JournalRecord], reserve: Reserve) -> io::Result<Room> {
         let end = file_end(records, first_frame(SECTOR_BYTES));
         let len = match self.folder.length_for(0, end, reserve).await {
@@ -297,7 +372,10 @@ impl Writer {
                 Ok(ready) => ready,
                 Err(error) => return Ok(Room::after(error)),
             };
-            self.seal().await?;
+            if let Err(error) = self.seal().await {
+                self.folder.files.put_spare(ready.spare);
+                return Err(error);
+            }
             match self.folder.name(&ready).await {
                 Ok(()) => break ready,
                 // Another program deleted the prepared file before it was renamed. Try again with another file.
@@ -308,21 +386,24 @@ impl Writer {
                 }
             }
         };
-        self.folder.disk.sync_names().await?;
+        let named = match self.folder.disk.sync_names().await {
+            Err(error) if !is_full(&error) => return Err(error),
+            named => named,
+        };
         self.next_id = id.next();
         let allocated = ready.spare.len.min(self.folder.options.file_bytes);
         let file = self.folder.files.add(OpenFile::growing(id, ready.salt, ready.file, SECTOR_BYTES));
-        self.current = Some(Current { file, end: SECTOR_BYTES, number: 1, allocated });
+        self.current = Some(Current { file, end: SECTOR_BYTES, number: 1, allocated, needs_cut: named.is_err() });
         self.flushes_until_space_check = 0;
-        Ok(Room::Made)
+        named.map(|()| Room::Made)
     }
 
     /// Writes the seal that ends the current file. Nothing will be written after it.
     async fn seal(&mut self) -> io::Result<()> {
-        let Some(current) = &self.current else { return Ok(()) };
+        let Some(current) = &mut self.current else { return Ok(()) };
         let header = FlushHeader::seal(current.number);
         let sector = seal_sector(header, current.file.salt, current.end);
-        current.file.file.write_synced(current.end, vec![sector]).await?;
+        current.write(&self.folder, vec![sector]).await?;
         current.file.set_durable_end(u64::MAX);
         self.current = None;
         Ok(())

@@ -68,8 +68,8 @@ pub const LOG_FILES_MAX: usize = 8;
 pub const LOG_FILES_MIN: usize = 2;
 
 /// When the log's device has fewer free bytes than this, commands that add data are refused. Commands that free space
-/// or fence a session are still accepted, and so are votes.
-pub const LOG_RESERVE_BYTES: u64 = 256 * MIB;
+/// or fence a session are still accepted, and so are votes. A device below 1 GiB has a smaller reserve.
+pub const LOG_RESERVE_BYTES: u64 = cairn_runtime::limits::KV_RESERVE_BYTES_MAX;
 
 /// Pause between attempts to write rows while the disk of the key-value engine is full.
 pub const SPACE_PAUSE: Duration = Duration::from_secs(1);

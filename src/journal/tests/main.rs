@@ -3,3 +3,4 @@
 mod damage;
 mod model;
 mod rolling;
+mod shortage;

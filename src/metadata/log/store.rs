@@ -282,6 +282,11 @@ impl LogStore {
         Ok(())
     }
 
+    /// Lets records wait while space or file descriptors are short. A refused record would stop its shard.
+    pub(crate) fn wait_out_shortages(&self) {
+        self.journal.wait_out_shortages();
+    }
+
     /// Writes all pending records and closes the log.
     pub(crate) async fn close(&self) {
         self.journal.close().await;

@@ -50,7 +50,8 @@ impl Node {
             let Some(failure) = shard.failure() else { continue };
             tracing::error!(
                 shard = %shard.id, failure,
-                "a shard has stopped on this node: fix the failure, then restart the node"
+                "a shard has stopped on this node: fix the failure. After a lack of space or open files the shard \
+                 resumes by itself; otherwise restart the node"
             );
             self.failed.lock().insert(shard.id, failure);
             self.shards.write().remove(&shard.id);

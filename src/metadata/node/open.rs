@@ -51,6 +51,7 @@ pub(super) async fn open(parts: NodeParts, settings: NodeSettings) -> Result<Arc
     if identity.is_none() && !opened.is_empty() {
         return Err(OpenNodeError::LogWithoutIdentity);
     }
+    opened.store.wait_out_shortages();
     let quarantine = identity.as_ref().and_then(|identity| quarantine_of(identity, &opened));
     let node = Arc::new_cyclic(|me| build(me, context, parts, settings, identity, &opened, quarantine.clone()));
     match (node.identity.lock().as_ref(), quarantine) {
@@ -129,7 +130,7 @@ fn build(
             if let Err(error) = &flushed {
                 tracing::warn!(
                     %error,
-                    "the rows of the metadata could not be flushed; the log is kept, and the flush is tried again"
+                    "the rows of the metadata could not be flushed; the log keeps them until a flush succeeds"
                 );
             }
             flushed.is_ok()

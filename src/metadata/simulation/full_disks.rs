@@ -303,3 +303,29 @@ fn a_member_behind_a_slow_link_receives_large_entries() {
         assert!(members.iter().any(|member| member.node == id(slow) && member.matched >= written), "{members:?}");
     });
 }
+
+#[test]
+fn a_log_that_is_briefly_without_space_or_descriptors_stops_no_shard() {
+    SimWorld::run(90, |world| async move {
+        let cluster = TestCluster::created_with(&world, 1, small_settings()).await;
+        let session = cluster.session().await;
+        let bucket = cluster.bucket(&session, "first").await;
+        let disk = cluster.hosts[0].disk("meta");
+        disk.set_copy_on_write();
+        disk.fail_creations(2);
+        for number in 0..120 {
+            cluster.put(&session, bucket, &format!("k{number}"), &"x".repeat(10_000)).await.unwrap();
+        }
+        // The command reaches the log before the node has noticed the full device.
+        disk.set_capacity(0);
+        let free_again = async {
+            cluster.sleep(seconds(2)).await;
+            disk.set_capacity(1 << 40);
+        };
+        let _ = futures::join!(cluster.put(&session, bucket, "b", "meanwhile"), free_again);
+        cluster.sleep(seconds(3)).await;
+        cluster.put(&session, bucket, "c", "after").await.unwrap();
+        assert_eq!(cluster.node(0).quarantine(), None);
+        assert!(cluster.node(0).status().shards.iter().all(|shard| shard.failure.is_empty()));
+    });
+}
