@@ -2,7 +2,7 @@
 //! their records became durable in the segment files.
 //!
 //! # Invariants
-//! After a write to the index has failed, the applier refuses all further changes until the next restart. The reason:
+//! After a write to the index has failed, the applier refuses all changes until the store is reopened. The reason:
 //! the index stores how far each segment is indexed, and a restart reads only the records after that position. If
 //! record 5 failed and record 6 were indexed, the restart would never find record 5. Changes are also refused after the
 //! applier task has panicked or was aborted.
@@ -225,7 +225,7 @@ pub(crate) async fn run(queue: Arc<ApplierQueue>, index: Arc<Index>, cache: Arc<
                 Ok(())
             }
             Err(error) => {
-                tracing::error!(%error, "cannot write the index of a disk: no more writes until a restart");
+                tracing::error!(%error, "cannot write the index of a disk: no more writes until it is reopened");
                 let error = Arc::new(error);
                 applier.queue.fail(&error);
                 Err(WriteError::Index(error))

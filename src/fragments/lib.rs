@@ -41,6 +41,7 @@ mod read;
 mod recovery;
 mod rows;
 mod scrub;
+mod sizing;
 mod store;
 mod usage;
 mod verify;

@@ -2,15 +2,21 @@
 
 use cairn_types::{GIB, KIB, MIB};
 
-/// Default size of a segment.
+/// Default size of a segment on a device of 32 GiB or more.
 pub const SEGMENT_BYTES_DEFAULT: u64 = GIB;
+
+/// By default, a smaller device has room for this many segments. The reserve of two segments is then 6 % of the device.
+pub const SEGMENTS_PER_DEVICE_MIN: u64 = 32;
+
+/// Smallest default size of a segment. A segment must hold a fragment with its header, and a fragment can have 16 MiB.
+pub const SEGMENT_BYTES_DEFAULT_MIN: u64 = 32 * MIB;
 
 /// Smallest segment size: enough for a fragment of one cell and its record header, plus the segment's header and its
 /// end marker (the seal).
 pub const SEGMENT_BYTES_MIN: u64 = 128 * KIB;
 
 /// Disk space reserved for the index. Space for two segments is reserved on top of this, for deletes and compaction.
-pub const INDEX_RESERVE_BYTES: u64 = 256 * MIB;
+pub const INDEX_RESERVE_BYTES: u64 = cairn_runtime::limits::KV_RESERVE_BYTES_MAX;
 
 /// Default memory for cached leads (the headers of fragment records). A lead takes 16 bytes for each cell and about 150
 /// bytes for its other fields.

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use cairn_journal::{Damage, Journal, JournalOptions, OnFence};
-use cairn_runtime::disk::{Disk, is_full};
-use cairn_runtime::kv::Kv;
+use cairn_runtime::disk::{Disk, is_shortage};
+use cairn_runtime::kv::{self, Kv};
 use cairn_runtime::{Entropy, OnExit, TaskHandle, Tasks, boxed};
 use cairn_types::{DiskId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
@@ -225,6 +225,12 @@ impl FragmentStore {
         self.journal.fenced().or_else(|| self.applier.failed())
     }
 
+    /// Returns the reason why the index takes no more writes, if opening the store again can end that.
+    pub fn index_failure(&self) -> Option<String> {
+        let failed = self.applier.failed().filter(|error| is_shortage(error)).map(|error| error.to_string());
+        failed.or_else(|| kv::lasting_failure(self.index.kv()).map(|error| error.to_string()))
+    }
+
     /// Returns whether the disk might have lost fragments that the metadata does not list as lost yet. This becomes
     /// true if `open` rebuilds the index or finds damage. It stays true, also across restarts, until the disk has been
     /// compared with the metadata.
@@ -247,8 +253,8 @@ impl FragmentStore {
             let _ = task.await;
         }
         match self.index.kv().flush().await {
-            // A full disk is harmless here: the next start rebuilds the unflushed index rows from the segments.
-            Err(error) if is_full(&error) => Ok(()),
+            // A shortage is harmless here: the next start rebuilds the unflushed index rows from the segments.
+            Err(error) if is_shortage(&error) => Ok(()),
             flushed => flushed,
         }
     }

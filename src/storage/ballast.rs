@@ -13,10 +13,10 @@ use std::io;
 use std::sync::Arc;
 
 use cairn_runtime::Context;
-use cairn_runtime::disk::{Disk, Space};
+use cairn_runtime::disk::{Disk, File, Space};
 use cairn_runtime::select::{Either, select};
 
-use crate::limits::{BALLAST_BYTES, BALLAST_FREE_MAX, BALLAST_FREE_MIN, BALLAST_INTERVAL};
+use crate::limits::{BALLAST_BYTES, BALLAST_FREE_MAX, BALLAST_FREE_MIN, BALLAST_INTERVAL, BALLAST_WRITE_BYTES};
 
 /// Name of the ballast file in the directory of a disk. The file may be removed at any time.
 pub const BALLAST_NAME: &str = "ballast";
@@ -79,11 +79,30 @@ impl Ballast {
             }
         } else if !self.is_made && should_have_ballast(space) {
             remove(directory).await?;
-            directory.create(BALLAST_NAME, BALLAST_BYTES).await?;
+            create(directory, BALLAST_BYTES).await?;
             self.is_made = true;
         }
         Ok(())
     }
+}
+
+/// Creates a ballast file that really occupies `bytes`. On some file systems, such as ZFS, allocating takes no space.
+async fn create(directory: &dyn Disk, bytes: u64) -> io::Result<()> {
+    let before = directory.space().await?.free_bytes;
+    let file = directory.create(BALLAST_NAME, bytes).await?;
+    let taken = before.saturating_sub(directory.space().await?.free_bytes);
+    if taken < bytes / 2 { fill(file.as_ref(), bytes).await } else { Ok(()) }
+}
+
+/// Writes random bytes, which a file system can neither compress nor deduplicate.
+async fn fill(file: &dyn File, bytes: u64) -> io::Result<()> {
+    let entropy = Context::current().entropy;
+    for offset in (0..bytes).step_by(BALLAST_WRITE_BYTES as usize) {
+        let mut piece = vec![0; BALLAST_WRITE_BYTES as usize];
+        entropy.fill(&mut piece);
+        file.write_synced(offset, vec![piece.into()]).await?;
+    }
+    Ok(())
 }
 
 /// Removes the ballast file; returns `false` if there was none.
@@ -99,7 +118,18 @@ mod tests {
     use cairn_runtime::sim::{SimDisk, SimWorld};
     use cairn_types::{GIB, MIB};
 
-    use super::Ballast;
+    use super::{Ballast, create};
+
+    #[test]
+    fn the_ballast_occupies_space_even_where_allocating_does_not() {
+        SimWorld::run(1, |_| async {
+            let disk = SimDisk::new("disk", 7);
+            disk.set_copy_on_write();
+            create(disk.mount().as_ref(), 2 * MIB).await.unwrap();
+            let space = disk.mount().space().await.unwrap();
+            assert_eq!(space.total_bytes - space.free_bytes, 2 * MIB);
+        });
+    }
 
     #[test]
     fn the_ballast_is_removed_when_another_program_fills_the_device() {

@@ -39,6 +39,9 @@ pub const IDLE_SEGMENT_DEAD_BYTES_MIN: u64 = 16 * MIB;
 /// free space to write again.
 pub const BALLAST_BYTES: u64 = 320 * MIB;
 
+/// Size of one write when the ballast is filled with random bytes. A client's write waits for at most one such write.
+pub const BALLAST_WRITE_BYTES: u64 = MIB;
+
 /// A device with more free space than this needs no ballast yet: no program writes that much within
 /// [`BALLAST_INTERVAL`].
 pub const BALLAST_FREE_MAX: u64 = 32 * GIB;

@@ -53,7 +53,7 @@ impl Maintenance {
     /// Starts the background tasks of a disk. To stop them, shut down the returned `Tasks`.
     pub fn start(&self, disk: &MountedDisk) -> Tasks {
         let context = Context { tasks: self.context.tasks.child(), ..self.context.clone() };
-        let locks = self.devices.lock().entry(disk.directory.device()).or_default().clone();
+        let locks = self.devices.lock().entry(disk.directory.file_system()).or_default().clone();
         let ballast = Ballast::new(Arc::clone(&disk.directory));
         context.tasks.spawn("ballast", OnExit::Report, ballast.keep(context.clone(), locks.ballast));
         let turn = locks.compaction;

@@ -184,6 +184,11 @@ impl StorageNode {
         self.disks.read().iter().map(|(id, disk)| (*id, Arc::clone(&disk.store))).collect()
     }
 
+    /// Returns the id of each disk's physical device.
+    pub fn devices(&self) -> Vec<u64> {
+        self.disks.read().values().map(|disk| disk.directory.device()).collect()
+    }
+
     fn disk(&self, disk: DiskId) -> Result<Arc<Mounted>, StorageError> {
         self.disks.read().get(&disk).cloned().ok_or(StorageError::NoSuchDisk(disk))
     }
