@@ -294,12 +294,16 @@ pub(crate) fn first_file(directory: &Path) -> Result<Option<OsString>> {
 
 /// Writes a file, syncs it and deletes it.
 pub(crate) fn test_write(directory: &Path) -> Result<()> {
+    // The disk and the metadata member of one directory may test it at the same time. So the file may be gone already.
     let path = directory.join(TEST_FILE);
     // Remove an old file of this name instead of opening it: it could be a symbolic link to another file.
     let _ = std::fs::remove_file(&path);
     let mut file = std::fs::File::create_new(&path)?;
     let written = file.write_all(&vec![0xA5; TEST_WRITE_BYTES]).and_then(|()| file.sync_all());
-    let removed = std::fs::remove_file(&path);
+    let removed = match std::fs::remove_file(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    };
     Ok(written.and(removed)?)
 }
 

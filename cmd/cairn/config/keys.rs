@@ -103,8 +103,14 @@ const KEYS: &[Key] = &[
             "create-cluster",
             &[Role::Server],
             "true or false",
-            "whether a new cluster is made if all data directories are empty; set it to false after the first start",
+            "whether a new cluster is made if all data directories are empty; see also `marker-file`",
         ),
+    ),
+    one(
+        "marker-file",
+        &[Role::Server],
+        "path outside the disks",
+        "file that the server writes once it has a cluster; while it exists, `create-cluster` defaults to false",
     ),
     many(
         "tls-certificate",
@@ -204,14 +210,11 @@ const KEYS: &[Key] = &[
         "32 bytes in hexadecimal",
         "the cluster key itself, instead of `cluster-key-file`",
     )),
-    with_default(
-        "1GiB",
-        one(
-            "segment-size",
-            &[Role::Server, Role::Storage],
-            "size, 32MiB to 16GiB",
-            "maximum size of a segment (a file in which a disk keeps fragments)",
-        ),
+    one(
+        "segment-size",
+        &[Role::Server, Role::Storage],
+        "size, 32MiB to 16GiB",
+        "maximum size of a segment (a file in which a disk keeps fragments); by default 1GiB, and less below 32GiB",
     ),
     one(
         "memory",

@@ -140,7 +140,11 @@ pub(crate) struct ServerConfig {
     pub(crate) region_is_given: bool,
     pub(crate) finish_upgrade_after: Duration,
     pub(crate) create_cluster: bool,
-    pub(crate) segment_bytes: u64,
+    /// Whether the operator has set `create-cluster`. If so, the marker file is ignored.
+    pub(crate) create_cluster_is_given: bool,
+    pub(crate) marker_file: Option<PathBuf>,
+    /// `None` if the size of each device decides.
+    pub(crate) segment_bytes: Option<u64>,
     pub(crate) disk_limits: DiskLimits,
     pub(crate) rebuild_after: Duration,
     pub(crate) members: MemberSettings,
@@ -175,7 +179,8 @@ pub(crate) struct StorageConfig {
     pub(crate) zone: String,
     /// Maximum number of concurrent calls from this process to one disk of another process.
     pub(crate) disk_calls_max: usize,
-    pub(crate) segment_bytes: u64,
+    /// `None` if the size of each device decides.
+    pub(crate) segment_bytes: Option<u64>,
     pub(crate) disk_limits: DiskLimits,
 }
 
@@ -468,7 +473,8 @@ impl<'a> Reader<'a> {
     fn segment_bytes(&mut self) -> Option<u64> {
         // The minimum is 32 MiB, because a segment must hold a fragment plus its header, and a fragment can be as large
         // as a whole blob (16 MiB by default).
-        self.required("segment-size", |text| value::size(text, 32 * MIB, 16 * GIB))
+        let text = self.resolved.one("segment-size")?;
+        self.faults.ok_or_add("segment-size", value::size(text, 32 * MIB, 16 * GIB))
     }
 
     fn root(&self) -> RootPairSource {
@@ -508,17 +514,20 @@ impl ServerConfig {
         let create_cluster = reader.required("create-cluster", value::boolean);
         let finish_upgrade_after =
             reader.required("finish-upgrade-after", |text| value::duration(text, Duration::ZERO));
-        let region_is_given = resolved.with_source("region").is_some_and(|(_, source)| source != Source::Default);
+        let is_given = |key| resolved.with_source(key).is_some_and(|(_, source)| source != Source::Default);
+        let marker_file = reader.path("marker-file");
         let config = || {
             Some(Self {
                 common: common?,
                 s3: s3?,
                 data: data?,
                 region: region?,
-                region_is_given,
+                region_is_given: is_given("region"),
                 finish_upgrade_after: finish_upgrade_after?,
                 create_cluster: create_cluster?,
-                segment_bytes: segment_bytes?,
+                create_cluster_is_given: is_given("create-cluster"),
+                marker_file,
+                segment_bytes,
                 disk_limits: disk_limits?,
                 rebuild_after: rebuild_after?,
                 members: members?,
@@ -587,7 +596,7 @@ impl StorageConfig {
                 metadata: metadata?,
                 zone,
                 disk_calls_max: disk_calls_max?,
-                segment_bytes: segment_bytes?,
+                segment_bytes,
                 disk_limits: disk_limits?,
             })
         };

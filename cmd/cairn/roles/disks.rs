@@ -1,5 +1,6 @@
 //! Opens a data directory as a disk of the cluster.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenStoreError, StoreOptions, StoreRecovered};
 use cairn_metadata::MetadataClient;
-use cairn_runtime::disk::{Disk, is_full};
+use cairn_runtime::disk::{Disk, is_shortage};
 use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::MountedDisk;
@@ -29,13 +30,16 @@ pub(crate) struct MountOptions {
     pub(crate) node_claim: Bytes,
     /// The text of the cluster key file. If it is set, each disk keeps a copy of that file.
     pub(crate) cluster_key: Option<String>,
-    pub(crate) segment_bytes: u64,
+    /// `None` if the size of each device decides.
+    pub(crate) segment_bytes: Option<u64>,
     pub(crate) limits: DiskLimits,
 }
 
 /// A directory that this process has locked.
 pub(super) struct PreparedDirectory {
     pub(super) claim: Bytes,
+    /// The device number that `stat` gives for the folder of the fragments.
+    pub(super) device_number: u64,
     fragments: Arc<dyn Disk>,
 }
 
@@ -62,7 +66,8 @@ pub(super) async fn prepare_directory(
         if let Some(text) = cluster_key.filter(|_| !key_file.exists()) {
             credentials::write_private(&key_file, &text)?;
         }
-        Ok(PreparedDirectory { claim, fragments })
+        let device_number = directory.join(directories::FRAGMENTS).metadata()?.dev();
+        Ok(PreparedDirectory { claim, device_number, fragments })
     };
     in_directory(&examined.directory, prepare).await
 }
@@ -76,7 +81,7 @@ pub(super) async fn open_disk(
     deadline: Instant,
 ) -> Result<MountedDisk> {
     let MountOptions { cluster, node, segment_bytes, .. } = *options;
-    let PreparedDirectory { claim, fragments } = prepared;
+    let PreparedDirectory { claim, fragments, .. } = prepared;
     let known = DiskIdentity::read(fragments.as_ref()).await?;
     ensure!(known.as_ref().map(|known| known.cluster) == examined.cluster(), "the directory changed while opening");
     let new = register::NewDisk {
@@ -100,7 +105,10 @@ pub(super) async fn open_disk(
         tracing::warn!(disk = %id, "cannot mark the disk with the format of the cluster: {error:#}");
     }
     let lead_cache_bytes = options.limits.lead_cache_bytes();
-    let settings = StoreOptions { segment_bytes, lead_cache_bytes, on_fence, ..StoreOptions::new(id) };
+    let fitting =
+        StoreOptions::fitting(id, fragments.as_ref()).await.context("cannot read the sizes of the segments")?;
+    let segment_bytes = segment_bytes.unwrap_or(fitting.segment_bytes);
+    let settings = StoreOptions { segment_bytes, lead_cache_bytes, on_fence, ..fitting };
     let store = open_store(options, &examined.directory, settings, Arc::clone(&fragments)).await?;
     Ok(MountedDisk { id, store: Arc::new(store), directory: fragments })
 }
@@ -114,7 +122,7 @@ async fn open_store(
 ) -> Result<FragmentStore> {
     let (id, index) = (settings.disk, directories::engine(directory, directories::INDEX));
     let opened = match open_with_index(options, &index, settings.clone(), Arc::clone(&disk)).await? {
-        Err(OpenStoreError::Index(error)) if !is_full(&error) => {
+        Err(OpenStoreError::Index(error)) if !is_shortage(&error) => {
             tracing::warn!(disk = %id, %error, "the index of the disk is damaged: it is rebuilt from the segments");
             in_directory(&index, |index| Ok(RocksKv::destroy(index)?)).await?;
             open_with_index(options, &index, settings, disk).await?

@@ -32,7 +32,7 @@ use super::open_member::MemberOpener;
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
-use super::{member_changes, metadata_nodes, weak_secrets};
+use super::{marker, member_changes, metadata_nodes, weak_secrets};
 use crate::admin_listener::AdminListener;
 use crate::cluster_key::{ClusterKeySource, check_cluster_key, known_cluster_key};
 use crate::config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
@@ -51,8 +51,8 @@ pub(crate) async fn start_server(process: Process, config: ServerConfig) -> Resu
     let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
     let mut data = examine(&config.data).await?;
     let is_first = is_first_start(&data)?;
-    if is_first && !config.create_cluster {
-        bail!("no directory in `data` holds a disk, and `create-cluster` is false: mount the disks, or correct `data`");
+    if is_first {
+        marker::check_may_create(&config)?;
     }
     let root = credentials::configured_even_if_weak(&config.root);
 
@@ -109,6 +109,10 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let readable = readable(&data);
     let open = Box::pin(LocalDisks::open(options, data));
     let disks = AdminListener::refuse_during(&context, &listeners.admin, "the server opens its disks\n", open).await?;
+    // A first start that crashes before it has made a disk must be repeatable, so the marker comes after the disks.
+    marker::write(&config, cluster.cluster).await;
+    let running = process.metadata.clone();
+    process.readiness.wait_for(move || running.obstacle());
     grow_map(&members.client, deadline(&context)).await?;
     let (nodes, settings) = (process.metadata.clone(), HealerSettings { rebuild_after: config.rebuild_after });
     let leading_board = Box::new(move || nodes.leading_board());

@@ -10,10 +10,11 @@
 //! tasks. Otherwise there could be a deadlock: opening a disk waits for the root shard, and the root shard may be
 //! waiting for the member in the same directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -30,6 +31,7 @@ use tokio::sync::Notify;
 use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, directory_uses, report};
 use super::disks::{MountOptions, open_disk, prepare_directory};
 use super::examine::{examine_one, in_directory, join_in_order, join_until, make_space_on_all};
+use super::reopening;
 use crate::{directories, register};
 
 /// Pause between two checks of a directory. The status must show an unmounted disk within 10 s.
@@ -64,6 +66,8 @@ pub(crate) struct LocalDisks {
     possible_loss: Arc<Notify>,
     /// The configured and the added data directories, by absolute path.
     directories: Mutex<BTreeMap<PathBuf, Arc<DataDirectory>>>,
+    /// The highest number of disks so far that share a device with an earlier disk. Only an increase is logged.
+    sharing_disks: AtomicUsize,
 }
 
 pub(super) struct DataDirectory {
@@ -78,7 +82,8 @@ pub(super) struct DataDirectory {
 
 pub(super) struct OpenDisk {
     pub(super) id: DiskId,
-    device: u64,
+    device_number: u64,
+    opened: Instant,
     /// The disk's background tasks: compaction, scrub, and the task that manages the ballast (a file that reserves
     /// space).
     background: Tasks,
@@ -96,6 +101,7 @@ impl LocalDisks {
             maintenance: Maintenance::new(context.clone(), lost),
             possible_loss: Arc::default(),
             directories: Mutex::default(),
+            sharing_disks: AtomicUsize::default(),
         });
         make_space_on_all(&examined).await;
         let all: Vec<_> = examined.into_iter().map(|one| disks.insert(one)).collect();
@@ -119,7 +125,7 @@ impl LocalDisks {
             }
             tracing::error!("{error:#}");
         }
-        report_shared_devices(&all);
+        disks.report_shared_devices();
         all.into_iter().for_each(|directory| disks.watch(directory));
         Ok(disks)
     }
@@ -213,8 +219,45 @@ impl LocalDisks {
 
     async fn check(self: &Arc<Self>, directory: &DataDirectory) -> Result<()> {
         let mut open = directory.open.lock().await;
+        self.close_if_failed(directory, &mut open).await;
         self.examine_again(directory, &mut open).await;
-        self.open_if_usable(directory, &mut open).await
+        self.open_if_usable(directory, &mut open).await?;
+        self.report_shared_devices();
+        Ok(())
+    }
+
+    /// Closes a disk whose index has failed, once the cause seems gone. The caller then opens the disk again.
+    async fn close_if_failed(&self, directory: &DataDirectory, open: &mut Option<OpenDisk>) {
+        let Some(disk) = open else { return };
+        let store = self.storage.stores().into_iter().find(|(id, _)| *id == disk.id);
+        let Some(failure) = store.and_then(|(_, store)| store.index_failure()) else { return };
+        if reopening::is_due(&directory.path, disk.opened, &failure).await {
+            tracing::warn!(failure, "the index of disk {} has failed, and is opened again", disk.id.0);
+            self.close_disk(open).await;
+        }
+    }
+
+    /// Logs a message if more disks share a device than before. When people try Cairn out, all directories are often on
+    /// one device, so that case is logged as information. If just some of them share a device, a mount was probably
+    /// forgotten, so that case is a warning.
+    fn report_shared_devices(&self) {
+        let all = self.storage.devices();
+        let (directories, devices) = (all.len(), BTreeSet::from_iter(all).len());
+        if self.sharing_disks.fetch_max(directories - devices, Ordering::Relaxed) >= directories - devices {
+            return;
+        }
+        if devices == 1 {
+            tracing::info!(
+                "all {directories} data directories are on one device, which is fine for trying Cairn out. To survive \
+                 the loss of a device, give each directory its own"
+            );
+        } else {
+            tracing::warn!(
+                directories,
+                devices,
+                "several data directories are on one device: objects do not survive the loss of that device"
+            );
+        }
     }
 
     /// Brings `directory.examined` up to date. Closes the open disk if it is no longer in the directory, for example
@@ -223,7 +266,7 @@ impl LocalDisks {
         let ExaminedDirectory { claim, origin, .. } = directory.examined.lock().clone();
         if let Some(disk) = open {
             // If the check fails, the disk stays open: the cause might just be a lack of file descriptors.
-            let device = disk.device;
+            let device = disk.device_number;
             let has_left = move |path: &Path| {
                 // A device that was unplugged and plugged in again has a new device number, and the files that were
                 // opened on it before no longer work.
@@ -286,14 +329,15 @@ impl LocalDisks {
         }
         let prepared = prepare_directory(&self.options, &examined, self.added_directories()).await;
         let prepared = prepared.with_context(not_used)?;
-        let claim = Some(prepared.claim.clone());
+        let (claim, device_number) = (Some(prepared.claim.clone()), prepared.device_number);
         let disk = open_disk(&self.options, &examined, prepared, on_fence, self.deadline()).await;
         let disk = disk.with_context(not_used)?;
 
         let content = Content::Disk(DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() });
         *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
         *directory.reported.lock() = Some(DirectoryUse::Usable);
-        let open = OpenDisk { id: disk.id, device: disk.directory.device(), background: self.maintenance.start(&disk) };
+        let opened = self.options.context.clock.now();
+        let open = OpenDisk { id: disk.id, device_number, opened, background: self.maintenance.start(&disk) };
         let may_have_losses = disk.store.may_have_unknown_losses();
         self.storage.add(disk);
         if may_have_losses {
@@ -392,26 +436,4 @@ async fn record_losses(collector: &Collector, storage: &StorageNode, deadline: I
     }
     ensure!(silent.is_empty(), "disks {silent:?} did not answer");
     Ok(())
-}
-
-/// Logs a message if directories share a device. When people try Cairn out, all directories are often on one device, so
-/// that case is logged as information. If just some of them share a device, a mount was probably forgotten, so that
-/// case is a warning.
-fn report_shared_devices(all: &[Arc<DataDirectory>]) {
-    let mut devices: Vec<u64> = all.iter().filter_map(|one| Some(one.open.try_lock().ok()?.as_ref()?.device)).collect();
-    let directories = devices.len();
-    devices.sort_unstable();
-    devices.dedup();
-    if devices.len() == 1 && directories > 1 {
-        tracing::info!(
-            "all {directories} data directories are on one device, which is fine for trying Cairn out. To survive the \
-             loss of a device, give each directory its own"
-        );
-    } else if devices.len() < directories {
-        tracing::warn!(
-            directories,
-            devices = devices.len(),
-            "several data directories are on one device: objects do not survive the loss of that device"
-        );
-    }
 }

@@ -17,11 +17,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::rows::{ClusterRow, NodeProfile};
-use cairn_metadata::limits::{LOG_RESERVE_BYTES, VOTERS_MAX};
-use cairn_metadata::{HealthBoard, IdentityRecord, MetadataClient, MetadataNode, add_member};
+use cairn_metadata::limits::VOTERS_MAX;
+use cairn_metadata::{HealthBoard, IdentityRecord, MetadataClient, MetadataNode, NodeStatus, ShardStatus, add_member};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Instant, OnExit, TaskHandle};
-use cairn_types::{ClusterId, NodeId};
+use cairn_runtime::{Instant, OnExit, TaskHandle, kv};
+use cairn_types::{ClusterId, NodeId, ShardId};
 use futures::future::join_all;
 use parking_lot::Mutex;
 
@@ -57,6 +57,21 @@ impl RunningMembers {
 
     pub(super) fn all(&self) -> Vec<MetadataNode> {
         self.0.lock().values().map(|member| member.node.clone()).collect()
+    }
+
+    /// Returns why the server is not ready: some shard lacks a majority of working members. Slow and full members
+    /// count as working, because they still serve some requests.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        let members: Vec<OpenMember> = self.0.lock().values().cloned().collect();
+        let status = |member: &OpenMember| {
+            let mut status = member.node.status();
+            if kv::lasting_failure(member.engine()).is_some() {
+                status.shards.clear();
+            }
+            status
+        };
+        let ShardId(shard) = shard_without_majority(&members.iter().map(status).collect::<Vec<_>>())?;
+        Some(format!("shard {shard} lacks a majority of working members: see the log and `cairn admin status`"))
     }
 
     fn get(&self, path: &Path) -> Option<OpenMember> {
@@ -291,6 +306,9 @@ impl Members {
         if member.id().is_none_or(|id| self.is_given_up(id)) || member.has_left(path).await? {
             return Ok(false);
         }
+        if member.should_reopen(path).await {
+            return Ok(false);
+        }
         if let Err(error) = member.node.give_up(&given_up).await {
             tracing::warn!(%error, "cannot record in {} which metadata members were given up", path.display());
         }
@@ -369,11 +387,29 @@ pub(super) fn is_working(member: &MetadataNode) -> bool {
     status.is_started && status.quarantine.is_empty() && status.shards.iter().all(|shard| shard.failure.is_empty())
 }
 
+/// Returns a shard in which at most half of the voters run. `members` are the statuses of all members that are open.
+fn shard_without_majority(members: &[NodeStatus]) -> Option<ShardId> {
+    let hosted = members.iter().flat_map(|member| member.hosted.iter().copied());
+    let shards: BTreeSet<ShardId> = hosted.chain([ShardId::ROOT]).collect();
+    shards.into_iter().find(|shard| {
+        let mut running: BTreeMap<NodeId, &ShardStatus> = BTreeMap::new();
+        for member in members.iter().filter(|member| member.quarantine.is_empty()) {
+            let own = member.shards.iter().find(|own| own.shard == *shard && own.failure.is_empty());
+            running.extend(own.map(|own| (member.node, own)));
+        }
+        // The member with the longest log knows the newest voters.
+        let Some(newest) = running.values().max_by_key(|own| own.last) else { return true };
+        let voters = || newest.members.iter().filter(|member| member.is_voter);
+        2 * voters().filter(|voter| running.contains_key(&voter.node)).count() <= voters().count()
+    })
+}
+
 /// Examines a directory that has no member.
 fn without_member(path: &Path) -> Result<Found> {
     let Some(claim) = directories::known_claim(path)? else { return Ok(Found::NoDisk) };
     let space = rustix::fs::statvfs(path)?;
-    Ok(if space.f_bavail * space.f_frsize < LOG_RESERVE_BYTES { Found::FullDisk } else { Found::FreeDisk { claim } })
+    let reserve = kv::reserve_bytes(space.f_blocks * space.f_frsize);
+    Ok(if space.f_bavail * space.f_frsize < reserve { Found::FullDisk } else { Found::FreeDisk { claim } })
 }
 
 pub(crate) fn member_profile(path: &Path) -> NodeProfile {

@@ -35,6 +35,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// After the node has stopped, it waits at most this long for running calls from peers.
 const CALLS_WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// Pause before a node that could not be opened again is tried once more.
+const OPEN_RETRY: Duration = Duration::from_secs(10);
+
 /// Starts the node. It serves requests at once, because a new node can join a cluster only by receiving a request.
 pub(crate) async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop> {
     let context = process.context.clone();
@@ -87,15 +90,22 @@ struct ServedNode {
     healer: Tasks,
 }
 
+/// The reason why a node is closed while its process goes on.
+enum End {
+    GivenUp(NodeId),
+    /// The node has failed, and the cause seems gone.
+    Failed,
+}
+
 impl MetadataRole {
     async fn serve(&self) -> Result<ServedNode> {
         let context = Context { tasks: self.opener.context.tasks.child(), ..self.opener.context.clone() };
         let MetadataConfig { listen, data, metadata, rebuild_after, .. } = &self.config;
         let listener = context.net.listen(*listen).await.with_context(|| format!("cannot listen on {listen}"))?;
-        let member = self.opener.open(data).await?;
-        let node = member.node.clone();
         let contacts =
             in_directory(data, directories::known_peers).await?.into_iter().chain(metadata.clone()).collect();
+        let member = self.opener.open(data).await?;
+        let node = member.node.clone();
         finder::find(&context, self.trust.clone(), contacts, Some(node.clone()), self.opener.directory.clone());
 
         upgrade::watch(&context, &self.client, Participant::Metadata { node: node.clone(), directory: data.clone() });
@@ -120,15 +130,15 @@ impl MetadataRole {
         Ok(ServedNode { member, tasks: context.tasks, healer })
     }
 
-    /// Runs until shutdown. Replaces a node that was given up with an empty one.
+    /// Runs until shutdown. Replaces a node that was given up with an empty one, and opens a failed node again.
     async fn run(&self, mut served: ServedNode) -> Result<()> {
         let tasks = Context::current().tasks;
         loop {
-            let end = select(tasks.shutdown_requested(), self.until_given_up(&served.member.node)).await;
+            let end = select(tasks.shutdown_requested(), self.until_end(&served.member)).await;
             // Replacing the readiness check also drops the old check's reference to the node. The node cannot close its
             // files while that reference exists.
             self.readiness.wait_for(|| Some("the metadata node is stopping".to_owned()));
-            let Either::Right(old) = end else {
+            let Either::Right(end) = end else {
                 served.healer.shutdown(CALLS_WAIT_MAX).await;
                 // Store the addresses of the peers now. A node that has just joined may not have stored them yet, and
                 // could not find its peers after the restart.
@@ -145,23 +155,44 @@ impl MetadataRole {
             };
             served.tasks.shutdown(CALLS_WAIT_MAX).await;
             served.member.close().await;
+            let End::GivenUp(old) = end else {
+                let Either::Right(again) = select(tasks.shutdown_requested(), self.serve_again()).await else {
+                    return Ok(());
+                };
+                served = again;
+                continue;
+            };
             set_aside(&self.config.data, old).await?;
             served = self.serve().await?;
             tracing::info!("to use this node again, run `cairn admin metadata add {}`", self.config.advertise);
         }
     }
 
-    /// Regularly updates the node's row and the file `peers`. Returns only when the node is given up, with the node's
-    /// id.
-    async fn until_given_up(&self, node: &MetadataNode) -> NodeId {
+    /// Opens the node after a failure. Keeps trying, because the cause of the failure may have returned.
+    async fn serve_again(&self) -> ServedNode {
+        loop {
+            match self.serve().await {
+                Ok(served) => return served,
+                Err(error) => tracing::error!("cannot open the metadata node again: {error:#}"),
+            }
+            self.opener.context.clock.sleep(OPEN_RETRY).await;
+        }
+    }
+
+    /// Regularly updates the node's row and the file `peers`. Returns only when the node must be closed.
+    async fn until_end(&self, member: &OpenMember) -> End {
+        let node = &member.node;
         loop {
             if let Some(identity) = node.identity() {
                 self.readiness.set_node(identity.node);
                 match self.check_row(node, identity).await {
-                    Ok(NodeState::Removed) => return identity.node,
+                    Ok(NodeState::Removed) => return End::GivenUp(identity.node),
                     Ok(NodeState::Active | NodeState::Draining) => {}
                     Err(error) => tracing::debug!("cannot check whether this node was removed: {error:#}"),
                 }
+            }
+            if member.should_reopen(&self.config.data).await {
+                return End::Failed;
             }
             self.opener.context.clock.sleep_about(CHECK_INTERVAL).await;
         }

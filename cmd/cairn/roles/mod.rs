@@ -3,6 +3,7 @@
 
 pub(crate) mod backup_jobs;
 mod catch_up;
+mod descriptors;
 mod directory_use;
 mod disk_orders;
 mod disks;
@@ -14,6 +15,7 @@ mod frame;
 mod gateway;
 mod given_up;
 mod local_disks;
+mod marker;
 mod member_changes;
 mod members;
 mod metadata;
@@ -21,6 +23,7 @@ mod metadata_nodes;
 mod minio_pages;
 mod open_member;
 mod registered_node;
+mod reopening;
 mod replicator;
 mod restore_watch;
 mod rights;

@@ -10,11 +10,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use cairn_metadata::{Directory, IdentityRecord, MetadataNode, NodeParts, NodeSettings, read_identity};
-use cairn_runtime::Context;
+use cairn_runtime::disk::names_shortage;
 use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
+use cairn_runtime::{Context, Instant, kv};
 use cairn_types::{MIB, NodeId};
 
 use super::examine::in_directory;
+use super::reopening;
 use crate::config::{MemberSettings, Part};
 use crate::{directories, release};
 
@@ -39,6 +41,7 @@ pub(super) struct OpenMember {
     pub(super) node: MetadataNode,
     engine: Arc<RocksKv>,
     folder: FolderId,
+    opened: Instant,
 }
 
 /// Identifies a folder, so that it can be told apart from another folder that later appears at the same path.
@@ -89,16 +92,19 @@ impl MemberOpener {
             Ok((disk, Arc::new(engine.with_context(|| format!("cannot open {}", rows.display()))?), folder_id(path)?))
         });
         let (disk, engine, folder) = files.await?;
+        let space = disk.space().await.context("cannot read the size of the device")?;
+        let settings =
+            NodeSettings { log_reserve_bytes: kv::reserve_bytes(space.total_bytes), ..self.settings.clone() };
         let kv = Arc::clone(&engine);
         let parts = NodeParts { context: self.context.clone(), disk, kv, directory: self.directory.clone() };
-        let node = MetadataNode::open(parts, self.settings.clone()).await;
+        let node = MetadataNode::open(parts, settings).await;
         let node = node.with_context(|| format!("cannot open the metadata in {}", path.display()))?;
         if node.identity().is_some()
             && let Err(error) = in_directory(path, delete_abandoned_restore).await
         {
             tracing::warn!("cannot delete the folder {}: {error:#}", path.join(directories::RESTORING).display());
         }
-        Ok(OpenMember { node, engine, folder })
+        Ok(OpenMember { node, engine, folder, opened: self.context.clock.now() })
     }
 }
 
@@ -108,6 +114,10 @@ impl OpenMember {
         self.node.identity().map(|identity| identity.node)
     }
 
+    pub(super) fn engine(&self) -> &RocksKv {
+        &self.engine
+    }
+
     /// Returns whether the member's files are gone from `path`, for example because the disk was unmounted. In that
     /// case, files that are already open might still work, but the next start would not find them.
     pub(super) async fn has_left(&self, path: &Path) -> Result<bool> {
@@ -115,6 +125,26 @@ impl OpenMember {
             Ok(folder) => folder != self.folder,
             Err(error) => matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
         })
+    }
+
+    /// Returns the reason why the member or one of its shards has stopped, if opening the member again can end that.
+    fn passing_failure(&self) -> Option<String> {
+        kv::lasting_failure(self.engine.as_ref()).map(|error| error.to_string()).or_else(|| {
+            let status = self.node.status();
+            let failures = status.shards.into_iter().map(|shard| shard.failure);
+            // A node whose start has failed gives the reason as its quarantine.
+            failures.chain([status.quarantine]).find(|failure| !failure.is_empty() && names_shortage(failure))
+        })
+    }
+
+    /// Returns whether the member in `path` has failed, and should be closed and opened again now.
+    pub(super) async fn should_reopen(&self, path: &Path) -> bool {
+        let Some(failure) = self.passing_failure() else { return false };
+        let is_due = reopening::is_due(path, self.opened, &failure).await;
+        if is_due {
+            tracing::warn!(failure, "the metadata member in {} has failed, and is opened again", path.display());
+        }
+        is_due
     }
 
     /// Stops the member and closes its files, so that the directory can be opened again or unmounted.

@@ -288,7 +288,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_encrypt_all(settings.data_path.encrypt_all)
         .with_insecure_sse_c(settings.insecure_sse_c)
         .with_limits(settings.limits)
-        .with_connections_max(settings.connections_max)?;
+        .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;
     Ok(checked)
 }
 
