@@ -40,7 +40,13 @@ COMMANDS_OF_PARTS = {
     "cluster": CLIENTS,
     "regions": CLIENTS,
     "floods": CLIENTS,
-    "faults": {**CLIENTS, "/usr/sbin/haproxy": "haproxy", "/usr/sbin/nginx": "nginx"},
+    "faults": {
+        **CLIENTS,
+        "/usr/sbin/haproxy": "haproxy",
+        "/usr/sbin/nginx": "nginx",
+        "/sbin/mkfs.btrfs": "btrfs-progs",
+        "/sbin/mkfs.xfs": "xfsprogs",
+    },
     "sdks": {
         "chromium": "chromium",
         "node": "nodejs",

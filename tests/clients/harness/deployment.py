@@ -188,7 +188,7 @@ class Server(Deployment):
     kind = "server"
     disk_count = DISK_COUNT
     domain = DOMAIN
-    segment_size = SEGMENT_SIZE
+    segment_size = SEGMENT_SIZE  # None leaves the choice to the server
     launcher = ()  # a wrapper command that is put before the server's command line, for example to set a memory limit
 
     def __init__(self, directory, data=None, extra=()):
@@ -223,8 +223,7 @@ class Server(Deployment):
                 f"127.0.0.1:{self.admin_port}",
                 "--domain",
                 DOMAIN,
-                "--segment-size",
-                self.segment_size,
+                *(["--segment-size", self.segment_size] if self.segment_size else []),
                 *self.extra,
             ],
             self.directory / "server.log",
