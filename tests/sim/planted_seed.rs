@@ -6,11 +6,12 @@ use cairn_runtime::sim::Outcome;
 use cairn_types::planted::Bug;
 
 use crate::log_watch::LogWatch;
+use crate::operator::{Script, Step};
 use crate::runs::old_cache::a_policy_governs_where_a_cache_is_old;
-use crate::{healing_seed, versioned_seed};
+use crate::{healing_seed, operator_seed, versioned_seed};
 
-/// The last seed that is tried for a bug.
-const SEEDS_MAX: u64 = 12;
+/// Number of seeds that are tried for a bug.
+const SEEDS_MAX: usize = 12;
 
 /// A function that runs and checks one simulation. The `LogWatch` collects the errors that the nodes log.
 type Run = fn(&LogWatch, u64) -> Outcome<()>;
@@ -26,7 +27,17 @@ fn failure(bug: Bug, run: Run, seed: u64) -> Option<(String, Vec<String>)> {
 /// logged error. That shows that this bug caused the failure. Logged errors count too, because a metadata node might
 /// notice the inconsistent rows itself, and stop before any check runs.
 fn is_found(bug: Bug, run: Run, symptoms: &[&str]) {
-    for seed in 1..=SEEDS_MAX {
+    is_found_among(1.., bug, run, symptoms);
+}
+
+/// Like [`is_found`], for the run with operator and oracle. Tries only the seeds in which the operator takes `step`.
+fn is_found_by_the_oracle(bug: Bug, step: Step, symptoms: &[&str]) {
+    let seeds = operator_seed::SEEDS.filter(|seed| Script::of(*seed).steps.contains(&step));
+    is_found_among(seeds, bug, operator_seed::watched_run, symptoms);
+}
+
+fn is_found_among(seeds: impl Iterator<Item = u64>, bug: Bug, run: Run, symptoms: &[&str]) {
+    for seed in seeds.take(SEEDS_MAX) {
         let Some((panic_message, errors)) = failure(bug, run, seed) else {
             println!("{bug:?} is not found by seed {seed}");
             continue;
@@ -89,4 +100,19 @@ fn detects_leftover_copies_of_moved_fragments() {
 #[test]
 fn detects_a_health_summary_that_ignores_missing_disks() {
     is_found(Bug::MissingDisksNotCounted, healing_seed::watched_run, &["E8 is broken"]);
+}
+
+#[test]
+fn the_oracle_detects_a_shard_that_shrinks_onto_a_dead_node() {
+    is_found_by_the_oracle(Bug::SilentVotersTrusted, Step::RemoveMetadataNode, &["voters is broken"]);
+}
+
+#[test]
+fn the_oracle_detects_a_drain_that_ignores_an_open_upload() {
+    is_found_by_the_oracle(Bug::StagedBlobsIgnored, Step::OutgrowFirstDisk, &["D1 is broken", "can be removed, Cairn"]);
+}
+
+#[test]
+fn the_oracle_detects_a_moved_disk_that_shares_a_failure_domain() {
+    is_found_by_the_oracle(Bug::MovedDiskIgnored, Step::MoveDisk, &["such as Crowded"]);
 }

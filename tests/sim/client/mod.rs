@@ -3,9 +3,11 @@
 mod answer;
 mod operations;
 mod request;
+mod slow;
 mod versions;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -17,6 +19,7 @@ use cairn_s3::payload::PayloadMode;
 use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderValue, Request};
 use http_body_util::{BodyExt, Full};
+use hyper::body::Body;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -104,6 +107,13 @@ impl S3Client {
         {
             return Ok(idle);
         }
+        self.connect(gateway).await
+    }
+
+    async fn connect<B>(&self, gateway: usize) -> Result<SendRequest<B>, NoAnswer>
+    where
+        B: Body<Data = Bytes, Error = Infallible> + Send + 'static,
+    {
         let address = self.endpoints[gateway].into();
         let connect = self.context.net.connect(&address);
         let stream = match self.context.clock.within(CONNECT_WAIT, connect).await {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cairn_catalog::command::SetDiskState;
 use cairn_catalog::query::GetMembers;
 use cairn_catalog::rows::DiskState;
-use cairn_metadata::{Health, Route};
+use cairn_metadata::{Health, MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_repair::VerifiedRedundancy;
 use cairn_rpc::{HttpTransport, Security, Transport};
@@ -16,7 +16,7 @@ use cairn_storage::limits::LIST_FRAGMENTS_MAX;
 use cairn_storage::{FragmentService, ListRange, ListedFragment, RemoteStorage};
 use cairn_types::DiskId;
 
-use super::{STORAGE_PORT, SimCluster, deadline, storage};
+use super::{STORAGE_PORT, SimCluster, deadline};
 
 /// Interval at which the healer's summary is polled.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -31,9 +31,12 @@ pub(crate) struct StoredFragment {
 impl SimCluster {
     /// Cuts the power of a storage node and destroys its disk. The next start of the node finds an empty disk.
     pub(crate) async fn destroy_disk(&self, index: usize) {
-        self.storage[index].crash().await;
-        storage::replace_disk(&self.storage[index]);
-        self.destroyed.lock()[index] += 1;
+        let machine = self.machine(index);
+        machine.crash().await;
+        for bay in machine.bays() {
+            machine.pull(&bay.directory);
+            machine.insert(&bay.directory, machine.new_drive());
+        }
     }
 
     /// Removes a disk from the cluster, as an operator would after discarding it.
@@ -50,6 +53,12 @@ impl SimCluster {
         let node = members.nodes.iter().find(|node| node.row.profile.name == name).expect("the node is registered");
         let disks = members.disks.iter().filter(|disk| disk.row.node == node.node);
         disks.map(|disk| disk.disk).max().expect("the node has a disk")
+    }
+
+    /// Returns all disks that the root shard knows.
+    pub(crate) async fn registered_disks(&self) -> Result<Vec<DiskId>, MetadataError> {
+        let members = self.catalog.query(Route::ROOT, GetMembers, deadline()).await?;
+        Ok(members.disks.iter().map(|disk| disk.disk).collect())
     }
 
     /// Waits for a fresh health summary: the healer must have begun to compute it after this call.

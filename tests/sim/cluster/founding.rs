@@ -4,7 +4,6 @@ use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow};
 use cairn_gateway::{ClusterKey, SecretOwner};
-use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{Founder, MetadataClient, NewCluster, create_cluster};
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, Entropy, Instant};
@@ -34,7 +33,13 @@ impl Secrets {
 }
 
 /// Forms a new cluster from metadata nodes that are running but not yet initialised.
-pub(super) async fn found(client: &MetadataClient, metadata: &[SimNode], secrets: &Secrets, deadline: Instant) {
+pub(super) async fn found(
+    client: &MetadataClient,
+    metadata: &[SimNode],
+    data_shards: u32,
+    secrets: &Secrets,
+    deadline: Instant,
+) {
     let founder = |(index, host): (usize, &SimNode)| Founder {
         node: metadata_id(index),
         profile: registration::profile(host, METADATA_PORT, "metadata"),
@@ -43,7 +48,7 @@ pub(super) async fn found(client: &MetadataClient, metadata: &[SimNode], secrets
     let new = NewCluster {
         init: init(&Context::current(), secrets),
         founders: metadata.iter().enumerate().map(founder).collect(),
-        data_shards: DATA_SHARDS,
+        data_shards,
     };
     create_cluster(client, new, deadline).await.expect("waiting nodes make a cluster");
 }

@@ -17,8 +17,21 @@ use cairn_types::{KIB, MIB};
 use super::founding::{REGION, Secrets};
 use super::{Healing, S3_PORT, deadline, directory, registration};
 
+/// The parts of a gateway's process that perform an operator's commands.
+#[derive(Clone)]
+pub(super) struct RunningGateway {
+    pub(super) gateway: Gateway,
+    pub(super) objects: Objects,
+    pub(super) collector: Collector,
+}
+
 /// Starts a gateway as `cmd/cairn` does. Must be called in a task of the simulated node `host`.
-pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Secrets>, healing: Healing) {
+pub(super) async fn start(
+    host: SimNode,
+    metadata: Vec<SimNode>,
+    secrets: Arc<Secrets>,
+    healing: Healing,
+) -> RunningGateway {
     let context = Context::current();
     let client = MetadataClient::new(context.clone(), directory(&context, &metadata));
     let cluster = registration::cluster(&client, deadline()).await;
@@ -32,7 +45,7 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
     let services: Arc<dyn FragmentServices> = directory;
     let collector =
         Collector::new(context.clone(), session.client().clone(), Arc::clone(&services), CollectorSettings::default());
-    context.tasks.spawn("collector", OnExit::Report, collector.run(session.clone()));
+    context.tasks.spawn("collector", OnExit::Report, collector.clone().run(session.clone()));
     let objects = Objects::new(context.clone(), session, services, settings());
     objects.refresh_placement().await.expect("there is a map");
     if healing != Healing::Off {
@@ -41,12 +54,14 @@ pub(super) async fn start(host: SimNode, metadata: Vec<SimNode>, secrets: Arc<Se
     let components = Components {
         context: context.clone(),
         cluster: cluster.cluster,
-        objects,
+        objects: objects.clone(),
         cluster_key: secrets.cluster_key(context.entropy.clone()),
     };
     let gateway = Gateway::new(components, GatewaySettings::new(REGION).expect("it is a region"));
     let listener = context.net.listen(SocketAddr::new(host.address(), S3_PORT)).await.expect("the port is free");
-    context.tasks.spawn("s3", OnExit::Report, async move { gateway.serve(listener).await });
+    let serving = gateway.clone();
+    context.tasks.spawn("s3", OnExit::Report, async move { serving.serve(listener).await });
+    RunningGateway { gateway, objects, collector }
 }
 
 /// Settings with small blobs, so that even the short bodies of the simulated clients consist of many blobs.

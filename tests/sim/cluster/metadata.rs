@@ -3,9 +3,11 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use cairn_catalog::format::Release;
 use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeParts, NodeSettings, SERVICE_NAME};
 use cairn_repair::{Healer, HealerSettings};
 use cairn_rpc::{Router, Security, serve_http};
+use cairn_runtime::kv::KvRead;
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, OnExit};
 use cairn_types::MIB;
@@ -21,6 +23,18 @@ const ROWS: &str = "rows";
 pub(super) fn wipe(host: &SimNode) {
     host.disk(DISK).wipe();
     host.kv(ROWS).wipe();
+}
+
+/// Returns the rows that the node has now.
+pub(super) fn rows(host: &SimNode) -> Arc<dyn KvRead> {
+    host.kv(ROWS).mount().snapshot()
+}
+
+/// Makes the node the only member of its shards. Must be called in a task of the simulated node `host`.
+pub(super) async fn recover(host: SimNode) {
+    let (disk, kv) = (host.disk(DISK).mount(), host.kv(ROWS).mount());
+    let recovered = cairn_metadata::recover(&Context::current(), disk, kv, Release::Current).await;
+    recovered.expect("an undamaged member can continue alone");
 }
 
 /// Starts a metadata node as `cmd/cairn` does. Must be called in a task of the simulated node `host`.

@@ -1,7 +1,9 @@
 //! A cluster of simulated processes, wired together in the same way as the real processes in `cmd/cairn`.
 
+mod admin;
 mod calls;
 mod disks;
+mod drive;
 mod founding;
 mod gateway;
 mod metadata;
@@ -14,9 +16,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::query::GetOpenSessions;
-use cairn_metadata::{Directory, MetadataClient, MetadataNode, Route, add_member, remove_member};
+use cairn_metadata::limits::DATA_SHARDS;
+use cairn_metadata::{Directory, MetadataClient, MetadataNode, NodeStatus, Route, add_member, remove_member};
 use cairn_repair::{Collector, CollectorSettings, grow_map};
 use cairn_rpc::{HttpTransport, Security, Transport};
+use cairn_runtime::kv::KvRead;
 use cairn_runtime::sim::{SimNode, SimWorld, log};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::StorageDirectory;
@@ -25,8 +29,11 @@ use parking_lot::Mutex;
 
 use self::calls::Breakpoints;
 pub(crate) use self::calls::{Breakpoint, CommandFilter, Moment};
+pub(crate) use self::drive::Drive;
 use self::founding::Secrets;
 pub(crate) use self::founding::{ACCESS_KEY, REGION, SECRET_KEY};
+use self::gateway::RunningGateway;
+pub(crate) use self::storage::{Bay, Machine};
 
 const METADATA_PORT: u16 = 9_100;
 const STORAGE_PORT: u16 = 9_200;
@@ -41,7 +48,9 @@ pub(crate) struct Shape {
     pub(crate) metadata: usize,
     /// Further metadata nodes, which run but are not added to the cluster yet.
     pub(crate) spare_metadata: usize,
+    pub(crate) data_shards: u32,
     pub(crate) storage: usize,
+    pub(crate) disks_per_node: usize,
     pub(crate) gateways: usize,
     pub(crate) healing: Healing,
 }
@@ -49,8 +58,15 @@ pub(crate) struct Shape {
 impl Shape {
     /// The smallest cluster in which every part is redundant: six storage nodes for 4+2, three metadata nodes, two
     /// gateways.
-    pub(crate) const WHOLE: Self =
-        Self { metadata: 3, spare_metadata: 0, storage: 6, gateways: 2, healing: Healing::Off };
+    pub(crate) const WHOLE: Self = Self {
+        metadata: 3,
+        spare_metadata: 0,
+        data_shards: DATA_SHARDS,
+        storage: 6,
+        disks_per_node: 1,
+        gateways: 2,
+        healing: Healing::Off,
+    };
 
     /// A cluster that heals itself. It has one more storage node than 4+2 needs, so it can restore full redundancy
     /// while a node is gone.
@@ -77,6 +93,7 @@ pub(crate) enum Link {
 pub(crate) struct SimCluster {
     pub(crate) world: SimWorld,
     pub(crate) metadata: Vec<SimNode>,
+    /// The storage nodes that the cluster began with.
     pub(crate) storage: Vec<SimNode>,
     pub(crate) gateways: Vec<SimNode>,
     /// A client of the metadata nodes. It runs on the same simulated node as the test itself.
@@ -87,8 +104,10 @@ pub(crate) struct SimCluster {
     breakpoints: Breakpoints,
     secrets: Arc<Secrets>,
     healing: Healing,
-    /// For each storage node, the number of its disks that were destroyed.
-    destroyed: Mutex<Vec<usize>>,
+    /// The storage nodes with their drives: first those of `storage`, then those that were added.
+    machines: Arc<Mutex<Vec<Machine>>>,
+    /// The process of the first gateway, which takes the operator's commands.
+    first_gateway: Mutex<Option<RunningGateway>>,
 }
 
 impl SimCluster {
@@ -101,18 +120,21 @@ impl SimCluster {
         let context = Context::current();
         let catalog = MetadataClient::new(context.clone(), directory(&context, &metadata));
         let collector = collector(&context, &catalog);
+        let storage = hosts("storage", shape.storage);
+        let machines = storage.iter().map(|host| Machine::new(host.clone(), shape.disks_per_node)).collect();
         let cluster = Self {
             world: world.clone(),
             collector,
             members: Arc::new(Mutex::new(metadata.iter().map(|_| None).collect())),
-            storage: hosts("storage", shape.storage),
+            storage,
             gateways: hosts("gateway", shape.gateways),
             metadata,
             catalog,
             breakpoints: Breakpoints::default(),
             secrets: Arc::new(Secrets::generate(&context.entropy)),
             healing: shape.healing,
-            destroyed: Mutex::new(vec![0; shape.storage]),
+            machines: Arc::new(Mutex::new(machines)),
+            first_gateway: Mutex::default(),
         };
         cluster.start_all(shape).await;
         cluster
@@ -123,7 +145,7 @@ impl SimCluster {
             self.start_metadata(index).await;
         }
         let (founders, spares) = self.metadata.split_at(shape.metadata);
-        founding::found(&self.catalog, founders, &self.secrets, deadline()).await;
+        founding::found(&self.catalog, founders, shape.data_shards, &self.secrets, deadline()).await;
         // Register the spare metadata nodes before any other node: `metadata_id` assumes that all metadata nodes have
         // consecutive ids.
         for host in spares {
@@ -158,11 +180,28 @@ impl SimCluster {
 
     /// Starts the process of a storage node that is currently down.
     pub(crate) async fn start_storage(&self, index: usize) {
-        let host = self.storage[index].clone();
-        host.restart();
-        let claim = format!("disk {} of {}", self.destroyed.lock()[index], host.name());
-        let start = storage::start(host.clone(), self.metadata.clone(), claim, self.healing);
-        host.spawn("start", start).await.expect("a storage node starts");
+        let machine = self.machine(index);
+        machine.host.restart();
+        let start = machine.clone().start(self.metadata.clone(), self.healing);
+        machine.host.spawn("start", start).await.expect("a storage node starts");
+    }
+
+    /// Returns the storage node with this index.
+    pub(crate) fn machine(&self, index: usize) -> Machine {
+        self.machines.lock()[index].clone()
+    }
+
+    /// Returns all storage nodes, also those that are switched off for good.
+    pub(crate) fn machines(&self) -> Vec<Machine> {
+        self.machines.lock().clone()
+    }
+
+    /// Adds a storage node with `disks` empty drives, and returns its index. The caller starts the node.
+    pub(crate) fn add_machine(&self, disks: usize) -> usize {
+        let mut machines = self.machines.lock();
+        let index = machines.len();
+        machines.push(Machine::new(self.world.add_node(&format!("storage-{index}")), disks));
+        index
     }
 
     /// Starts the process of a gateway that is currently down.
@@ -170,7 +209,10 @@ impl SimCluster {
         let host = self.gateways[index].clone();
         host.restart();
         let start = gateway::start(host.clone(), self.metadata.clone(), Arc::clone(&self.secrets), self.healing);
-        host.spawn("start", start).await.expect("a gateway starts");
+        let running = host.spawn("start", start).await.expect("a gateway starts");
+        if index == 0 {
+            *self.first_gateway.lock() = Some(running);
+        }
     }
 
     /// Cuts the power of a metadata node.
@@ -179,11 +221,37 @@ impl SimCluster {
         self.metadata[index].crash().await;
     }
 
+    /// Kills the process of a metadata node. Unlike after a power cut, callers learn at once that the node is down.
+    pub(crate) async fn kill_metadata(&self, index: usize) {
+        self.members.lock()[index] = None;
+        self.metadata[index].kill().await;
+    }
+
     /// Cuts the power of a metadata node and destroys its directory. Then restarts the node, which is now empty.
     pub(crate) async fn destroy_metadata(&self, index: usize) {
         self.crash_metadata(index).await;
         metadata::wipe(&self.metadata[index]);
         self.start_metadata(index).await;
+    }
+
+    /// Lets a stopped metadata node continue alone, as `cairn admin metadata recover` does. The caller starts the node.
+    pub(crate) async fn recover_metadata(&self, index: usize) {
+        let host = self.metadata[index].clone();
+        host.restart();
+        host.spawn("recover", metadata::recover(host.clone())).await.expect("the command runs to its end");
+        host.kill().await;
+    }
+
+    /// Returns the status of each metadata node that runs, without a call over the network.
+    pub(crate) fn metadata_statuses(&self) -> Vec<NodeStatus> {
+        self.members.lock().iter().flatten().map(MetadataNode::status).collect()
+    }
+
+    /// Returns the rows of each metadata node that runs.
+    pub(crate) fn metadata_rows(&self) -> Vec<Arc<dyn KvRead>> {
+        let members = self.members.lock();
+        let running = self.metadata.iter().zip(members.iter()).filter(|(_, member)| member.is_some());
+        running.map(|(host, _)| metadata::rows(host)).collect()
     }
 
     /// Adds a spare metadata node, as `cairn admin metadata add` does.
@@ -281,7 +349,8 @@ fn collector(context: &Context, catalog: &MetadataClient) -> Collector {
     Collector::new(context.clone(), catalog.clone(), services, CollectorSettings::default())
 }
 
-fn metadata_id(index: usize) -> NodeId {
+/// Returns the id of the metadata node with this index.
+pub(crate) fn metadata_id(index: usize) -> NodeId {
     NodeId(index as u64 + 1)
 }
 

@@ -1,14 +1,14 @@
-//! Registers nodes and disks in the cluster, as their processes do when they start.
+//! Registers nodes in the cluster, as their processes do when they start.
 
 use bytes::Bytes;
-use cairn_catalog::command::{RegisterDisk, RegisterNode};
+use cairn_catalog::command::RegisterNode;
 use cairn_catalog::format::Release;
 use cairn_catalog::query::GetCluster;
 use cairn_catalog::rows::{ClusterRow, NodeProfile};
 use cairn_metadata::{MetadataClient, Route};
 use cairn_runtime::Instant;
 use cairn_runtime::sim::SimNode;
-use cairn_types::{ClusterId, DiskId, NodeId};
+use cairn_types::{ClusterId, NodeId};
 
 /// Returns the cluster's row.
 pub(super) async fn cluster(client: &MetadataClient, deadline: Instant) -> ClusterRow {
@@ -37,9 +37,4 @@ pub(super) async fn node(
     let claim = Bytes::from(profile.name.clone());
     let register = RegisterNode { cluster, claim, profile, ..RegisterNode::default() };
     client.submit(Route::ROOT, register, deadline).await.expect("the cluster takes its nodes")
-}
-
-/// Registers a node's disk. A disk that registers again, after a restart, gets the same id.
-pub(super) async fn disk(client: &MetadataClient, register: RegisterDisk, deadline: Instant) -> DiskId {
-    client.submit(Route::ROOT, register, deadline).await.expect("the cluster takes its disks")
 }
