@@ -51,13 +51,19 @@ pub const LOG_BYTES_BEFORE_FLUSH: u64 = 128 * MIB;
 /// The copy of a shard is cancelled if the log entries that are kept for copies exceed this many times their budget.
 ///
 /// While a shard's rows are copied to another member, the leader keeps the log entries that this member will need.
-/// These entries have their own memory budget, by default [`LOG_BYTES_BEFORE_FLUSH`]. Above that budget, a shard that
-/// is being copied accepts only commands that add no data.
+/// These entries stay on disk. Their sparse index has its own memory budget, by default [`LOG_BYTES_BEFORE_FLUSH`],
+/// which is enough for hundreds of millions of entries. Above that budget, a shard that is being copied accepts only
+/// commands that add no data.
 pub const COPY_BUDGETS_MAX: u64 = 2;
 
 /// Bytes of one shard's entries that stay in memory while the log is opened. Older entries are read from disk when they
 /// are needed. The value is small, because a process with little memory must be able to start after a crash.
 pub(crate) const REPLAYED_BYTES_MAX: u64 = 4 * MIB;
+
+/// Memory for one shard's entries without their commands while the log is opened: about 40,000 entries. Older entries
+/// are folded into a sparse index. Raft reads the entries that are not applied yet in small steps when it starts, which
+/// is slow for folded entries. So the value is larger than [`REPLAYED_BYTES_MAX`].
+pub(crate) const REPLAYED_UNFOLDED_BYTES_MAX: u64 = 8 * MIB;
 
 /// When the log has more files than this, the node purges (deletes) every entry that it can, in all shards. An entry
 /// can be purged once the rows that it changed are on disk. Without this limit, an idle shard could keep old files from

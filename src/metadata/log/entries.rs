@@ -1,28 +1,33 @@
-//! The entries of a shard's log. Old commands are dropped from memory when the log grows long; they are read from disk
-//! again if a member needs them.
+//! The entries of a shard's log. When the log grows long, old commands are dropped from memory. If that is not enough,
+//! the oldest entries are *folded* into [`Stretches`]. Both are read from disk again if a member needs them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, Range, RangeBounds};
 
 use bytes::Bytes;
 use cairn_journal::RecordPlace;
 use openraft::EntryPayload;
 
-use crate::raft::{Entry, LogId, Proposal};
+use super::stretches::{Stretch, Stretches};
+use crate::limits::APPEND_BYTES_MAX;
+use crate::raft::{Entry, LogId, Membership, Proposal};
 
 /// Memory overhead that is counted for each entry, in addition to the size of its command. The overhead still counts
-/// after the command is dropped from memory.
-pub(crate) const ENTRY_BYTES: u64 = 192;
+/// after the command is dropped from memory, until the entry is folded.
+pub(super) const ENTRY_BYTES: u64 = 192;
 
 /// Consecutive entries.
 #[derive(Default)]
 pub(super) struct Entries {
+    /// The entries before `list`.
+    folded: Stretches,
     list: VecDeque<Entry>,
-    /// The location of each durable entry in the journal, by log index.
+    /// The location of each durable entry of `list` in the journal, by log index.
     places: BTreeMap<u64, RecordPlace>,
     /// Index of the first entry whose command is in memory. Earlier entries are still in `list`, but their commands are
     /// empty.
     in_memory_from: u64,
+    /// Memory that `list` and `places` take.
     bytes: u64,
 }
 
@@ -31,6 +36,8 @@ pub(crate) enum Found {
     InMemory(Entry),
     /// The entry must be read from the journal.
     OnDisk(RecordPlace),
+    /// Several entries must be read from the journal.
+    Folded(Stretch),
 }
 
 impl Entries {
@@ -40,8 +47,9 @@ impl Entries {
     }
 
     /// Notes where an entry is stored. Changes nothing if the entry was removed or replaced while it was being written.
+    /// A folded entry keeps its first location.
     pub(super) fn stored(&mut self, id: LogId, place: RecordPlace) {
-        if self.get(id.index()).is_some_and(|entry| entry.log_id == id) {
+        if self.listed(id.index()).is_some_and(|entry| entry.log_id == id) {
             self.places.insert(id.index(), place);
         }
     }
@@ -52,6 +60,7 @@ impl Entries {
             self.bytes -= bytes_of(&entry);
         }
         self.places.split_off(&index);
+        self.folded.cut_from(index);
         self.in_memory_from = self.in_memory_from.min(index);
     }
 
@@ -61,11 +70,12 @@ impl Entries {
             self.bytes -= bytes_of(&entry);
         }
         self.places = self.places.split_off(&(index + 1));
+        self.folded.purge(index);
     }
 
     /// Drops the oldest durable commands from memory, until the entries take at most `bytes_max`.
     pub(super) fn shrink(&mut self, bytes_max: u64) {
-        let first = self.first().map_or(0, |entry| entry.log_id.index());
+        let first = self.list.front().map_or(0, |entry| entry.log_id.index());
         let dropped = self.in_memory_from.saturating_sub(first) as usize;
         for entry in self.list.iter_mut().skip(dropped) {
             if self.bytes <= bytes_max || !self.places.contains_key(&entry.log_id.index()) {
@@ -79,74 +89,106 @@ impl Entries {
         }
     }
 
-    /// Returns the entries in `range` that the log contains.
-    pub(super) fn find(&self, range: impl RangeBounds<u64>) -> Vec<Found> {
-        self.range(range).map(|entry| self.found(entry)).collect()
+    /// Folds the oldest durable entries, until the other entries take at most `bytes_max`.
+    pub(super) fn fold(&mut self, bytes_max: u64) {
+        while self.bytes > bytes_max
+            && let Some(place) = self.list.front().and_then(|entry| self.places.remove(&entry.log_id.index()))
+            && let Some(entry) = self.list.pop_front()
+        {
+            self.bytes -= bytes_of(&entry);
+            self.folded.push(entry, place);
+        }
     }
 
-    /// Returns the entries in `start..end`: as many as fit into `bytes_max`, but at least one.
-    pub(super) fn limited(&self, start: u64, end: u64, bytes_max: usize) -> Vec<Found> {
+    /// Returns the entries in `range` that the log contains.
+    pub(super) fn find(&self, range: impl RangeBounds<u64>) -> Vec<Found> {
+        let range = indexes(range);
+        let folded = self.folded.find(range.clone()).map(Found::Folded);
+        folded.chain(self.range(range).map(|entry| self.found(entry))).collect()
+    }
+
+    /// Returns the first entries in `start..end`: at most as many as fit into one AppendEntries call, but at least one.
+    pub(super) fn limited(&self, start: u64, end: u64) -> Vec<Found> {
+        if let Some(stretch) = self.folded.find(start..end).next() {
+            return vec![Found::Folded(stretch)];
+        }
         let mut bytes = 0;
-        let within = |found: &Found| {
+        let fits = |entry: &&Entry| {
             let is_first = bytes == 0;
-            bytes += match found {
-                Found::InMemory(entry) => bytes_of(entry),
-                Found::OnDisk(place) => ENTRY_BYTES + u64::from(place.payload_len),
-            };
-            is_first || bytes <= bytes_max as u64
+            bytes += self.place_if_dropped(entry).map_or(bytes_of(entry), |at| ENTRY_BYTES + u64::from(at.payload_len));
+            is_first || bytes <= APPEND_BYTES_MAX as u64
         };
-        self.range(start..end).map(|entry| self.found(entry)).take_while(within).collect()
+        self.range(start..end).take_while(fits).map(|entry| self.found(entry)).collect()
     }
 
     fn found(&self, entry: &Entry) -> Found {
-        let index = entry.log_id.index();
-        let is_dropped = index < self.in_memory_from && matches!(entry.payload, EntryPayload::Normal(_));
-        let place = self.places.get(&index).filter(|_| is_dropped);
-        place.map_or_else(|| Found::InMemory(entry.clone()), |place| Found::OnDisk(*place))
+        self.place_if_dropped(entry).map_or_else(|| Found::InMemory(entry.clone()), Found::OnDisk)
     }
 
-    /// Returns the entries in `range`. A command that was dropped from memory is empty.
-    fn range(&self, range: impl RangeBounds<u64>) -> impl Iterator<Item = &Entry> {
-        let first = self.first().map_or(0, |entry| entry.log_id.index());
-        let start = match range.start_bound() {
-            Bound::Included(start) => *start,
-            Bound::Excluded(start) => start.saturating_add(1),
-            Bound::Unbounded => 0,
-        };
-        let end = match range.end_bound() {
-            Bound::Included(end) => end.saturating_add(1),
-            Bound::Excluded(end) => *end,
-            Bound::Unbounded => u64::MAX,
-        };
+    /// Returns the location of an entry whose command was dropped from memory.
+    fn place_if_dropped(&self, entry: &Entry) -> Option<RecordPlace> {
+        let index = entry.log_id.index();
+        let is_dropped = index < self.in_memory_from && matches!(entry.payload, EntryPayload::Normal(_));
+        self.places.get(&index).filter(|_| is_dropped).copied()
+    }
+
+    /// Returns the entries in `range` that are not folded. A command that was dropped from memory is empty.
+    fn range(&self, range: Range<u64>) -> impl Iterator<Item = &Entry> {
+        let first = self.list.front().map_or(0, |entry| entry.log_id.index());
         let place = |index: u64| (index.saturating_sub(first)).min(self.list.len() as u64) as usize;
-        let (start, end) = (place(start), place(end));
+        let (start, end) = (place(range.start), place(range.end));
         self.list.range(start..end.max(start))
     }
 
-    /// Returns the entry at `index`. Its command is empty if it was dropped from memory.
-    pub(super) fn get(&self, index: u64) -> Option<&Entry> {
-        self.range(index..=index).next()
+    /// Returns the entry at `index`, unless it is folded.
+    fn listed(&self, index: u64) -> Option<&Entry> {
+        self.range(index..index + 1).next()
     }
 
-    /// Returns the first entry. Its command is empty if it was dropped from memory.
-    pub(super) fn first(&self) -> Option<&Entry> {
-        self.list.front()
+    pub(super) fn id_at(&self, index: u64) -> Option<LogId> {
+        self.listed(index).map(|entry| entry.log_id).or_else(|| self.folded.id_at(index))
     }
 
-    /// Returns the last entry. Its command is empty if it was dropped from memory.
-    pub(super) fn last(&self) -> Option<&Entry> {
-        self.list.back()
+    pub(super) fn first_index(&self) -> Option<u64> {
+        self.folded.first_index().or_else(|| self.list.front().map(|entry| entry.log_id.index()))
     }
 
-    /// Returns all entries, newest first. A command that was dropped from memory is empty.
-    pub(super) fn newest_first(&self) -> impl Iterator<Item = &Entry> {
-        self.list.iter().rev()
+    pub(super) fn last(&self) -> Option<LogId> {
+        self.list.back().map(|entry| entry.log_id).or_else(|| self.folded.last())
+    }
+
+    /// Returns the newest membership among the entries.
+    pub(super) fn last_membership(&self) -> Option<&Membership> {
+        let listed = self.list.iter().rev().find_map(|entry| match &entry.payload {
+            EntryPayload::Membership(membership) => Some(membership),
+            EntryPayload::Blank | EntryPayload::Normal(_) => None,
+        });
+        listed.or_else(|| self.folded.last_membership())
     }
 
     /// Returns the bytes that the entries take in memory.
     pub(super) fn bytes(&self) -> u64 {
-        self.bytes
+        self.bytes + self.folded.bytes()
     }
+
+    /// Returns the bytes that the folded entries take in memory.
+    pub(super) fn folded_bytes(&self) -> u64 {
+        self.folded.bytes()
+    }
+}
+
+fn indexes(range: impl RangeBounds<u64>) -> Range<u64> {
+    let start = match range.start_bound() {
+        Bound::Included(start) => *start,
+        Bound::Excluded(start) => start.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let end = match range.end_bound() {
+        Bound::Included(end) => end.saturating_add(1),
+        Bound::Excluded(end) => *end,
+        Bound::Unbounded => u64::MAX,
+    };
+    start..end
 }
 
 fn bytes_of(entry: &Entry) -> u64 {

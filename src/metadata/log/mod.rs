@@ -16,7 +16,7 @@
 //! The journal has a single writer, which keeps the order of the calls. It writes the appends, votes, truncations and
 //! purges of all shards, with one write and one sync for everything that is queued. (A truncation removes the newest
 //! entries of a shard; a purge removes the oldest.) Entries stay in memory until they are purged. If the log grows
-//! long, however, the oldest commands are dropped from memory and read from disk when needed.
+//! long, however, the oldest entries are dropped from memory and read from disk when needed.
 //!
 //! # Crash
 //! A restart replays the log from the oldest file. A checkpoint contains exactly the votes and purges that result from
@@ -29,13 +29,15 @@ mod open;
 mod records;
 mod storage;
 mod store;
+mod stretches;
 mod tail;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use entries::ENTRY_BYTES;
 pub use open::OpenLogError;
 pub(crate) use open::{OpenedLog, open_log};
 pub(crate) use records::GenerationRecord;
 pub(crate) use storage::ShardLogStorage;
 pub(crate) use store::{LogStore, ShardLog};
+#[cfg(test)]
+pub(crate) use stretches::STRETCH_BYTES;

@@ -20,7 +20,6 @@ use super::records::{
 };
 use super::store::LogStore;
 use super::tail::{Hole, Tail};
-use crate::limits::REPLAYED_BYTES_MAX;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenLogError {
@@ -147,11 +146,7 @@ impl LogContents {
             let before = tail.take_entries();
             self.before_holes.entry(shard).or_insert(before);
         }
-        tail.put(entry);
-        tail.stored(id, record.place);
-        if tail.bytes() > REPLAYED_BYTES_MAX {
-            tail.shrink(REPLAYED_BYTES_MAX / 2);
-        }
+        tail.put(entry, record.place);
         Ok(())
     }
 

@@ -10,7 +10,6 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
 use super::store::{LogStore, ShardLog};
-use crate::limits::APPEND_BYTES_MAX;
 use crate::raft::{Entry, LogId, RaftTypes, Vote};
 
 /// The log of one shard. All clones refer to the same log.
@@ -68,7 +67,7 @@ impl RaftLogReader<RaftTypes> for ShardLogStorage {
         range: R,
     ) -> io::Result<Vec<Entry>> {
         let found = self.log.tail.lock().find(range);
-        self.store.read(found).await
+        self.store.read(self.shard, found).await
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -76,7 +75,7 @@ impl RaftLogReader<RaftTypes> for ShardLogStorage {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        let found = self.log.tail.lock().limited(start, end, APPEND_BYTES_MAX);
-        self.store.read(found).await
+        let found = self.log.tail.lock().limited(start, end);
+        self.store.read(self.shard, found).await
     }
 }

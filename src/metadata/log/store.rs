@@ -23,7 +23,6 @@ use super::records::{
     TRUNCATE, VOTE, VoteHead, decode_entry, entry_record, head_record,
 };
 use super::tail::Tail;
-use crate::limits::APPEND_BYTES_MAX;
 use crate::raft::{Entry, LogId, LogIdRecord, Membership, RaftTypes, Vote, VoteRecord};
 
 /// The log of a node: the journal on disk, and the state of each shard's log.
@@ -222,34 +221,33 @@ impl LogStore {
         if oldest.is_none() || oldest != self.journal.files().first().copied() {
             return Ok(());
         }
-        let (mut stored, mut next) = (Vec::new(), 0);
+        let (mut rewritten, mut next) = (Tail::default(), 0);
         loop {
-            let found = log.tail.lock().limited(next, u64::MAX, APPEND_BYTES_MAX);
-            let entries = self.read(found).await?;
+            let found = log.tail.lock().limited(next, u64::MAX);
+            let entries = self.read(shard, found).await?;
             let Some(last) = entries.last().map(|entry| entry.log_id.index()) else { break };
             let records = entries.iter().map(|entry| entry_record(shard, entry)).collect();
             let places = self.journal.append(records, Reserve::Keep).await.map_err(to_io)?;
-            stored.extend(entries.iter().map(|entry| entry.log_id).zip(places));
+            entries.into_iter().zip(places).for_each(|(entry, place)| rewritten.put(entry, place));
             next = last + 1;
         }
-        let mut tail = log.tail.lock();
-        tail.moves();
-        stored.into_iter().for_each(|(id, place)| tail.stored(id, place));
+        log.tail.lock().move_to(rewritten);
         Ok(())
     }
 
-    /// Returns entries with their commands; reads those that are only on disk.
-    pub(super) async fn read(&self, found: Vec<Found>) -> io::Result<Vec<Entry>> {
+    /// Returns entries of `shard` with their commands; reads those that are only on disk.
+    pub(super) async fn read(&self, shard: ShardId, found: Vec<Found>) -> io::Result<Vec<Entry>> {
         let mut entries = Vec::with_capacity(found.len());
         for found in found {
-            entries.push(match found {
-                Found::InMemory(entry) => entry,
+            match found {
+                Found::InMemory(entry) => entries.push(entry),
                 Found::OnDisk(place) => {
                     let record = self.journal.read_record(place, ReadMode::Cached).await;
                     let (head, command) = record.map_err(io::Error::other)?;
-                    decode_entry(head.head, command).map_err(io::Error::other)?.1
+                    entries.push(decode_entry(head.head, command).map_err(io::Error::other)?.1);
                 }
-            });
+                Found::Folded(stretch) => entries.extend(stretch.read(&self.journal, shard).await?),
+            }
         }
         Ok(entries)
     }
@@ -257,10 +255,10 @@ impl LogStore {
     /// Returns the entries of a shard from `index` on.
     pub(crate) async fn entries_from(&self, shard: ShardId, index: u64) -> io::Result<Vec<Entry>> {
         let found = self.shard(shard).tail.lock().find(index..);
-        self.read(found).await
+        self.read(shard, found).await
     }
 
-    /// Drops the oldest commands from memory, so that the entries of all shards take at most `bytes_max`.
+    /// Drops the oldest entries from memory, so that the unfolded entries of all shards take at most `bytes_max`.
     pub(crate) fn shrink(&self, bytes_max: u64) {
         let shards: Vec<Arc<ShardLog>> = self.shards.lock().values().cloned().collect();
         let share = bytes_max / (shards.len() as u64).max(1);
@@ -396,6 +394,11 @@ impl ShardLog {
         if let Some(upto) = upto {
             self.tail.lock().purge(upto);
         }
+    }
+
+    /// Returns the bytes that the folded entries take in memory. These entries cannot be made any smaller.
+    pub(crate) fn folded_bytes(&self) -> u64 {
+        self.tail.lock().folded_bytes()
     }
 
     pub(crate) fn purged(&self) -> Option<LogId> {

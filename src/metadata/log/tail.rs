@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
 use cairn_journal::{FileId, RecordPlace};
-use openraft::EntryPayload;
 
 use super::entries::{Entries, Found};
+use crate::limits::{REPLAYED_BYTES_MAX, REPLAYED_UNFOLDED_BYTES_MAX};
 use crate::raft::{Entry, LogId, Membership, Vote};
 
 /// A shard's log in memory. Its entries are consecutive. Once the log has been read from disk at startup (the
@@ -50,12 +50,18 @@ impl Tail {
         Ok(())
     }
 
-    /// Adds an entry during replay, replacing all entries at or after its index. So if the log was rewritten starting
-    /// at an earlier entry, the new copy replaces the old one. Gaps are allowed here, because the purge that explains a
-    /// gap may come later in the replay.
-    pub(crate) fn put(&mut self, entry: Entry) {
-        self.entries.cut_from(entry.log_id.index());
+    /// Adds an entry that is stored at `place`, replacing all entries at or after its index. So if the log was
+    /// rewritten starting at an earlier entry, the new copy replaces the old one. Gaps are allowed here, because the
+    /// purge that explains a gap may come later in the replay. Keeps little in memory, however long the log is.
+    pub(crate) fn put(&mut self, entry: Entry, place: RecordPlace) {
+        let id = entry.log_id;
+        self.entries.cut_from(id.index());
         self.entries.push(entry);
+        self.stored(id, place);
+        if self.bytes() > REPLAYED_BYTES_MAX {
+            self.entries.shrink(REPLAYED_BYTES_MAX / 2);
+            self.entries.fold(REPLAYED_UNFOLDED_BYTES_MAX);
+        }
     }
 
     /// Removes and returns all entries.
@@ -71,7 +77,7 @@ impl Tail {
         if let Some(purged) = self.purged {
             self.entries.purge(purged.index());
         }
-        if self.entries.first().is_some_and(|first| first.log_id.index() != next) {
+        if self.entries.first_index().is_some_and(|first| first != next) {
             self.entries = Entries::default();
         }
     }
@@ -105,9 +111,11 @@ impl Tail {
         }
     }
 
-    /// Drops the oldest durable commands from memory, until the entries take at most `bytes_max`.
+    /// Drops the oldest durable commands from memory, and then folds the oldest entries, until the unfolded entries
+    /// take at most `bytes_max`.
     pub(crate) fn shrink(&mut self, bytes_max: u64) {
         self.entries.shrink(bytes_max);
+        self.entries.fold(bytes_max);
     }
 
     pub(crate) fn vote(&self) -> Option<Vote> {
@@ -120,12 +128,12 @@ impl Tail {
 
     /// Returns the id of the last entry. If the log is empty, returns the id of the last purged entry.
     pub(crate) fn last(&self) -> Option<LogId> {
-        self.entries.last().map(|entry| entry.log_id).or(self.purged)
+        self.entries.last().or(self.purged)
     }
 
     /// Returns whether the log has the entry with exactly this id.
     pub(crate) fn has(&self, id: LogId) -> bool {
-        self.entries.get(id.index()).is_some_and(|entry| entry.log_id == id)
+        self.entries.id_at(id.index()) == Some(id)
     }
 
     /// See [`ShardLog::want_cut`](super::store::ShardLog::want_cut).
@@ -138,19 +146,27 @@ impl Tail {
         self.cut_wanted > self.purged && previous < self.cut_wanted.as_ref()
     }
 
-    /// Forgets which files hold the entries. Called when the entries are rewritten at the end of the log.
-    pub(crate) fn moves(&mut self) {
-        self.files.clear();
+    /// Switches to the locations in `rewritten`, a copy of all entries at the end of the log. Does nothing if entries
+    /// were added or removed while the copy was made.
+    pub(crate) fn move_to(&mut self, rewritten: Self) {
+        if (rewritten.first_index(), rewritten.last()) == (self.first_index(), self.last()) {
+            (self.entries, self.files) = (rewritten.entries, rewritten.files);
+        }
     }
 
     /// Returns the index of the first entry.
     pub(crate) fn first_index(&self) -> Option<u64> {
-        self.entries.first().map(|entry| entry.log_id.index())
+        self.entries.first_index()
     }
 
     /// Returns the bytes that the entries take in memory.
     pub(crate) fn bytes(&self) -> u64 {
         self.entries.bytes()
+    }
+
+    /// Returns the bytes that the folded entries take in memory.
+    pub(crate) fn folded_bytes(&self) -> u64 {
+        self.entries.folded_bytes()
     }
 
     /// Returns the oldest file that holds an entry.
@@ -160,16 +176,13 @@ impl Tail {
 
     /// Returns the file of the last entry, if there is an entry.
     pub(crate) fn file_of_last(&self) -> Option<FileId> {
-        let last = self.entries.last()?.log_id.index();
+        let last = self.entries.last()?.index();
         self.files.iter().rev().find(|(_, highest)| **highest >= last).map(|(file, _)| *file)
     }
 
     /// Returns the newest membership in the log.
     pub(crate) fn last_membership(&self) -> Option<&Membership> {
-        self.entries.newest_first().find_map(|entry| match &entry.payload {
-            EntryPayload::Membership(membership) => Some(membership),
-            _ => None,
-        })
+        self.entries.last_membership()
     }
 
     /// Returns the entries in `range` that the log contains.
@@ -177,8 +190,8 @@ impl Tail {
         self.entries.find(range)
     }
 
-    /// Returns the entries in `start..end`: as many as fit into `bytes_max`, but at least one.
-    pub(crate) fn limited(&self, start: u64, end: u64, bytes_max: usize) -> Vec<Found> {
-        self.entries.limited(start, end, bytes_max)
+    /// Returns the first entries in `start..end`: at most as many as fit into one AppendEntries call, but at least one.
+    pub(crate) fn limited(&self, start: u64, end: u64) -> Vec<Found> {
+        self.entries.limited(start, end)
     }
 }

@@ -12,7 +12,8 @@ use openraft::storage::IOFlushed;
 use openraft::vote::leader_id_std::CommittedLeaderId;
 
 use super::{LogStore, open_log};
-use crate::raft::{Entry, LogId, Proposal, Vote};
+use crate::limits::REPLAYED_UNFOLDED_BYTES_MAX;
+use crate::raft::{Entry, LogId, Membership, Proposal, Vote};
 
 const SHARD: ShardId = ShardId(1);
 const OTHER: ShardId = ShardId(2);
@@ -127,6 +128,98 @@ fn commands_that_are_dropped_from_memory_are_read_from_disk() {
         store.shrink(0);
         let read = store.entries_from(SHARD, 3).await.unwrap();
         assert_eq!(read, [entry(1, 3, 100 * KIB), entry(1, 4, 100 * KIB), entry(2, 5, 100 * KIB)]);
+        store.close().await;
+    });
+}
+
+#[test]
+fn a_long_log_takes_little_memory_also_after_a_restart() {
+    sim::run(4, |context| async move {
+        const COUNT: u64 = 60_000;
+        let disk = SimDisk::new("log", 4);
+        let store = open(&context, &disk).await;
+        for first in (0..COUNT).step_by(1_000) {
+            let batch = (first..first + 1_000).map(|index| entry(1, index, 1)).collect();
+            store.append(SHARD, &store.shard(SHARD), batch, IOFlushed::noop()).unwrap();
+            settle(&store).await;
+        }
+        store.shrink(0);
+        assert!(store.bytes() < COUNT / 5, "{} bytes", store.bytes());
+        store.close().await;
+
+        let store = open(&context, &disk).await;
+        assert!(store.bytes() < REPLAYED_UNFOLDED_BYTES_MAX + COUNT / 5, "{} bytes", store.bytes());
+        assert!(entries(&store, SHARD).await.into_iter().eq((0..COUNT).map(|index| (1, index))));
+        store.close().await;
+    });
+}
+
+/// Reads the entries from `start` on in the steps in which a leader sends them.
+async fn send(store: &LogStore, mut start: u64) -> Vec<Entry> {
+    let mut sent: Vec<Entry> = Vec::new();
+    loop {
+        let found = store.shard(SHARD).tail.lock().limited(start, start + 5);
+        let step = store.read(SHARD, found).await.unwrap();
+        let Some(last) = step.last() else { return sent };
+        start = last.log_id.index() + 1;
+        sent.extend(step);
+    }
+}
+
+#[test]
+fn folded_entries_behave_like_a_list_through_truncations_purges_moves_and_restarts() {
+    sim::run(5, |context| async move {
+        let disk = SimDisk::new("log", 5);
+        let mut store = open(&context, &disk).await;
+        let (mut model, mut term, mut next) = (Vec::<Entry>::new(), 1, 0);
+        let below = |end: usize| context.entropy.u64() % end as u64;
+        for step in 0..400 {
+            let log = store.shard(SHARD);
+            match below(20) {
+                0 if model.len() > 1 => {
+                    model.truncate(model.len() - below(model.len().min(4)) as usize);
+                    let keep = model.last().unwrap().log_id;
+                    store.truncate_after(SHARD, &log, Some(keep)).unwrap();
+                    (term, next) = (term + 1, keep.index() + 1);
+                }
+                1 if model.len() > 1 => {
+                    let upto = model.drain(..=below(model.len() - 1) as usize).next_back().unwrap().log_id;
+                    store.purge(SHARD, &log, upto).await.unwrap();
+                }
+                2 => {
+                    store.free_oldest_file_of(SHARD).await.unwrap();
+                    store.release_files().await.unwrap();
+                }
+                3 => {
+                    store.close().await;
+                    store = open(&context, &disk).await;
+                }
+                4..=7 => store.shrink(below(2_000)),
+                kind => {
+                    let mut new = entry(term, next, [10, 10, 40 * KIB][below(3) as usize]);
+                    if kind == 8 {
+                        let voters = [NodeId(step)];
+                        new.payload =
+                            EntryPayload::Membership(Membership::new_with_defaults(vec![voters.into()], voters));
+                    }
+                    // The other shard gets an entry with the same id, directly before this one.
+                    store.forget(OTHER).await.unwrap();
+                    append(&store, OTHER, entry(term, next, 1));
+                    append(&store, SHARD, new.clone());
+                    store.forget(OTHER).await.unwrap();
+                    model.push(new);
+                    next += 1;
+                }
+            }
+            assert_eq!(send(&store, model.first().map_or(0, |first| first.log_id.index())).await, model);
+            assert_eq!(store.entries_from(SHARD, 0).await.unwrap(), model);
+            assert_eq!(store.shard(SHARD).last(), model.last().map(|last| last.log_id));
+            let membership = model.iter().rev().find_map(|entry| match &entry.payload {
+                EntryPayload::Membership(membership) => Some(membership.clone()),
+                _ => None,
+            });
+            assert_eq!(store.shard(SHARD).last_membership(), membership);
+        }
         store.close().await;
     });
 }

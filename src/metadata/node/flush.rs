@@ -2,7 +2,7 @@
 //! failed shards and low disk space.
 //!
 //! While a leader sends a *copy* of a shard's rows (a snapshot) to another member, it keeps the log entries that this
-//! member will need afterwards. This module limits the memory that those entries take.
+//! member will need afterwards. Those entries stay on disk. This module limits the memory that their index takes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +14,6 @@ use cairn_types::planted::Bug;
 
 use super::{Node, Shard};
 use crate::limits::{COPY_BUDGETS_MAX, FLUSH_CHECK_INTERVAL, LOG_FILES_MAX, LOG_FILES_MIN};
-use crate::log::ENTRY_BYTES;
 
 /// Runs until shutdown, or until the log fails. A failed log stops all shards of the node.
 pub(super) async fn run(node: Arc<Node>) {
@@ -107,7 +106,7 @@ impl Node {
             false if self.all_shards().iter().any(|shard| shard.copies.oldest(now).is_some()) => usize::MAX,
             false => LOG_FILES_MAX,
         };
-        // A flush cannot free the entries that are kept for copies.
+        // A flush cannot free the index of the entries that are kept for copies.
         let bytes = self.log.bytes().saturating_sub(self.bytes_kept_for_copies());
         bytes > self.settings.log_bytes_before_flush || self.log.file_count() > files_max
     }
@@ -146,12 +145,10 @@ impl Node {
 }
 
 impl Shard {
-    /// Returns the size in memory of the log entries that are kept for copies of the rows. The commands in these
-    /// entries do not count, because commands can be dropped from memory.
+    /// Returns the memory that the copies of the rows keep in use. Only the index of folded entries counts, because
+    /// all other entries can still be folded.
     fn bytes_kept_for_copies(&self) -> u64 {
-        let Some(rows) = self.copies.oldest(self.clock().now()) else { return 0 };
-        let kept_after = self.log.purged().map_or(rows, |purged| purged.max(rows));
-        self.log.last().map_or(0, |last| last.index().saturating_sub(kept_after.index())) * ENTRY_BYTES
+        self.copies.oldest(self.clock().now()).map_or(0, |_| self.log.folded_bytes())
     }
 
     /// Purges the log entries that were applied before the last flush. Then flushes the rows that have changed in the

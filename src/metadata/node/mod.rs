@@ -123,6 +123,18 @@ impl MetadataNode {
         self.0.log.bytes()
     }
 
+    /// Folds all durable entries of the log, as the next check of the memory would.
+    #[cfg(test)]
+    pub(crate) fn fold_log(&self) {
+        self.0.log.shrink(0);
+    }
+
+    /// Returns the running member of `shard`.
+    #[cfg(test)]
+    pub(crate) fn member(&self, shard: ShardId) -> Arc<Shard> {
+        self.0.shard(shard).expect("the node runs a member of the shard")
+    }
+
     /// Opens the node in a directory. A node with an identity starts by itself; a node without one waits to be invited.
     /// A damaged log is not an error here: the node opens, but is quarantined.
     #[boxed]

@@ -55,7 +55,7 @@ pub(crate) struct Shard {
     proposed: AtomicU64,
     rounds: Arc<Rounds<Result<(), ServiceError>>>,
     /// The snapshots that this member is sending as the leader, and the progress of their receivers.
-    pub(super) copies: Arc<Copies>,
+    pub(crate) copies: Arc<Copies>,
     /// Members that have told this leader that they have little space.
     low_space: Arc<LowSpaceMembers>,
 }
@@ -320,23 +320,78 @@ fn only_voter(membership: &Membership) -> Option<NodeId> {
     voters.first().copied().filter(|_| voters.len() == 1)
 }
 
-/// Returns whether a command stores new data. Such commands are refused when space is short.
+/// Returns whether a command stores new data. Such commands wait while [`Shard::must_writers_wait`] says so. All other
+/// commands free space, finish work that has begun, or keep the cluster running.
+#[allow(clippy::too_many_lines, reason = "one line for each command, so that a new command cannot be forgotten")]
 fn adds_data(body: &CommandBody) -> bool {
-    matches!(
-        body,
+    match body {
         CommandBody::PublishVersion(_)
-            | CommandBody::ReplaceMetadata(_)
-            | CommandBody::UpdateVersion(_)
-            | CommandBody::AppendObject(_)
-            | CommandBody::RenameObject(_)
-            | CommandBody::CreateUpload(_)
-            | CommandBody::PublishPart(_)
-            | CommandBody::Arrive(_)
-            | CommandBody::BeginArrivingUpload(_)
-            | CommandBody::ArrivePart(_)
-            | CommandBody::CreateBucket(_)
-            | CommandBody::SetBucketDocument(_)
-    )
+        | CommandBody::ReplaceMetadata(_)
+        | CommandBody::UpdateVersion(_)
+        | CommandBody::AppendObject(_)
+        | CommandBody::RenameObject(_)
+        | CommandBody::CreateUpload(_)
+        | CommandBody::PublishPart(_)
+        | CommandBody::Arrive(_)
+        | CommandBody::BeginArrivingUpload(_)
+        | CommandBody::ArrivePart(_)
+        | CommandBody::CreateBucket(_)
+        | CommandBody::SetBucketDocument(_) => true,
+        CommandBody::Noop
+        | CommandBody::Fence(_)
+        | CommandBody::RecordGeneration(_)
+        | CommandBody::ResolveBlobs(_)
+        | CommandBody::DeleteObject(_)
+        | CommandBody::CompleteUpload(_)
+        | CommandBody::AbortUpload(_)
+        | CommandBody::ArriveRemoval(_)
+        | CommandBody::AbortArrivingUpload(_)
+        | CommandBody::ForgetRemoval(_)
+        | CommandBody::RecordConfiguration(_)
+        | CommandBody::SealBucket(_)
+        | CommandBody::ForgetBuckets(_)
+        | CommandBody::SetRange(_)
+        | CommandBody::GarbageDone(_)
+        | CommandBody::UnrollGarbage(_)
+        | CommandBody::ClearDegraded(_)
+        | CommandBody::AddReader(_)
+        | CommandBody::RemoveReader(_)
+        | CommandBody::OpenGap(_)
+        | CommandBody::NoteComparison(_)
+        | CommandBody::AdvanceReader(_)
+        | CommandBody::CutFeed(_)
+        | CommandBody::SetRegionNumber(_)
+        | CommandBody::ReportReplicator(_)
+        | CommandBody::PutRegionDocument(_)
+        | CommandBody::MarkDegraded(_)
+        | CommandBody::ReplaceBlob(_)
+        | CommandBody::InitCluster(_)
+        | CommandBody::RegisterNode(_)
+        | CommandBody::SetNodeState(_)
+        | CommandBody::RegisterDisk(_)
+        | CommandBody::SetDiskState(_)
+        | CommandBody::SetMaps(_)
+        | CommandBody::NoteDisks(_)
+        | CommandBody::HoldNode(_)
+        | CommandBody::RevokeCertificate(_)
+        | CommandBody::FinishRestore
+        | CommandBody::OpenSession(_)
+        | CommandBody::RenewSession(_)
+        | CommandBody::CloseSession(_)
+        | CommandBody::FenceSessions(_)
+        | CommandBody::SetBucketState(_)
+        | CommandBody::FinishDeleteBucket(_)
+        | CommandBody::PutAccount(_)
+        | CommandBody::PutUser(_)
+        | CommandBody::DeleteUser(_)
+        | CommandBody::PutAccessKey(_)
+        | CommandBody::DeleteAccessKey(_)
+        | CommandBody::PutIdentityDocument(_)
+        | CommandBody::DeleteAccount(_)
+        | CommandBody::RaiseFormat(_)
+        | CommandBody::RequireRelease(_)
+        | CommandBody::StandIn => false,
+    }
 }
 
 /// Encodes a command with its timestamp. The log stores and replicates these bytes unchanged.

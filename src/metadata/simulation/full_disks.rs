@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, CommandBody, DeleteObject};
+use cairn_catalog::command::{
+    ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, BucketScope, Command, CommandBody, DeleteObject,
+};
 use cairn_catalog::keys::head_key;
 use cairn_runtime::Context;
 use cairn_runtime::kv::KvWrite;
@@ -14,7 +16,7 @@ use cairn_types::{KIB, MIB, ObjectKey, ShardId};
 
 use super::support::{TestCluster, id, scope, seconds, small_settings};
 use crate::limits::{LEADERS_SETTLE, LOG_RESERVE_BYTES};
-use crate::{MetadataError, NodeSettings, Route, ShardStatus};
+use crate::{MetadataError, NodeSettings, Route, ServiceError, ShardStatus};
 
 async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> ShardStatus {
     let status = cluster.node(place).service().status(cluster.deadline(5)).await.unwrap();
@@ -78,6 +80,36 @@ fn full_disks_refuse_new_data_but_stop_no_member() {
     });
 }
 
+/// Returns the commands by which a replica adds data.
+pub(super) fn arrivals(bucket: BucketScope) -> [CommandBody; 3] {
+    let terms = || ArrivalTerms { scope: scope(bucket, "k"), ..ArrivalTerms::default() };
+    [
+        CommandBody::Arrive(Arrive { terms: terms(), ..Default::default() }.into()),
+        CommandBody::BeginArrivingUpload(BeginArrivingUpload { terms: terms(), ..Default::default() }.into()),
+        CommandBody::ArrivePart(ArrivePart { terms: terms(), ..Default::default() }.into()),
+    ]
+}
+
+/// Submits a command without a session, once, to the node at `place`.
+pub(super) async fn submit_at(
+    cluster: &TestCluster,
+    place: usize,
+    shard: ShardId,
+    body: CommandBody,
+) -> Result<(), ServiceError> {
+    let command = Command { body, ..Command::default() };
+    cluster.node(place).service().submit(shard, command.into(), cluster.deadline(1)).await.map(drop)
+}
+
+/// Asserts that the leader of the bucket's shard tells all arriving replicas to wait.
+pub(super) async fn assert_arrivals_wait(cluster: &TestCluster, bucket: BucketScope) {
+    let shard = cluster.shard_of(bucket).await;
+    let leader = cluster.leader(shard).await;
+    for body in arrivals(bucket) {
+        assert_eq!(submit_at(cluster, leader, shard, body).await, Err(ServiceError::Busy));
+    }
+}
+
 #[test]
 fn replicas_are_refused_like_other_new_data_while_space_is_short() {
     SimWorld::run(82, |world| async move {
@@ -88,12 +120,7 @@ fn replicas_are_refused_like_other_new_data_while_space_is_short() {
         let shard = cluster.shard_of(bucket).await;
         fill_disk(&cluster, 0, 20 * MIB).await;
 
-        let terms = || ArrivalTerms { scope: scope(bucket, "k"), ..ArrivalTerms::default() };
-        for body in [
-            CommandBody::Arrive(Arrive { terms: terms(), ..Default::default() }.into()),
-            CommandBody::BeginArrivingUpload(BeginArrivingUpload { terms: terms(), ..Default::default() }.into()),
-            CommandBody::ArrivePart(ArrivePart { terms: terms(), ..Default::default() }.into()),
-        ] {
+        for body in arrivals(bucket) {
             let submitted = session.submit(Route::Key(bucket.bucket, b"k"), body, cluster.deadline(30)).await;
             assert_eq!(submitted.err(), Some(MetadataError::Busy { shard }));
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject};
+use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject, TypedCommand};
 use cairn_catalog::format::Release;
 use cairn_runtime::select::select;
 use cairn_runtime::sim::{SimWorld, seeds};
@@ -16,10 +16,10 @@ use cairn_types::planted::Bug;
 use cairn_types::s3::Precondition;
 use cairn_types::{KIB, MIB, NodeId, ShardId};
 
-use super::full_disks::fill_disk;
+use super::full_disks::{arrivals, assert_arrivals_wait, fill_disk, submit_at};
 use super::support::{CLUSTER, TestCluster, id, new_cluster, publish, scope, seconds, small_settings};
-use crate::limits::{LOG_RESERVE_BYTES, REPLACE_AFTER};
-use crate::log::ENTRY_BYTES;
+use crate::limits::{CATCH_UP_BURST_ENTRIES, LOG_RESERVE_BYTES, REPLACE_AFTER};
+use crate::log::STRETCH_BYTES;
 use crate::raft::LogIdRecord;
 use crate::service::HostCall;
 use crate::{
@@ -284,6 +284,14 @@ async fn wait_for_member(
     }
 }
 
+/// Waits until the leader of `shard` has begun to send its rows.
+async fn wait_for_copy(cluster: &TestCluster, shard: ShardId) {
+    let leader = cluster.node(cluster.leader(shard).await).member(shard);
+    while leader.copies.oldest(Context::current().clock.now()).is_none() {
+        cluster.sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
 /// Waits until the third node has installed the snapshot of `shard`. Then asserts that the leader's log still has all
 /// entries that follow the snapshot.
 async fn assert_log_outlasts_copy(cluster: &TestCluster, shard: ShardId) {
@@ -330,19 +338,49 @@ fn a_leader_that_runs_short_of_space_slows_writers_and_keeps_the_log_for_a_copy(
     });
 }
 
-/// In the following tests, only this many log entries fit into memory.
-const ENTRIES_IN_BUDGET: u64 = 100;
+#[test]
+fn writes_go_on_during_a_copy_although_their_entries_do_not_fit_into_memory() {
+    SimWorld::run(364, |world| async move {
+        // The budget is enough for 100 entries, even without their commands.
+        let budget = 20_000;
+        let settings = NodeSettings { log_bytes_before_flush: budget, ..small_settings() };
+        let (cluster, load) = begin_slow_copy_with(&world, settings).await;
+        let (session, shard) = (cluster.session().await, cluster.shard_of(load.bucket).await);
+        wait_for_copy(&cluster, shard).await;
+        for number in 0..300 {
+            let body = publish(load.bucket, &format!("more{number}"), "x", Precondition::default());
+            session.submit(Route::Shard(shard), body, cluster.deadline(1)).await.unwrap();
+        }
+        let leader = cluster.leader(shard).await;
+        while cluster.node(leader).log_bytes() > budget {
+            cluster.sleep(std::time::Duration::from_millis(20)).await;
+        }
+        assert_eq!(wait_for_member(&cluster, 2, shard, |_| true).await.applied.0, 0, "the copy ended too early");
+        assert_log_outlasts_copy(&cluster, shard).await;
+        wait_for_voters(&cluster).await;
+        load.finish(&cluster).await;
+    });
+}
 
-/// Begins a slow copy, then writes until new log entries have used up the leader's memory. The leader must keep these
-/// entries until the copy ends.
+/// In the following tests, the index of the log has memory for only this many stretches.
+const STRETCHES_IN_BUDGET: u64 = 4;
+
+/// Returns a body that is so large that no two entries with it share a stretch.
+fn stretch_body() -> String {
+    "x".repeat(600 * KIB as usize)
+}
+
+/// Begins a slow copy, then writes until the index of the new log entries has used up the leader's memory. The leader
+/// must keep these entries until the copy ends.
 async fn fill_memory_during_copy(world: &SimWorld) -> (TestCluster, Load, WriterSession) {
-    let settings = NodeSettings { log_bytes_before_flush: ENTRIES_IN_BUDGET * ENTRY_BYTES, ..small_settings() };
+    let settings = NodeSettings { log_bytes_before_flush: STRETCHES_IN_BUDGET * STRETCH_BYTES, ..small_settings() };
     let (cluster, load) = begin_slow_copy_with(world, settings).await;
     let (session, shard) = (cluster.session().await, cluster.shard_of(load.bucket).await);
-    wait_for_member(&cluster, 2, shard, |_| true).await;
-    cluster.sleep(seconds(2)).await;
-    for _ in 0..=ENTRIES_IN_BUDGET {
-        let body = publish(load.bucket, "more", "x", Precondition::default());
+    wait_for_copy(&cluster, shard).await;
+    let leader = cluster.leader(shard).await;
+    for _ in 0..=2 * STRETCHES_IN_BUDGET {
+        cluster.node(leader).fold_log();
+        let body = publish(load.bucket, "more", &stretch_body(), Precondition::default());
         match session.submit(Route::Shard(shard), body, cluster.deadline(1)).await {
             // The client retries a refused command. If the deadline passes during a retry, the result is `Unknown`.
             Ok(_) | Err(MetadataError::Unknown { .. }) => {}
@@ -365,6 +403,7 @@ async fn delete(cluster: &TestCluster, session: &WriterSession, bucket: BucketSc
 fn a_leader_that_runs_short_of_memory_slows_writers_and_keeps_the_log_for_a_copy() {
     SimWorld::run(362, |world| async move {
         let (cluster, load, session) = fill_memory_during_copy(&world).await;
+        assert_arrivals_wait(&cluster, load.bucket).await;
         delete(&cluster, &session, load.bucket).await;
         assert_log_outlasts_copy(&cluster, cluster.shard_of(load.bucket).await).await;
         wait_for_voters(&cluster).await;
@@ -378,14 +417,45 @@ fn a_copy_starts_again_if_deletes_alone_would_fill_the_memory_of_the_leader() {
     SimWorld::run(363, |world| async move {
         let (cluster, load, session) = fill_memory_during_copy(&world).await;
         let shard = cluster.shard_of(load.bucket).await;
-        for _ in 0..=ENTRIES_IN_BUDGET {
+        let leader = cluster.leader(shard).await;
+        let before = wait_for_member(&cluster, leader, shard, |_| true).await.last;
+        // Large entries of another shard lie between the deletes, so at least every second delete begins a stretch.
+        let other = (1..3).map(ShardId).find(|other| *other != shard).unwrap();
+        for _ in 0..3 * STRETCHES_IN_BUDGET {
+            let large = publish(load.bucket, "refused", &stretch_body(), Precondition::default());
+            submit_at(&cluster, cluster.leader(other).await, other, large.into_body()).await.unwrap();
             delete(&cluster, &session, load.bucket).await;
         }
-        let is_purged = |leader: &ShardStatus| leader.last.0 - leader.purged.0 < ENTRIES_IN_BUDGET;
-        wait_for_member(&cluster, cluster.leader(shard).await, shard, is_purged).await;
+        let is_purged = |leader: &ShardStatus| leader.purged >= before;
+        wait_for_member(&cluster, leader, shard, is_purged).await;
         assert_eq!(wait_for_member(&cluster, 2, shard, |_| true).await.applied.0, 0, "the copy ended too early");
         wait_for_voters(&cluster).await;
         load.finish(&cluster).await;
+    });
+}
+
+#[test]
+fn arrivals_wait_for_a_member_that_catches_up_too_slowly() {
+    SimWorld::run(365, |world| async move {
+        let cluster = TestCluster::created(&world, 1).await;
+        let bucket = cluster.bucket(&cluster.session().await, "first").await;
+        let shard = cluster.shard_of(bucket).await;
+        // Imitate a member that has just received the rows.
+        let member = cluster.node(0).member(shard);
+        let (rows, now) = (member.log.last().unwrap(), Context::current().clock.now());
+        member.copies.begin(id(1), rows, now);
+        member.copies.rows_sent(id(1), rows.index(), now);
+        let [body, ..] = arrivals(bucket);
+        let arrive = || submit_at(&cluster, 0, shard, body.clone());
+        for _ in 0..CATCH_UP_BURST_ENTRIES / 500 {
+            futures::future::try_join_all((0..500).map(|_| arrive())).await.unwrap();
+        }
+        let _ = arrive().await;
+        assert_arrivals_wait(&cluster, bucket).await;
+
+        let last = member.log.last().unwrap().index();
+        member.copies.entries_sent(id(1), rows.index() + 100, last, Context::current().clock.now());
+        arrive().await.unwrap();
     });
 }
 
