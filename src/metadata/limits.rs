@@ -97,13 +97,17 @@ pub const RECOVERY_VERSION_GAP: u64 = 1 << 20;
 /// Like [`RECOVERY_GAP`], for ids of nodes and disks. Small, because people type these ids.
 pub const RECOVERY_ID_GAP: u64 = 1_000;
 
+/// A recovery looks for the time of the last command among this many entries at the end of a log. Elections and changes
+/// of members add entries without a time.
+pub(crate) const LAST_CHANGE_ENTRIES_MAX: u64 = 32;
+
 /// A restore from a backup makes log indexes, epochs and versions jump ahead. Their new value is about this number
 /// times the Unix time in milliseconds. No cluster counts up that fast, so no number is used twice. The indexes stay
 /// below 2^63 until the year 2248.
 pub const RESTORE_NUMBERS_PER_MILLI: u64 = 1 << 20;
 
-/// A restore postpones scheduled deletions of KMS keys until at least this long after the restore. This is the shortest
-/// wait that a user can choose for such a deletion.
+/// A restore or recovery postpones scheduled deletions of KMS keys until at least this long after it. This is the
+/// shortest wait that a user can choose for such a deletion.
 pub const RESTORED_KEYS_KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Maximum number of views (frozen states of a shard's rows) that a node keeps for backups. Beyond this, the least

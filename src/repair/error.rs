@@ -106,7 +106,7 @@ pub enum CollectError {
         /// Number of fragments.
         fragments: u64,
     },
-    #[error("nothing is deleted after a restore until you run `cairn admin metadata finish-restore`")]
+    #[error("nothing is deleted after a restore or recovery until you run `cairn admin metadata finish-restore`")]
     UnfinishedRestore,
     /// The round reached its time limit, or splitting one garbage row took more than `UNROLL_STEPS_MAX` steps.
     #[error("this round of garbage collection reached its limit of time or steps; the next round continues")]

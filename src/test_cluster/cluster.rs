@@ -29,6 +29,7 @@ pub struct TestCluster {
     pub client: MetadataClient,
     pub metadata: MetadataNode,
     pub metadata_disk: SimDisk,
+    pub metadata_rows: SimKv,
     pub session: WriterSession,
     /// The storage nodes. The first one has disk 1, the second one disk 2, and so on.
     pub nodes: Vec<Arc<FaultyNode>>,
@@ -46,7 +47,8 @@ impl TestCluster {
     pub async fn start(storage_nodes: u64, sizes: StoreSizes) -> Self {
         let context = Context::current();
         let metadata_disk = SimDisk::new("meta 1", 1);
-        let (client, metadata) = start_metadata_on(&context, 1, &metadata_disk).await;
+        let metadata_rows = SimKv::new();
+        let (client, metadata) = start_metadata_on(&context, 1, &metadata_disk, &metadata_rows).await;
         let mut nodes = Vec::new();
         for number in 1..=storage_nodes {
             let device = SimDisk::new(format!("disk {number}"), number);
@@ -54,7 +56,7 @@ impl TestCluster {
             nodes.push(Arc::new(FaultyNode::new(node, device, context.clock.clone())));
         }
         let session = open_session(&client).await;
-        Self { context, client, metadata, metadata_disk, session, nodes }
+        Self { context, client, metadata, metadata_disk, metadata_rows, session, nodes }
     }
 
     /// Creates a bucket without versioning that belongs to [`owner`].
@@ -92,14 +94,19 @@ impl TestCluster {
 
 /// Starts a metadata node, and creates a new cluster on it. The cluster's ids are derived from `number`.
 pub async fn start_metadata(context: &Context, number: u8) -> (MetadataClient, MetadataNode) {
-    start_metadata_on(context, number, &SimDisk::new(format!("meta {number}"), number.into())).await
+    start_metadata_on(context, number, &SimDisk::new(format!("meta {number}"), number.into()), &SimKv::new()).await
 }
 
-async fn start_metadata_on(context: &Context, number: u8, device: &SimDisk) -> (MetadataClient, MetadataNode) {
+async fn start_metadata_on(
+    context: &Context,
+    number: u8,
+    device: &SimDisk,
+    rows: &SimKv,
+) -> (MetadataClient, MetadataNode) {
     let directory = Directory::new();
     let client = MetadataClient::new(context.clone(), directory.clone());
     let disk = device.mount();
-    let parts = NodeParts { context: context.clone(), disk, kv: SimKv::new().mount(), directory: directory.clone() };
+    let parts = NodeParts { context: context.clone(), disk, kv: rows.mount(), directory: directory.clone() };
     let settings = NodeSettings { log_file_bytes: 4 * MIB, ..NodeSettings::default() };
     let node = MetadataNode::open(parts, settings).await.expect("the metadata node starts");
     directory.put(NodeId(1), node.service());

@@ -21,8 +21,11 @@ pub(super) fn commands() -> [Command; 3] {
     [
         api_command("backup", "Copies all metadata into an encrypted file, while the cluster serves")
             .arg(file_argument().help("file to write, or - for the standard output")),
-        api_command("check-restore", "Finds data that has moved since the backup, and names the lost objects"),
-        api_command("finish-restore", "Checks a restore again, then lets Cairn delete the data that no object uses")
+        api_command(
+            "check-restore",
+            "After a restore or recovery: finds data that has moved, and names the lost objects",
+        ),
+        api_command("finish-restore", "Repeats check-restore, then lets Cairn delete the data that no object uses")
             .arg(lose_argument().value_name("OBJECTS").help("accept this number of lost objects")),
     ]
 }

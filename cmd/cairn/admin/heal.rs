@@ -117,6 +117,9 @@ fn blobs(page: &HealPage) -> String {
         if let Some(unchecked) = unchecked(page).filter(|_| page.silent_shards.is_empty()) {
             return format!("blobs below full redundancy: unknown, because {unchecked}\n");
         }
+        if page.silent_shards.is_empty() {
+            return "blobs below full redundancy: unknown\n".to_owned();
+        }
         let silent: Vec<String> = page.silent_shards.iter().map(ToString::to_string).collect();
         return format!("blobs below full redundancy: unknown, because shards do not answer: {}\n", silent.join(", "));
     };

@@ -16,12 +16,17 @@ use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards};
 use cairn_runtime::Context;
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError, RocksKv};
-use cairn_types::{ClusterId, NodeId, ShardId};
+use cairn_types::{ClusterId, NodeId, ShardId, UnixMillis};
 use serde::Serialize;
 
 use crate::output::OutputFormat;
 use crate::release::{self, WrongRelease};
 use crate::{directories, roles};
+
+/// The last lines of a recovery's output.
+const CHECK_ADVICE: &str = "Cairn deletes no data until you have run `cairn admin metadata check-restore` and \
+                            `finish-restore`. If you have a backup that is newer than the changes above, restore it \
+                            instead\n";
 
 #[derive(Debug)]
 struct Member {
@@ -60,13 +65,16 @@ struct ShardLine {
     shard: u32,
     member: u64,
     last_kept_entry: u64,
+    /// The time of the last change that is kept. `None` if it is unknown.
+    last_kept_change: Option<String>,
     lost_members: Vec<u64>,
 }
 
 impl ShardLine {
     fn new(member: NodeId, shard: &RecoveredShard) -> Self {
         let lost_members = shard.lost_members.iter().map(|lost| lost.0).collect();
-        Self { shard: shard.shard.0, member: member.0, last_kept_entry: shard.last.0, lost_members }
+        let last_kept_change = shard.last_change.map(|time| time.to_string());
+        Self { shard: shard.shard.0, member: member.0, last_kept_entry: shard.last.0, last_kept_change, lost_members }
     }
 }
 
@@ -87,8 +95,8 @@ pub(crate) fn recover(data: &[PathBuf], output: OutputFormat) -> Result<()> {
             let mut text =
                 format!("metadata member {} of cluster {} continues alone\n", recovered.node, recovered.cluster);
             text.extend(recovered.faults.iter().map(|fault| format!("its log was damaged: {fault}\n")));
-            text.extend(recovered.shards.iter().map(describe_shard));
-            text + "start the server again: it adds new metadata members\n"
+            text += &describe_shards(&recovered.shards, context.clock.wall());
+            text + "start the server again: it adds new metadata members\n" + CHECK_ADVICE
         })
     })
 }
@@ -102,11 +110,13 @@ async fn recover_each_shard(context: &Context, survivors: &[&Member], output: Ou
     for (node, shards) in &recovered.alone {
         lines.extend(shards.iter().map(|shard| ShardLine::new(*node, shard)));
         let title = format!("metadata member {node} continues alone in these shards:\n");
-        text.extend([title].into_iter().chain(shards.iter().map(describe_shard)));
+        text.extend([title, describe_shards(shards, context.clock.wall())]);
     }
+    let describe_root = |node| format!("metadata member {node} has the only copy of the root shard until the start\n");
+    text.extend(recovered.root_member.map(describe_root));
     text += "start the nodes of all these directories again, and then remove the lost nodes:\n";
     text.extend(recovered.given_up.iter().map(|node| format!("  cairn admin metadata remove {}\n", node.0)));
-    output.print(&Recovery { shards: lines, faults: Vec::new() }, |_| text)
+    output.print(&Recovery { shards: lines, faults: Vec::new() }, |_| text + CHECK_ADVICE)
 }
 
 pub(super) fn open_files(data_directory: &Path) -> Result<MemberFiles> {
@@ -116,12 +126,22 @@ pub(super) fn open_files(data_directory: &Path) -> Result<MemberFiles> {
     Ok(MemberFiles { disk, kv: Arc::new(kv), release: release::own() })
 }
 
+/// Says which changes of each shard are kept, and how old the newest of them is.
+fn describe_shards(shards: &[RecoveredShard], now: UnixMillis) -> String {
+    let age = match shards.iter().filter_map(|shard| shard.last_change).max() {
+        Some(time) => format!("the last kept change is {} min old ({time})\n", now.since(time).as_secs() / 60),
+        None => "the age of the last kept change is unknown\n".to_owned(),
+    };
+    shards.iter().map(describe_shard).chain([age]).collect()
+}
+
 fn describe_shard(shard: &RecoveredShard) -> String {
     let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
     format!(
-        "  shard {}: changes up to log entry {} are kept; later changes are lost if only member {} had them\n",
+        "  shard {}: changes up to log entry {}{} are kept; later changes are lost if only member {} had them\n",
         shard.shard,
         shard.last,
+        shard.last_change.map(|time| format!(" ({time})")).unwrap_or_default(),
         lost.join(" and ")
     )
 }

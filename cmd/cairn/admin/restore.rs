@@ -59,8 +59,8 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         folder.try_lock().with_context(|| format!("cannot lock {}: is another restore running?", target.display()))?;
         if let Some(old) = old_members(&header, data).await?.first().filter(|_| !matches.get_flag("replace")) {
             bail!(
-                "{} still has metadata. `cairn admin metadata recover` can continue from it, and loses less. To use \
-                 the backup anyway, add --replace",
+                "{} still has metadata. `cairn admin metadata recover` can continue from it, and loses less unless \
+                 that member stopped before the backup. To use the backup anyway, add --replace",
                 old.display()
             );
         }

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct HealPage {
     pub(crate) disks: Vec<DiskSummary>,
     pub(crate) nodes: Vec<NodeSummary>,
-    /// Number of blobs that cannot be read now. `None` if the number is unknown, because a shard did not answer or a
-    /// disk is unchecked.
+    /// Number of blobs that cannot be read now. `None` if the number is unknown, because a shard did not answer, a disk
+    /// is unchecked, or a restore is unfinished.
     pub(crate) unreadable: Option<u64>,
     /// Counts of the readable blobs below full redundancy. An entry `1 => 500` means that 500 blobs can each lose one
     /// more fragment and stay readable.
@@ -132,6 +132,22 @@ impl From<&Health> for HealPage {
             waits: health.waits.iter().map(wait).collect(),
             stuck: stuck.collect(),
         }
+    }
+}
+
+impl HealPage {
+    /// Adjusts the page for an unfinished restore or recovery. The counts come from a map that may be outdated, so a
+    /// count of 0 becomes unknown.
+    pub(crate) fn during_restore(mut self) -> Self {
+        if self.unreadable == Some(0) && self.can_lose.as_ref().is_some_and(|counts| counts.values().all(|n| *n == 0)) {
+            (self.unreadable, self.can_lose) = (None, None);
+        }
+        self.notices.push(
+            "the metadata was restored or recovered, so more blobs may lack fragments: run `cairn admin metadata \
+             check-restore`, then `finish-restore`"
+                .to_owned(),
+        );
+        self
     }
 }
 

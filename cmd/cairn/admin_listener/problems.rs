@@ -195,8 +195,8 @@ fn of_obstacles(page: &StatusPage) -> Option<Problem> {
 fn of_restore(page: &StatusPage) -> Option<Problem> {
     let taken = page.unfinished_restore.as_ref()?;
     let text = format!(
-        "the metadata was restored from the backup of {taken}: no space is freed until you run `cairn admin metadata \
-         finish-restore`"
+        "the metadata was restored or recovered, and may lack the changes after {taken}: no space is freed until you \
+         run `cairn admin metadata finish-restore`"
     );
     Some(problem(ProblemKind::RestoreUnfinished, text))
 }

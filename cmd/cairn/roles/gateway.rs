@@ -16,7 +16,7 @@ use cairn_tls::Role;
 use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState};
 
 use super::frame::{Process, Stop};
-use super::restore_watch::Registration;
+use super::restore_watch::{Registration, last_restore};
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
@@ -86,7 +86,7 @@ impl Joining<'_> {
         let profile = register::profile(&trust.name(), address.to_string(), &["gateway"], "");
         let claim = claim_of(&profile, &trust.read_roster(&client, deadline).await?);
         let node = register::node(&client, cluster.cluster, claim, profile.clone(), deadline).await?;
-        let restore = cluster.restore.map(|restore| restore.node);
+        let restore = last_restore(&cluster);
         Registration { node, profile, storage: None, restore }.watch(context, client.clone());
         Ok(Joined { client, cluster: cluster.cluster, node, region: cluster.region_name, cluster_key })
     }

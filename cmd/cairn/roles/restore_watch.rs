@@ -1,5 +1,5 @@
 //! Notices when the cluster has forgotten this process or one of its disks. That happens if the metadata is restored
-//! from a backup that is older than the registration of the process or the disk.
+//! from a backup, or recovered from a member, that is older than the registration of the process or the disk.
 //!
 //! A process keeps its node id for as long as it runs, and registers its disks only when it opens them. So a process
 //! that the cluster has forgotten exits, and registers again at its next start. All other processes keep running.
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use cairn_catalog::rows::NodeProfile;
+use cairn_catalog::rows::{ClusterRestore, ClusterRow, NodeProfile};
 use cairn_metadata::MetadataClient;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant, OnExit};
@@ -25,9 +25,13 @@ pub(super) struct Registration {
     pub(super) node: NodeId,
     pub(super) profile: NodeProfile,
     pub(super) storage: Option<Arc<StorageNode>>,
-    /// The last restore that this process knows of. A restore is identified by the id of the metadata node that it
-    /// created. `None` if there was no restore.
-    pub(super) restore: Option<NodeId>,
+    /// The result of [`last_restore`] when this process last looked.
+    pub(super) restore: Option<ClusterRestore>,
+}
+
+/// Returns a value that changes with each restore or recovery, but not when one is finished.
+pub(super) fn last_restore(cluster: &ClusterRow) -> Option<ClusterRestore> {
+    cluster.restore.clone().map(|restore| ClusterRestore { is_finished: false, ..restore })
 }
 
 impl Registration {
@@ -50,7 +54,7 @@ impl Registration {
     /// Returns whether a new restore has happened, and the restored metadata lacks this node or one of its disks. A
     /// node whose row has an outdated profile, such as an old address, counts as forgotten too.
     async fn is_forgotten(&mut self, client: &MetadataClient, deadline: Instant) -> Result<bool> {
-        let restore = client.cluster_row(deadline).await?.and_then(|row| row.restore).map(|restore| restore.node);
+        let restore = client.cluster_row(deadline).await?.as_ref().and_then(last_restore);
         if restore == self.restore {
             return Ok(false);
         }

@@ -184,6 +184,9 @@ impl StatusSource for ClusterStatus {
             self.summary()
         );
         let disks = lines::disks(&members, &responses);
+        // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
+        let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
+        let degraded_blobs = degraded_blobs.filter(|blobs| *blobs > 0 || is_map_trusted);
         StatusPage {
             cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
             unfinished_restore: cluster
@@ -209,7 +212,10 @@ impl StatusSource for ClusterStatus {
     }
 
     async fn heal(&self) -> Result<HealPage, MetadataError> {
-        let health = self.client.health(self.context.clock.now() + NEW_LEADER_WAIT_MAX).await?;
-        Ok(HealPage::from(&health))
+        let deadline = self.context.clock.now() + NEW_LEADER_WAIT_MAX;
+        let (health, is_restoring) =
+            futures::try_join!(self.client.health(deadline), self.client.has_unfinished_restore(deadline))?;
+        let page = HealPage::from(&health);
+        Ok(if is_restoring { page.during_restore() } else { page })
     }
 }

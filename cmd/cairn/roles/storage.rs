@@ -27,7 +27,7 @@ use super::frame::{Process, Stop};
 use super::given_up::{self, GivenUp};
 use super::local_disks::LocalDisks;
 use super::registered_node::{RegisteredNode, register_node};
-use super::restore_watch::Registration;
+use super::restore_watch::{Registration, last_restore};
 use super::status::ClusterStatus;
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
@@ -139,7 +139,7 @@ impl Startup {
         let Self { process, config, trust, client } = self;
         let (context, node) = (&process.context, joined.registered.node);
         upgrade::watch(context, client, Participant::Storage(Arc::clone(disks)));
-        let restore = joined.cluster.restore.map(|restore| restore.node);
+        let restore = last_restore(&joined.cluster);
         Registration { node, profile: joined.profile, storage: Some(disks.storage()), restore }
             .watch(context, client.clone());
 

@@ -252,7 +252,7 @@ impl MetadataClient {
         Ok(self.query(Route::ROOT, GetCluster, deadline).await?.cluster)
     }
 
-    /// Returns whether the cluster was restored from a backup and an administrator has not yet confirmed the restore.
+    /// Returns whether the cluster was restored or recovered, and an administrator has not yet confirmed the result.
     /// Until then the cluster must delete nothing.
     pub async fn has_unfinished_restore(&self, deadline: Instant) -> Result<bool, MetadataError> {
         Ok(self.cluster_row(deadline).await?.is_some_and(|row| row.unfinished_restore().is_some()))

@@ -4,7 +4,7 @@
 //! # Invariants
 //! Everything in the survivor's log is kept. If the survivor lacks a command, that command is lost; the report names
 //! the last entry that is kept. The lost commands might have allocated ids. Such ids are never allocated again, and
-//! version numbers never decrease.
+//! version numbers never decrease. No fragment is deleted until an operator has finished the recovery like a restore.
 //!
 //! # Crash
 //! All entries of the log are durably applied to the rows before the old log files are deleted. The last step rewrites
@@ -14,18 +14,21 @@
 use std::io;
 use std::sync::Arc;
 
+use cairn_catalog::command::Command;
 use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
 use cairn_runtime::{Context, boxed};
+use cairn_types::record::Record;
 use cairn_types::{ClusterId, ErrorKind, HasKind, LogIndex, NodeId, ShardId, UnixMillis};
+use openraft::EntryPayload;
 use openraft::vote::leader_id_std::CommittedLeaderId;
 
 use super::identity::{IdentityRecord, read_identity, write_identity};
-use super::renumber::raised_numbers;
+use super::renumber::{RecoveryTimes, recovery_writes};
 use super::{NodeSettings, join};
-use crate::limits::{RECOVERY_GAP, STOP_GRACE};
+use crate::limits::{LAST_CHANGE_ENTRIES_MAX, RECOVERY_GAP, STOP_GRACE};
 use crate::log::{LogStore, OpenLogError, ShardLog, open_log};
 use crate::raft::{LogId, Membership, Vote};
 use crate::state::ShardState;
@@ -86,6 +89,8 @@ pub struct RecoveredShard {
     pub shard: ShardId,
     /// The last entry that is kept. Later entries, which only other members acknowledged, are lost.
     pub last: LogIndex,
+    /// The time of the last command that is kept. `None` if the log no longer has that command.
+    pub last_change: Option<UnixMillis>,
     /// The other members that the shard had.
     pub lost_members: Vec<NodeId>,
 }
@@ -108,8 +113,9 @@ pub async fn recover(
     for hosted in &identity.shards {
         survivors.push(Survivor::examine(&opened.store, &identity, hosted.shard, &kv, release).await?);
     }
+    let times = RecoveryTimes { now: context.clock.wall(), last_change: last_change_of(survivors.iter()) };
     for survivor in &survivors {
-        survivor.continue_alone(&opened.store, identity.node, context.clock.wall()).await?;
+        survivor.continue_alone(&opened.store, identity.node, times).await?;
     }
     kv.flush().await.map_err(RecoverError::Rows)?;
     opened.store.discard_old_files().await.map_err(RecoverError::Write)?;
@@ -159,7 +165,8 @@ impl Survivor {
         let membership = log.last_membership().unwrap_or_else(|| progress.membership.membership().clone());
         let lost_members = membership.nodes().map(|(node, _)| *node).filter(|node| *node != identity.node).collect();
         let last = LogIndex(log.last().map(|id| id.index()).unwrap_or_default());
-        Ok(Self { log, state, membership, report: RecoveredShard { shard, last, lost_members } })
+        let last_change = last_change(store, shard, last).await.map_err(RecoverError::Rows)?;
+        Ok(Self { log, state, membership, report: RecoveredShard { shard, last, last_change, lost_members } })
     }
 
     /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes, because
@@ -169,7 +176,7 @@ impl Survivor {
         &self,
         store: &LogStore,
         node: NodeId,
-        now: UnixMillis,
+        times: RecoveryTimes,
     ) -> Result<(), RecoverError> {
         let last = self.log.last();
         let next = next_index(self.state.applied());
@@ -181,12 +188,26 @@ impl Survivor {
         let term = voted.max(last.map_or(0, |id| **id.committed_leader_id())) + 1;
         let at = LogId::new(CommittedLeaderId::new(term), next_index(last) + RECOVERY_GAP);
         let members = Membership::new_with_defaults(vec![[node].into()], [node]);
-        let raised = raised_numbers(self.state.parts.kv.as_ref(), self.report.shard, now).await;
+        let raised = recovery_writes(self.state.parts.kv.as_ref(), self.report.shard, times).await;
         let raised = raised.map_err(RecoverError::Rows)?;
         self.state.continue_from(at, members, raised).await.map_err(RecoverError::Rows)?;
         self.log.forget_up_to(Some(at));
         store.save_vote(self.report.shard, &self.log, Vote::new(term, node)).await.map_err(RecoverError::Write)
     }
+}
+
+/// Returns when a node last stored a command, in any of its shards. An idle shard's last command may be much older.
+pub(super) fn last_change_of<'a>(shards: impl Iterator<Item = &'a Survivor>) -> Option<UnixMillis> {
+    shards.filter_map(|shard| shard.report.last_change).max()
+}
+
+/// Returns the time of the last command in a shard's log, which ends at `last`.
+async fn last_change(store: &LogStore, shard: ShardId, last: LogIndex) -> io::Result<Option<UnixMillis>> {
+    let entries = store.entries_from(shard, last.0.saturating_sub(LAST_CHANGE_ENTRIES_MAX)).await?;
+    Ok(entries.into_iter().rev().find_map(|entry| match entry.payload {
+        EntryPayload::Normal(proposal) => Command::decode(proposal.0).ok().map(|command| command.proposed_at),
+        EntryPayload::Blank | EntryPayload::Membership(_) => None,
+    }))
 }
 
 /// Checks that no entry is missing between the last applied entry and the start of the log.

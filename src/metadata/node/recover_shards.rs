@@ -2,14 +2,20 @@
 //! Works offline, on the directories of all survivors at once.
 //!
 //! # Invariants
-//! A shard that still has a majority stays as it is. In each other shard, the survivor with the newest log continues
-//! alone. All survivors refuse the lost nodes from then on.
+//! A data shard that still has a majority stays as it is. In each other shard, the survivor with the newest log
+//! continues alone. All survivors refuse the lost nodes from then on.
+//!
+//! The root shard continues alone even if it has a majority, because it must record the recovery before any fragment is
+//! deleted, and only a sole member can change its rows offline. It loses nothing in that case: the newest log of a
+//! majority has every committed entry. The other copies of the root shard are deleted, or they could elect a leader.
 //!
 //! # Crash
 //! The first step records in each directory that the lost nodes are *given up* (excluded for good). A log entry is
-//! deleted only after the rows that it changed are durable. So the recovery may be repeated after a crash at any step.
+//! deleted only after the rows that it changed are durable. The data shards come last, so one of them lacks its
+//! majority until the root shard is done. So the recovery may be repeated after a crash at any step.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 
 use cairn_catalog::format::Release;
@@ -19,11 +25,14 @@ use cairn_runtime::kv::Kv;
 use cairn_runtime::{Context, boxed};
 use cairn_types::{NodeId, ShardId};
 
-use super::NodeSettings;
-use super::identity::{give_up_members, read_identity};
-use super::recover::{RecoverError, RecoveredShard, Survivor};
+use super::identity::{give_up_members, read_identity, write_identity};
+use super::recover::{RecoverError, RecoveredShard, Survivor, last_change_of};
+use super::renumber::RecoveryTimes;
+use super::{NodeSettings, join};
 use crate::limits::STOP_GRACE;
 use crate::log::{LogStore, open_log};
+use crate::raft::LogIdRecord;
+use crate::state::ShardState;
 
 /// The files of a metadata node that is not running.
 pub struct MemberFiles {
@@ -36,8 +45,10 @@ pub struct MemberFiles {
 /// Report of [`recover_shards`]. It is empty if every shard still had a majority.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub struct RecoveredShards {
-    /// The shards in which each survivor continues alone.
+    /// The shards that have lost their majority, by the survivor that continues alone in them.
     pub alone: BTreeMap<NodeId, Vec<RecoveredShard>>,
+    /// The survivor that has the only copy of the root shard from now on.
+    pub root_member: Option<NodeId>,
     pub given_up: BTreeSet<NodeId>,
 }
 
@@ -57,14 +68,23 @@ pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> R
             give_up_members(&node.files.disk, &given_up).await.map_err(RecoverError::Write)?;
         }
     }
-    for node in &nodes {
-        for alone in recovered.alone.get(&node.id).into_iter().flatten() {
-            node.shards[&alone.shard].continue_alone(&node.log, node.id, context.clock.wall()).await?;
+    let lone_nodes = nodes.iter().filter(|node| recovered.alone.contains_key(&node.id));
+    let last_change = lone_nodes.map(|node| last_change_of(node.shards.values())).min().flatten();
+    let times = RecoveryTimes { now: context.clock.wall(), last_change };
+    if let Some(kept) = nodes.iter().find(|node| Some(node.id) == recovered.root_member) {
+        let root = &kept.shards[&ShardId::ROOT];
+        for other in nodes.iter().filter(|node| node.id != kept.id) {
+            other.delete_root_copy(root.log.last().map(LogIdRecord::of)).await.map_err(RecoverError::Write)?;
         }
-        // Make the rows durable, then the new start of the log. Do this even if nothing changed above: an earlier
-        // recovery might have crashed between these two steps.
-        node.files.kv.flush().await.map_err(RecoverError::Rows)?;
-        node.log.write_checkpoint().await.map_err(RecoverError::Write)?;
+        root.continue_alone(&kept.log, kept.id, times).await?;
+        kept.make_durable().await?;
+    }
+    for node in &nodes {
+        for alone in recovered.alone.get(&node.id).into_iter().flatten().filter(|alone| alone.shard != ShardId::ROOT) {
+            node.shards[&alone.shard].continue_alone(&node.log, node.id, times).await?;
+        }
+        // Do this even if nothing changed above: an earlier recovery might have crashed halfway through this step.
+        node.make_durable().await?;
         node.log.close().await;
     }
     context.tasks.shutdown(STOP_GRACE).await;
@@ -79,6 +99,9 @@ fn plan(nodes: &[StoppedNode]) -> RecoveredShards {
         let copies: BTreeMap<NodeId, &Survivor> =
             nodes.iter().filter_map(|node| Some((node.id, node.shards.get(&shard)?))).collect();
         let (node, newest) = copies.iter().max_by_key(|(_, copy)| copy.log.last()).expect("a node has the shard");
+        if shard == ShardId::ROOT {
+            recovered.root_member = Some(*node);
+        }
         let mut report = newest.report.clone();
         report.lost_members.retain(|member| nodes.iter().all(|node| node.id != *member));
         recovered.given_up.extend(&report.lost_members);
@@ -115,5 +138,27 @@ impl StoppedNode {
             }
         }
         Ok(Self { id: identity.node, files, log, shards })
+    }
+
+    /// Makes the rows durable, and then the new start of each shard's log.
+    async fn make_durable(&self) -> Result<(), RecoverError> {
+        self.files.kv.flush().await.map_err(RecoverError::Rows)?;
+        self.log.write_checkpoint().await.map(drop).map_err(RecoverError::Write)
+    }
+
+    /// Deletes this node's copy of the root shard, if it has one, in the order of `hosting.rs`. `kept` is the last
+    /// entry of the copy that stays. After a crash, a half-deleted copy votes for no log that ends before `kept`.
+    async fn delete_root_copy(&self, kept: Option<LogIdRecord>) -> io::Result<()> {
+        let MemberFiles { disk, kv, release } = &self.files;
+        let Some(mut identity) = read_identity(disk.as_ref()).await? else { return Ok(()) };
+        let Some(hosted) = identity.shards.iter_mut().find(|hosted| hosted.shard == ShardId::ROOT) else {
+            return Ok(());
+        };
+        hosted.since = hosted.since.max(kept);
+        write_identity(disk, &identity).await?;
+        self.log.forget(ShardId::ROOT).await?;
+        ShardState::open(join::state_parts(&identity, ShardId::ROOT, kv, *release)).await?.give_up().await?;
+        identity.shards.retain(|hosted| hosted.shard != ShardId::ROOT);
+        write_identity(disk, &identity).await
     }
 }

@@ -5,30 +5,43 @@
 //! The lost members may have allocated numbers that the survivor never saw, and these must not be reused. Shards and
 //! gateways remember the newest version of each bucket configuration and map. They refuse or ignore older versions.
 //! Nodes and disks also remember their ids, because each id is stored on the disk itself.
+//!
+//! The survivor may lack newer objects and moves, just as a backup does. So a recovery counts as an unfinished restore:
+//! no fragment is deleted until an operator has checked the disks.
 
 use std::io;
 
 use cairn_catalog::keys::{Table, cluster_key, map_key, prefix_range, replicators_key, root_prefix, shard_key};
-use cairn_catalog::rows::{BucketRow, ClusterRow, MapKind, MapRow, Row, ShardRow};
+use cairn_catalog::rows::{BucketRow, ClusterRestore, ClusterRow, MapKind, MapRow, Row, ShardRow};
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite};
 use cairn_types::record::Record;
 use cairn_types::{ConfigVersion, DiskId, Epoch, NodeId, ShardId, UnixMillis};
 
+use super::restored_rows::postpone_key_deletions;
 use crate::limits::{RECOVERY_ID_GAP, RECOVERY_VERSION_GAP};
 
-/// Returns the writes that advance each counter past any value that the lost members may have allocated.
-pub(super) async fn raised_numbers(kv: &dyn Kv, shard: ShardId, now: UnixMillis) -> io::Result<Vec<KvWrite>> {
+/// The times that a recovery writes into the rows.
+#[derive(Clone, Copy)]
+pub(super) struct RecoveryTimes {
+    pub(super) now: UnixMillis,
+    /// Changes after this time may be lost. `None` if the time is unknown.
+    pub(super) last_change: Option<UnixMillis>,
+}
+
+/// Returns the writes that advance each counter past any value that the lost members may have allocated. In the root
+/// shard, the writes also stop all deletions.
+pub(super) async fn recovery_writes(kv: &dyn Kv, shard: ShardId, times: RecoveryTimes) -> io::Result<Vec<KvWrite>> {
     kv::read(kv, move |view| {
-        let mut writes = vec![new_recovery_mark(view, shard, now)?];
+        let mut writes = vec![new_recovery_mark(view, shard, times.now)?];
         if shard != ShardId::ROOT {
             return Ok(writes);
         }
         writes.push(forget_replicators());
-        raise_ids(view, &mut writes)?;
+        renew_cluster_row(view, times, &mut writes)?;
         raise_configurations(view, &mut writes)?;
         raise_map(view, MapKind::Groups, &mut writes, |map: &mut ClusterMap, epoch| {
-            map.epoch = epoch;
+            (map.epoch, map.restored_epoch) = (epoch, epoch);
             // A disk refuses fragments with an outdated group epoch, and it may have seen a newer epoch than the
             // survivor has.
             map.groups.iter_mut().for_each(|group| group.epoch = Epoch(group.epoch.0 + RECOVERY_VERSION_GAP));
@@ -56,13 +69,21 @@ pub(super) fn forget_replicators() -> KvWrite {
     KvWrite::Delete(replicators_key())
 }
 
-fn raise_ids(view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {
+/// Raises the next ids, and begins an unfinished restore.
+fn renew_cluster_row(view: &dyn KvRead, times: RecoveryTimes, writes: &mut Vec<KvWrite>) -> io::Result<()> {
     let Some(value) = view.get(&cluster_key())? else { return Ok(()) };
     let mut row = ClusterRow::from_value(value).map_err(io::Error::other)?;
     row.next_node = NodeId(row.next_node.0 + RECOVERY_ID_GAP);
     row.next_disk = DiskId(row.next_disk.0 + RECOVERY_ID_GAP);
+    // An unfinished restore or recovery keeps its time: it is the earlier one. A repeated recovery also finds an empty
+    // log, and so knows no time itself.
+    let backup_taken = row.unfinished_restore().map(|earlier| earlier.backup_taken).or(times.last_change);
+    // Keep `node`, which excludes all metadata nodes with lower ids. A recovery gives its members up one by one.
+    let earlier = row.restore.unwrap_or_default();
+    row.restore =
+        Some(ClusterRestore { backup_taken: backup_taken.unwrap_or_default(), is_finished: false, ..earlier });
     writes.push(KvWrite::Put(cluster_key(), row.to_value()));
-    Ok(())
+    postpone_key_deletions(view, times.now, writes)
 }
 
 fn raise_configurations(view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {

@@ -42,7 +42,7 @@ impl NewStart {
             writes.push(forget_replicators());
             self.replace_metadata_nodes(view, &mut writes)?;
             self.renew_maps(view, &mut writes)?;
-            self.postpone_key_deletions(view, &mut writes)?;
+            postpone_key_deletions(view, self.now, &mut writes)?;
             for (key, bucket) in rows::<BucketRow>(view, Table::Bucket, shard)? {
                 writes.push(put(key, &BucketRow { config_version: ConfigVersion(self.number), ..bucket }));
             }
@@ -91,21 +91,6 @@ impl NewStart {
         Ok(())
     }
 
-    /// Postpones the scheduled deletions of KMS keys. An administrator might have cancelled a deletion after the backup
-    /// was taken, and needs time to cancel it again.
-    fn postpone_key_deletions(&self, view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {
-        let earliest = UnixMillis(self.now.0 + RESTORED_KEYS_KEPT.as_millis() as u64);
-        let prefix = identity_document_key(&cluster_row(view)?.root_account, KMS_KEY_KIND, "");
-        for (key, row) in rows_with_prefix::<IdentityDocumentRow>(view, prefix.to_vec())? {
-            let mut kms_key = KmsKey::from_value(row.document.clone()).map_err(io::Error::other)?;
-            if kms_key.delete_at.is_some_and(|at| at < earliest) {
-                kms_key.delete_at = Some(earliest);
-                writes.push(put(key, &IdentityDocumentRow { document: kms_key.to_value(), ..row }));
-            }
-        }
-        Ok(())
-    }
-
     /// Makes the shard's record of each bucket (`ShareRow`) agree with the root shard. They can differ, because the
     /// backup copied the root shard a moment later than the other shards. A missing `ShareRow` is left missing: the
     /// first request to its bucket creates it.
@@ -124,6 +109,21 @@ impl NewStart {
         }
         Ok(())
     }
+}
+
+/// Postpones the scheduled deletions of KMS keys. An administrator might have cancelled a deletion with a change that
+/// is lost, and needs time to cancel it again.
+pub(super) fn postpone_key_deletions(view: &dyn KvRead, now: UnixMillis, writes: &mut Vec<KvWrite>) -> io::Result<()> {
+    let earliest = UnixMillis(now.0 + RESTORED_KEYS_KEPT.as_millis() as u64);
+    let prefix = identity_document_key(&cluster_row(view)?.root_account, KMS_KEY_KIND, "");
+    for (key, row) in rows_with_prefix::<IdentityDocumentRow>(view, prefix.to_vec())? {
+        let mut kms_key = KmsKey::from_value(row.document.clone()).map_err(io::Error::other)?;
+        if kms_key.delete_at.is_some_and(|at| at < earliest) {
+            kms_key.delete_at = Some(earliest);
+            writes.push(put(key, &IdentityDocumentRow { document: kms_key.to_value(), ..row }));
+        }
+    }
+    Ok(())
 }
 
 fn put(key: Bytes, row: &impl Row) -> KvWrite {

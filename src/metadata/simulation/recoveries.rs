@@ -1,7 +1,7 @@
 //! Tests the recovery, in which one member continues alone after the others are lost. The lost members are *given up*:
 //! if they return, they are refused and *quarantined* (they neither vote nor answer).
 
-use cairn_catalog::command::{BucketScope, SetBucketDocument};
+use cairn_catalog::command::{BucketScope, FinishRestore, SetBucketDocument};
 use cairn_catalog::format::Release;
 use cairn_catalog::query::FindBucket;
 use cairn_runtime::Context;
@@ -42,6 +42,33 @@ fn one_of_three_goes_on_alone_after_recovery_and_gets_new_members() {
         cluster.crash(0).await;
         assert_eq!(cluster.get(bucket, "k3").await.unwrap(), "kept");
         assert_eq!(cluster.get(bucket, "after").await.unwrap(), "recovery");
+    });
+}
+
+#[test]
+fn each_recovery_stops_deletions_until_it_is_finished_and_names_the_time_of_the_last_change() {
+    SimWorld::run(44, |world| async move {
+        let mut cluster = TestCluster::created(&world, 3).await;
+        let clock = Context::current().clock;
+        for _ in 0..2 {
+            cluster.sleep(seconds(60)).await;
+            let before = clock.wall();
+            cluster.bucket(&cluster.session().await, &format!("at-{}", before.0)).await;
+            cluster.sleep(seconds(1)).await;
+            for place in 0..3 {
+                cluster.crash(place).await;
+            }
+            let stopped = clock.wall();
+            cluster.sleep(seconds(60)).await;
+            let last_change = cluster.recover(0).await.shards.iter().filter_map(|shard| shard.last_change).max();
+            assert!(last_change.is_some_and(|time| (before..=stopped).contains(&time)), "{last_change:?}");
+
+            let row = cluster.client.cluster_row(cluster.deadline(10)).await.unwrap().unwrap();
+            let restore = row.unfinished_restore().expect("deletions wait for the operator");
+            assert_eq!((Some(restore.backup_taken), restore.node), (last_change, NodeId(0)));
+            cluster.client.submit(Route::ROOT, FinishRestore, cluster.deadline(10)).await.unwrap();
+            assert!(!cluster.client.has_unfinished_restore(cluster.deadline(10)).await.unwrap());
+        }
     });
 }
 
@@ -211,6 +238,8 @@ fn five_nodes_recover_from_the_loss_of_two_members_of_any_shard() {
                 cluster.boot(place).await;
             }
             cluster.sleep(seconds(10)).await;
+            let is_held = cluster.client.has_unfinished_restore(cluster.deadline(60)).await.unwrap();
+            assert!(is_held, "deletions must wait, also if the root shard has kept its majority");
             for node in lost {
                 remove_member(&cluster.client, *node, cluster.deadline(120)).await.unwrap();
             }

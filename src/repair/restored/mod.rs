@@ -1,5 +1,5 @@
 //! The check after a restore: compares metadata that was restored from a backup with the disks, which have changed
-//! since that backup.
+//! since that backup. Metadata that was recovered from a single member may be just as old, and gets the same check.
 //!
 //! A blob's fragments may be missing from their places for three reasons:
 //!
@@ -115,7 +115,11 @@ impl Collector {
             result: RestoreCheck::default(),
         };
         search.result.next = search.walk(from).await?;
-        let Search { strays, readable_groups, mut unreadable, mut result, .. } = search;
+        let Search { strays, mut readable_groups, mut unreadable, mut result, .. } = search;
+        // After the restore is finished, the map is true again. Its removed disks may still save blobs if they return.
+        if !self.0.client.has_unfinished_restore(deadline).await.map_err(CollectError::Maps)? {
+            readable_groups.clear();
+        }
         let corrected = change_map(&self.0.client, deadline, |map| {
             strays.put_on(map);
             readable_groups.iter().for_each(|group| map.mend_broken_group(*group));

@@ -2,10 +2,12 @@
 //! the metadata is older than the contents of the disks.
 
 use async_trait::async_trait;
-use cairn_catalog::command::{CommandBody, RegisterDisk, SetDiskState};
-use cairn_catalog::rows::{BlobPlace, DiskState, GarbageId};
+use cairn_catalog::command::{CommandBody, FinishRestore, RegisterDisk, SetDiskState};
+use cairn_catalog::keys::cluster_key;
+use cairn_catalog::rows::{BlobPlace, ClusterRestore, DiskState, GarbageId, Row};
 use cairn_metadata::{EndangeredBlobs, MetadataError, Route};
 use cairn_placement::ClusterMap;
+use cairn_runtime::kv::KvWrite;
 use cairn_storage::FragmentService;
 use cairn_test_cluster::{cluster_id, key};
 use cairn_types::{DiskId, Epoch, FragmentId, Label};
@@ -46,8 +48,11 @@ impl Cluster {
         change_map(&self.client, self.deadline(10), change).await.unwrap();
     }
 
-    /// Starts the healing, and gives the group to [`OLD_DISKS`], which are unplugged.
+    /// Imitates a restore: starts the healing, and gives the group to [`OLD_DISKS`], which are unplugged.
     async fn go_back_to_old_disks(&self) {
+        let mut row = self.client.cluster_row(self.deadline(10)).await.unwrap().unwrap();
+        row.restore = Some(ClusterRestore::default());
+        self.metadata_rows.mount().write(vec![KvWrite::Put(cluster_key(), row.to_value())]).await.unwrap();
         self.heal().await;
         for (node, disk) in (1..).map(node_of).zip(OLD_DISKS) {
             let (cluster, claim) = (cluster_id(1), format!("old disk {disk}").into());
@@ -153,6 +158,21 @@ fn the_check_keeps_the_removed_disks_of_a_broken_group_in_a_cluster_that_was_nev
         cluster.put("kept", 3).await;
         cluster.go_back_to_old_disks().await;
         cluster.edit_map(|map| map.restored_epoch = Epoch::default()).await;
+        cluster.check_restore(60 * MINUTE).await;
+        cluster.remove_old_disks().await;
+        cluster.sleep(MINUTE).await;
+        cluster.check_restore(60 * MINUTE).await;
+        let former: Vec<_> = cluster.group().await.filling.into_iter().flat_map(|filling| filling.former).collect();
+        assert!(OLD_DISKS.iter().all(|disk| former.contains(disk)), "{former:?}");
+    });
+}
+
+#[test]
+fn the_check_keeps_the_removed_disks_of_a_broken_group_once_the_restore_is_finished() {
+    on_cluster(70, |cluster| async move {
+        cluster.put("kept", 3).await;
+        cluster.go_back_to_old_disks().await;
+        cluster.client.submit(Route::ROOT, FinishRestore, cluster.deadline(10)).await.unwrap();
         cluster.check_restore(60 * MINUTE).await;
         cluster.remove_old_disks().await;
         cluster.sleep(MINUTE).await;
