@@ -347,6 +347,7 @@ fn adds_data(body: &CommandBody) -> bool {
         | CommandBody::ArriveRemoval(_)
         | CommandBody::AbortArrivingUpload(_)
         | CommandBody::ForgetRemoval(_)
+        | CommandBody::NoteRemoval(_)
         | CommandBody::RecordConfiguration(_)
         | CommandBody::SealBucket(_)
         | CommandBody::ForgetBuckets(_)
