@@ -29,6 +29,7 @@ pub mod tasks;
 mod threads;
 pub mod trace;
 pub mod watch;
+pub mod write_watch;
 
 /// Makes an `async fn` return a boxed future, so that its own crate compiles it. Without the box, every crate that
 /// awaits the function compiles it again, with everything that it awaits. Put `#[boxed]` on each public `async fn` that

@@ -9,6 +9,18 @@ pub const ABORT_WAIT: Duration = Duration::from_secs(1);
 /// `Clock::sleep_about` ends at a multiple of this time, so that the periodic tasks of a process wake up together.
 pub const WAKE_UP_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Requests must succeed while every sync takes up to this long. Cloud disks stall for several seconds at a time.
+pub const SLOW_SYNC_MAX: Duration = Duration::from_secs(15);
+/// Longest wait for a write to become durable on a node that is alive. A write waits for the sync that is running and
+/// for its own. Beginning a new journal file takes up to four more. Two syncs are left for a queue.
+pub const DURABLE_WAIT_MAX: Duration = SLOW_SYNC_MAX.saturating_mul(8);
+/// A shorter wait for a device is normal, and does not count towards [`SLOW_WAITS_TOTAL`].
+pub const SLOW_WAIT_MIN: Duration = Duration::from_secs(1);
+/// A device counts as slow when its long waits add up to this time. So a single pause of two seconds raises no alarm.
+pub const SLOW_WAITS_TOTAL: Duration = Duration::from_secs(5);
+/// Long waits are forgotten after this time without another one.
+pub const SLOW_WAITS_KEPT: Duration = Duration::from_secs(30);
+
 /// Threads of one disk for everything except writes and syncs. This many are enough to keep an SSD busy with reads
 /// while a sync runs. More threads would only cost memory.
 pub const DISK_THREADS: usize = 8;

@@ -30,6 +30,8 @@ pub(super) struct Device {
     /// See [`super::SimDisk::set_copy_on_write`].
     pub(super) is_copy_on_write: bool,
     pub(super) latency: Range<Duration>,
+    /// Additional duration of each sync.
+    pub(super) sync_delay: Duration,
     pub(super) faults: Faults,
     pub(super) names: Names,
     pub(super) inodes: BTreeMap<InodeId, Inode>,
@@ -51,6 +53,7 @@ impl Device {
             capacity_bytes: DEFAULT_CAPACITY_BYTES,
             is_copy_on_write: false,
             latency: Duration::ZERO..Duration::ZERO,
+            sync_delay: Duration::ZERO,
             faults: Faults::default(),
             names: Names::default(),
             inodes: BTreeMap::new(),

@@ -110,6 +110,11 @@ impl SimDisk {
         self.0.lock().latency = range;
     }
 
+    /// Makes each sync that begins from now on take `delay` longer. Other calls keep their speed.
+    pub fn delay_syncs(&self, delay: Duration) {
+        self.0.lock().sync_delay = delay;
+    }
+
     /// Makes the next `count` file creations fail, as if the process had too many open files.
     pub fn fail_creations(&self, count: u32) {
         self.0.lock().faults.creations = count;

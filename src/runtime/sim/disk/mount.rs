@@ -83,6 +83,7 @@ impl Disk for Mount {
 
     async fn sync_names(&self) -> io::Result<()> {
         let stamp = self.change(|device| Ok(device.stamp())).await?;
+        delay_sync(&self.device).await;
         let mut device = self.device.lock();
         device.check(self.incarnation)?;
         device.sync_names(stamp)
@@ -121,6 +122,7 @@ impl OpenFile {
     async fn sync_sectors(&self, sectors: Range<u64>) -> io::Result<()> {
         // Note the device's logical time, and wait for the disk's latency. Writes during the wait stay unsynced.
         let stamp = self.change(|device| Ok(device.stamp())).await?;
+        delay_sync(&self.device).await;
         let mut device = self.device.lock();
         device.check(self.incarnation)?;
         device.sync(self.inode, stamp, &sectors)
@@ -212,5 +214,13 @@ async fn pause(device: &Mutex<Device>) {
         tokio::task::yield_now().await;
     } else {
         tokio::time::sleep(latency).await;
+    }
+}
+
+/// Waits for the time that `SimDisk::delay_syncs` adds to a sync.
+async fn delay_sync(device: &Mutex<Device>) {
+    let delay = device.lock().sync_delay;
+    if delay > Duration::ZERO {
+        tokio::time::sleep(delay).await;
     }
 }
