@@ -139,14 +139,35 @@ pub const ELECTION_MIN: Duration = Duration::from_millis(900);
 /// follower refuses to vote for another member.
 pub const ELECTION_MAX: Duration = Duration::from_millis(1_500);
 
+/// Longest wait for one answer while a candidate collects votes ahead of Raft (see `network/elections.rs`).
+pub(crate) const VOTE_CALL_MAX: Duration = Duration::from_millis(400);
+
+/// If saving a vote takes this long, the member pauses its election timer afterwards. The value is above
+/// `VOTE_CALL_MAX`, so that a dead voter causes no pause. It is below [`ELECTION_MIN`], when the timer could expire.
+pub(crate) const SLOW_VOTE: Duration = Duration::from_millis(500);
+
+/// While a follower waits for a sync, it passes at most one heartbeat in this time on to Raft. Raft keeps each of them
+/// in memory until the sync ends, and reads can cause thousands of heartbeats a second.
+pub(crate) const WAITING_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Longest time for the transfer of a whole snapshot.
 pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Time without a message after which a partly received snapshot is dropped.
 pub const SNAPSHOT_IDLE: Duration = Duration::from_secs(60);
 
-/// Longest wait for one member before the caller asks another one.
+/// Longest wait for one member before the caller asks another one. A leader that waits for disks gets more time.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// While an answer is late, the caller asks the leader at this interval whether the leader is waiting for disks.
+pub(crate) const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A caller stops waiting for a slow leader this long after the last check that the leader has passed.
+pub(crate) const SLOW_LEADER_SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// Longest wait of a command for its part of [`PROPOSED_BYTES_MAX`]. It is below [`ATTEMPT_TIMEOUT`], so that the
+/// caller gets the answer `Busy`.
+pub(crate) const PROPOSAL_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Longest wait for one member while the caller searches for a new leader.
 pub const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -310,6 +331,8 @@ const _: () = assert!(
     2 * LOCAL_HEARTBEAT.as_millis() + HEARTBEAT_DELAY_MAX.as_millis()
         < ELECTION_MAX.as_millis() + ELECTION_MIN.as_millis()
 );
+const _: () = assert!(VOTE_CALL_MAX.as_millis() < SLOW_VOTE.as_millis());
+const _: () = assert!(SLOW_VOTE.as_millis() < ELECTION_MIN.as_millis());
 const _: () = assert!(LEASE.as_secs() >= 3 * RENEW_INTERVAL.as_secs());
 const _: () = assert!(SILENCE_MAX.as_millis() > 2 * REPORT_INTERVAL.as_millis());
 

@@ -6,7 +6,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
 
-use super::BucketLookup;
+use super::{BucketLookup, next_step_deadline};
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::session::WriterSession;
@@ -46,6 +46,7 @@ pub(super) async fn record(
     mut lookup: BucketLookup,
     deadline: Instant,
 ) -> Result<BucketScope, MetadataError> {
+    let deadline = next_step_deadline(session.client(), deadline);
     loop {
         match record_in_shards(session, lookup, deadline).await {
             Ok(()) => return Ok(lookup.scope),

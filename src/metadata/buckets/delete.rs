@@ -6,7 +6,7 @@ use cairn_catalog::rows::BucketState;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
 
-use super::BucketLookup;
+use super::{BucketLookup, next_step_deadline};
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::session::WriterSession;
@@ -60,6 +60,7 @@ async fn seal(submitter: Submitter<'_>, closing: BucketLookup, deadline: Instant
 /// Cancels a deletion. Marks the bucket as active in the root shard, which gives it a new configuration version. Then
 /// sends this version to the bucket's shards, so that they accept writes again.
 async fn reopen(submitter: Submitter<'_>, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
+    let deadline = next_step_deadline(submitter.client(), deadline);
     let open = set_state(submitter, bucket, BucketState::Active, deadline).await?;
     set_seals(submitter, open, false, deadline).await
 }
@@ -71,6 +72,7 @@ async fn set_seals(
     deadline: Instant,
 ) -> Result<(), MetadataError> {
     let BucketLookup { scope, at } = lookup;
+    let deadline = next_step_deadline(submitter.client(), deadline);
     let map = submitter.client().shard_map(deadline).await?;
     for shard in map.shards_of(scope.bucket) {
         let command = SealBucket { scope, sealed, known_at: at };
@@ -81,7 +83,7 @@ async fn set_seals(
 
 async fn finish(submitter: Submitter<'_>, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
     let command = FinishDeleteBucket { bucket };
-    match submitter.submit(Route::ROOT, command, deadline).await {
+    match submitter.submit(Route::ROOT, command, next_step_deadline(submitter.client(), deadline)).await {
         // Another caller has finished the deletion.
         Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Ok(()),
         Err(error) => Err(error),

@@ -17,12 +17,22 @@ mod readers;
 
 use cairn_catalog::command::BucketScope;
 use cairn_catalog::reply::BucketChanged;
+use cairn_runtime::Instant;
 use cairn_types::LogIndex;
 
 pub use configure::{record_configuration, set_bucket_document};
 pub use create::{NewBucket, create_bucket};
 pub use delete::delete_bucket;
 pub(crate) use delete::{Submitter, delete_with};
+
+use crate::client::MetadataClient;
+use crate::limits::BACKGROUND_TIMEOUT;
+
+/// Returns the deadline for the next step of a change that has begun. With slow disks, the earlier steps may have used
+/// up the caller's time. A half-finished change would be worse than a late answer.
+fn next_step_deadline(client: &MetadataClient, deadline: Instant) -> Instant {
+    deadline.max(client.context().clock.now() + BACKGROUND_TIMEOUT)
+}
 
 /// A bucket's id and configuration version, as read from the root shard.
 #[derive(Clone, Copy)]

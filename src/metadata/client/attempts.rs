@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_runtime::{Entropy, Instant};
 use cairn_types::ShardId;
 
 use crate::error::MetadataError;
-use crate::limits::{ATTEMPT_TIMEOUT, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, SEARCH_TIMEOUT};
+use crate::limits::{ATTEMPT_TIMEOUT, LEADERLESS_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, SEARCH_TIMEOUT};
 use crate::service::ServiceError;
 
 /// Counts attempts, and remembers whether one of them may have taken effect.
@@ -15,6 +16,10 @@ pub(super) struct Attempts {
     shard: ShardId,
     begun: Instant,
     deadline: Instant,
+    /// Slow disks can move `deadline` up to this time.
+    deadline_max: Instant,
+    /// When the shard last showed that it is alive and waits for disks.
+    last_slow_sign: Option<Instant>,
     count: usize,
     pause: Duration,
     may_have_happened: bool,
@@ -22,7 +27,40 @@ pub(super) struct Attempts {
 
 impl Attempts {
     pub(super) fn new(shard: ShardId, begun: Instant, deadline: Instant) -> Self {
-        Self { shard, begun, deadline, count: 0, pause: RETRY_PAUSE_MIN, may_have_happened: false }
+        Self {
+            shard,
+            begun,
+            deadline,
+            deadline_max: deadline,
+            last_slow_sign: None,
+            count: 0,
+            pause: RETRY_PAUSE_MIN,
+            may_have_happened: false,
+        }
+    }
+
+    /// Like [`Attempts::new`], but the deadline moves while the shard waits for disks, up to [`DURABLE_WAIT_MAX`] after
+    /// the beginning. Giving up on a command would not stop the command, but only hide its outcome.
+    pub(super) fn of_command(shard: ShardId, begun: Instant, deadline: Instant) -> Self {
+        Self { deadline_max: deadline.max(begun + DURABLE_WAIT_MAX), ..Self::new(shard, begun, deadline) }
+    }
+
+    pub(super) fn shard(&self) -> ShardId {
+        self.shard
+    }
+
+    pub(super) fn deadline_max(&self) -> Instant {
+        self.deadline_max
+    }
+
+    /// Notes that the shard is alive and waits for disks. The call keeps enough time to search for another leader.
+    pub(super) fn note_slow_disks(&mut self, now: Instant) {
+        self.deadline = self.deadline.max(now + LEADERLESS_MAX).min(self.deadline_max);
+        self.last_slow_sign = Some(now);
+    }
+
+    pub(super) fn last_slow_sign(&self) -> Option<Instant> {
+        self.last_slow_sign
     }
 
     /// Returns whether an earlier attempt got no answer, and so might have taken effect.
@@ -52,6 +90,9 @@ impl Attempts {
     ) -> Result<Duration, MetadataError> {
         self.count += 1;
         self.may_have_happened |= error == ServiceError::Unknown;
+        if error == ServiceError::Electing {
+            self.note_slow_disks(now);
+        }
         let is_final = matches!(error, ServiceError::Invalid | ServiceError::Corrupt);
         let pause = self.next_pause(&error, entropy);
         if is_final || now + pause >= self.end(search_end) {
@@ -82,7 +123,7 @@ impl Attempts {
             return MetadataError::Unknown { shard };
         }
         match last {
-            ServiceError::Busy => MetadataError::Busy { shard },
+            ServiceError::Busy | ServiceError::Electing => MetadataError::Busy { shard },
             ServiceError::Corrupt => MetadataError::Corrupt { shard },
             ServiceError::Invalid => MetadataError::UnexpectedAnswer { shard },
             ServiceError::NotLeader { .. }

@@ -29,6 +29,8 @@ struct LeaderState {
     /// Number of failed attempts since a leader last answered. It selects the member to ask next. So a new call
     /// continues where the last one stopped, and one hanging member does not use up the time of every call.
     asked: usize,
+    /// When a member last said that an election waits for its disk.
+    electing: Option<Instant>,
 }
 
 /// Failed attempts since a leader last answered.
@@ -85,6 +87,9 @@ impl Leaders {
         state.asked = state.asked.wrapping_add(1);
         state.failed = node;
         state.failing_since.get_or_insert(asked);
+        if *error == ServiceError::Electing {
+            state.electing = state.electing.max(Some(asked));
+        }
         match error {
             ServiceError::NotLeader { hint: Some(leader) } if Some(*leader) != node => state.leader = Some(*leader),
             _ if state.leader == node => state.leader = None,
@@ -105,9 +110,11 @@ impl Leaders {
     /// The cluster counts as started if any shard had a leader and has recently lost it.
     pub(super) fn search_end(&self, shard: ShardId, attempts: &Attempts) -> Option<Instant> {
         let leaders = self.0.lock();
-        let lost = leaders.get(&shard)?.lost?;
+        let state = leaders.get(&shard)?;
+        let lost = state.lost?;
         leaders.values().find(|state| state.was_led && state.lost_since(lost.last).is_some())?;
-        Some((lost.first + LEADERLESS_MAX).max(attempts.begun() + LEADERLESS_SEARCH))
+        let since = state.electing.map_or(lost.first, |electing| electing.max(lost.first));
+        Some((since + LEADERLESS_MAX).max(attempts.begun() + LEADERLESS_SEARCH))
     }
 }
 

@@ -6,6 +6,10 @@
 //! docs/architecture.md). The *shard map* assigns each key to a shard. When a shard answers that a key belongs to
 //! another shard, the client fetches this map again (E4).
 //!
+//! # Limits
+//! A query ends at its deadline. A command can outlast its deadline while its shard is alive and waits for disks, up to
+//! [`DURABLE_WAIT_MAX`](cairn_runtime::limits::DURABLE_WAIT_MAX) in all.
+//!
 //! # Cancel safety
 //! Dropping a call loses its answer; the command may still take effect.
 
@@ -15,8 +19,10 @@ mod counts;
 mod feeds;
 mod leaders;
 mod regions;
+mod slow_leader;
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 
 use cairn_catalog::command::{Command, CommandBody, KeyScope, TypedCommand};
@@ -24,6 +30,7 @@ use cairn_catalog::query::{Answer, GetCluster, GetMaps, MapsFound, Query, TypedQ
 use cairn_catalog::reply::{Refusal, Reply, ReplyValue};
 use cairn_catalog::rows::ClusterRow;
 use cairn_placement::{ClusterMap, ShardMap};
+use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_types::record::Record;
 use cairn_types::{BucketId, Epoch, Label, LogIndex, NodeId, ShardId};
@@ -33,6 +40,7 @@ use parking_lot::Mutex;
 use self::attempts::Attempts;
 pub use self::backup::{BackupHeader, BackupPiece, BackupSource};
 use self::leaders::Leaders;
+use self::slow_leader::LeaderChecks;
 use crate::error::MetadataError;
 use crate::service::{
     Answered, Directory, Health, MetadataService, NodeStatus, RenewCall, ReportAnswer, ReportCall, ServiceError,
@@ -46,6 +54,7 @@ struct State {
     context: Context,
     directory: Directory,
     leaders: Leaders,
+    leader_checks: LeaderChecks,
     map: Mutex<Option<Arc<ShardMap>>>,
 }
 
@@ -89,7 +98,13 @@ struct CallOutcome<T> {
 impl MetadataClient {
     /// Creates a client that asks the nodes of `directory`.
     pub fn new(context: Context, directory: Directory) -> Self {
-        Self(Arc::new(State { context, directory, leaders: Leaders::default(), map: Mutex::default() }))
+        Self(Arc::new(State {
+            context,
+            directory,
+            leaders: Leaders::default(),
+            leader_checks: LeaderChecks::default(),
+            map: Mutex::default(),
+        }))
     }
 
     pub fn directory(&self) -> &Directory {
@@ -189,7 +204,8 @@ impl MetadataClient {
             let command = Arc::clone(&command);
             async move { service.submit(shard, command, until).await }
         };
-        let outcome = self.call(shard, deadline, propose).await?;
+        let attempts = Attempts::of_command(shard, self.0.context.clock.now(), deadline);
+        let outcome = self.call_with(attempts, propose).await?;
         match outcome.value {
             Reply::Refused(Refusal::Fenced) if outcome.may_have_happened => Err(MetadataError::Unknown { shard }),
             Reply::Refused(refusal) => Err(MetadataError::Refused(refusal)),
@@ -337,26 +353,44 @@ impl MetadataClient {
 
     /// Calls members of `shard` until one of them answers. Gives up at the deadline, or earlier if a leader was lost
     /// and no new one is found in time.
-    async fn call<T, F>(
+    fn call<T, F>(
         &self,
         shard: ShardId,
         deadline: Instant,
+        call: impl Fn(Arc<dyn MetadataService>, Instant) -> F,
+    ) -> impl Future<Output = Result<CallOutcome<T>, MetadataError>>
+    where
+        F: Future<Output = Result<T, ServiceError>>,
+    {
+        self.call_with(Attempts::new(shard, self.0.context.clock.now(), deadline), call)
+    }
+
+    async fn call_with<T, F>(
+        &self,
+        mut attempts: Attempts,
         call: impl Fn(Arc<dyn MetadataService>, Instant) -> F,
     ) -> Result<CallOutcome<T>, MetadataError>
     where
         F: Future<Output = Result<T, ServiceError>>,
     {
         let State { context, leaders, directory, .. } = &*self.0;
-        let mut attempts = Attempts::new(shard, context.clock.now(), deadline);
+        let shard = attempts.shard();
         loop {
             let asked = context.clock.now();
             let node = leaders.next(shard, || self.candidates(shard));
-            let result = match node.and_then(|node| directory.get(node)) {
+            let result = match node.and_then(|node| Some((node, directory.get(node)?))) {
                 None => Err(ServiceError::Unreachable),
-                Some(service) => {
+                Some((node, service)) => {
                     let until = attempts.attempt_deadline(asked, leaders.search_end(shard, &attempts));
-                    let answer = context.clock.until(until, call(service, until)).await;
-                    answer.unwrap_or(Err(ServiceError::Unknown))
+                    let answer = pin!(call(service, attempts.deadline_max()));
+                    let give_up = async {
+                        context.clock.sleep(until.saturating_duration_since(asked) / 2).await;
+                        self.outwait(node, &mut attempts, until).await;
+                    };
+                    match select(answer, give_up).await {
+                        Either::Left(answer) => answer,
+                        Either::Right(()) => Err(ServiceError::Unknown),
+                    }
                 }
             };
             match result {
@@ -365,7 +399,13 @@ impl MetadataClient {
                     return Ok(CallOutcome { value, may_have_happened: attempts.may_have_happened() });
                 }
                 Err(error) => {
-                    leaders.failed(shard, node, &error, asked);
+                    // A slow leader was not lost before its last sign of life.
+                    leaders.failed(
+                        shard,
+                        node,
+                        &error,
+                        attempts.last_slow_sign().map_or(asked, |sign| sign.max(asked)),
+                    );
                     let search_end = leaders.search_end(shard, &attempts);
                     let pause = attempts.failed(error, context.clock.now(), search_end, &context.entropy)?;
                     context.clock.sleep(pause).await;

@@ -10,6 +10,7 @@ use cairn_journal::{
 };
 use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
+use cairn_runtime::write_watch::WriteWatch;
 use cairn_types::record::{FieldError, Record};
 use cairn_types::{NodeId, ShardId};
 
@@ -82,7 +83,8 @@ pub(crate) async fn open_log(
         }
     }
     contents.check_beginnings();
-    let store = Arc::new(LogStore::new(journal, contents.tails, contents.generations));
+    let store =
+        Arc::new(LogStore::new(journal, WriteWatch::new(context.clock.clone()), contents.tails, contents.generations));
     Ok(OpenedLog { store, faults: contents.faults })
 }
 

@@ -3,13 +3,14 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::RangeBounds;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use cairn_types::ShardId;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
 use super::store::{LogStore, ShardLog};
+use crate::network::Elections;
 use crate::raft::{Entry, LogId, RaftTypes, Vote};
 
 /// The log of one shard. All clones refer to the same log.
@@ -18,12 +19,19 @@ pub(crate) struct ShardLogStorage {
     shard: ShardId,
     store: Arc<LogStore>,
     log: Arc<ShardLog>,
+    /// Weak, because `Elections` refers to the Raft that owns this storage.
+    elections: Weak<Elections>,
 }
 
 impl ShardLogStorage {
     pub(crate) fn new(shard: ShardId, store: Arc<LogStore>) -> Self {
         let log = store.shard(shard);
-        Self { shard, store, log }
+        Self { shard, store, log, elections: Weak::new() }
+    }
+
+    /// Lets `elections` keep an election alive while a vote is being saved.
+    pub(crate) fn with_elections(self, elections: &Arc<Elections>) -> Self {
+        Self { elections: Arc::downgrade(elections), ..self }
     }
 }
 
@@ -40,7 +48,11 @@ impl RaftLogStorage<RaftTypes> for ShardLogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        self.store.save_vote(self.shard, &self.log, *vote).await
+        let write = self.store.save_vote(self.shard, &self.log, *vote);
+        match self.elections.upgrade() {
+            Some(elections) => elections.save_vote(*vote, write).await,
+            None => write.await,
+        }
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<RaftTypes>) -> io::Result<()>

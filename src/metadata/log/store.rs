@@ -11,7 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_journal::{AppendError, FileId, Journal, JournalRecord, RecordPlace, Reserve};
 use cairn_runtime::disk::ReadMode;
-use cairn_types::{NodeId, ShardId};
+use cairn_runtime::write_watch::WriteWatch;
+use cairn_types::{Generation, NodeId, ShardId};
 use openraft::EntryPayload;
 use openraft::storage::IOFlushed;
 use parking_lot::{Mutex, MutexGuard};
@@ -28,8 +29,11 @@ use crate::raft::{Entry, LogId, LogIdRecord, Membership, RaftTypes, Vote, VoteRe
 /// The log of a node: the journal on disk, and the state of each shard's log.
 pub(crate) struct LogStore {
     journal: Journal,
+    writes: WriteWatch,
     shards: Mutex<BTreeMap<ShardId, Arc<ShardLog>>>,
     generations: Mutex<BTreeMap<NodeId, GenerationRecord>>,
+    /// The generations that this process has recorded and synced.
+    durable_generations: Arc<Mutex<BTreeMap<NodeId, Generation>>>,
 }
 
 #[derive(Default)]
@@ -52,12 +56,18 @@ struct OnlyVoter {
 impl LogStore {
     pub(super) fn new(
         journal: Journal,
+        writes: WriteWatch,
         tails: BTreeMap<ShardId, Tail>,
         generations: BTreeMap<NodeId, GenerationRecord>,
     ) -> Self {
         let shard = |(id, tail)| (id, Arc::new(ShardLog { tail: Mutex::new(tail), only_voter: OnlyVoter::default() }));
         let shards = Mutex::new(tails.into_iter().map(shard).collect());
-        Self { journal, shards, generations: Mutex::new(generations) }
+        Self { journal, writes, shards, generations: Mutex::new(generations), durable_generations: Arc::default() }
+    }
+
+    /// Returns the watch that tells whether entries and votes wait for the device.
+    pub(crate) fn writes(&self) -> &WriteWatch {
+        &self.writes
     }
 
     /// Returns the log of `shard`; creates an empty one if there is none.
@@ -76,15 +86,29 @@ impl LogStore {
     }
 
     /// Durably records that a node's process has started. The caller must have checked that the generation is not older
-    /// than the recorded one.
+    /// than the recorded one. Returns at once if the record is durable already. So a caller that gave up during a slow
+    /// sync succeeds with a later call.
     pub(crate) async fn record_generation(&self, start: GenerationRecord) -> io::Result<()> {
+        let (node, generation) = (start.node, start.generation);
+        let is_durable = self.durable_generations.lock().get(&node) == Some(&generation);
+        if is_durable && self.generation(node).is_some_and(|known| known.start == start.start) {
+            return Ok(());
+        }
         let record = head_record(GENERATION, &start);
-        let pending = {
-            let mut generations = self.generations.lock();
-            generations.insert(start.node, start);
-            self.journal.append(vec![record], Reserve::Use)
+        let (durable, (sender, receiver)) = (Arc::clone(&self.durable_generations), oneshot::channel());
+        let done = move |outcome: Result<Vec<RecordPlace>, AppendError>| {
+            if outcome.is_ok() {
+                durable.lock().insert(node, generation);
+            }
+            // The caller may have given up.
+            let _ = sender.send(outcome);
         };
-        pending.await.map(|_| ()).map_err(to_io)
+        {
+            let mut generations = self.generations.lock();
+            generations.insert(node, start);
+            self.journal.append_with(vec![record], Reserve::Use, done).map_err(to_io)?;
+        }
+        receiver.await.unwrap_or(Err(AppendError::Closed)).map(drop).map_err(to_io)
     }
 
     /// Appends entries. They are readable when the call returns. `done` is notified when they are durable.
@@ -109,8 +133,10 @@ impl LogStore {
         for entry in entries {
             tail.push(entry).map_err(io::Error::other)?;
         }
+        let write = self.writes.begin();
         let completed = move |outcome: Result<Vec<RecordPlace>, AppendError>| match outcome {
             Ok(places) => {
+                drop(write);
                 let mut tail = stored.tail.lock();
                 ids.into_iter().zip(places).for_each(|(id, place)| tail.stored(id, place));
                 drop(tail);
@@ -122,14 +148,25 @@ impl LogStore {
     }
 
     /// Durably records a vote.
+    ///
+    /// One vote needs no wait: the news that the election of the member's present term has a winner. The member's term
+    /// and choice are durable already, and a crash that loses the news also loses every entry of the winner. Waiting
+    /// would keep a new leader from sending heartbeats.
     pub(crate) async fn save_vote(&self, shard: ShardId, log: &ShardLog, vote: Vote) -> io::Result<()> {
         log.clear_only_voter();
         let record = head_record(VOTE, &VoteHead { shard, vote: VoteRecord::of(&vote) });
         let pending = {
             let mut tail = log.tail.lock();
+            let is_undecided =
+                |before: Vote| !before.is_committed() && before.leader_id().term == vote.leader_id().term;
+            let names_winner = vote.is_committed() && tail.vote().is_some_and(is_undecided);
             tail.set_vote(vote);
+            if names_winner {
+                return self.append_in_background(record);
+            }
             self.journal.append(vec![record], Reserve::Use)
         };
+        let _write = self.writes.begin();
         pending.await.map(|_| ()).map_err(to_io)
     }
 
@@ -333,7 +370,7 @@ impl LogStore {
     fn append_in_background(&self, record: JournalRecord) -> io::Result<()> {
         let log_failure = |outcome: Result<Vec<RecordPlace>, AppendError>| {
             if let Err(error) = outcome {
-                tracing::warn!(%error, "a truncation or purge of the log could not be written");
+                tracing::warn!(%error, "a truncation, purge or election result could not be written to the log");
             }
         };
         self.journal.append_with(vec![record], Reserve::Use, log_failure).map_err(to_io)

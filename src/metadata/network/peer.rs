@@ -117,7 +117,7 @@ impl Peer {
         }
     }
 
-    fn vote_call(&self, request: &VoteRequest<RaftTypes>) -> VoteCall {
+    pub(super) fn vote_call(&self, request: &VoteRequest<RaftTypes>) -> VoteCall {
         VoteCall {
             shard: self.parts.shard,
             from: self.parts.node,
@@ -142,6 +142,7 @@ pub(super) fn rpc_error(error: &ServiceError) -> RPCError<RaftTypes> {
         | ServiceError::Foreign
         | ServiceError::StaleGeneration => RPCError::Unreachable(Unreachable::new(error)),
         ServiceError::NotLeader { .. }
+        | ServiceError::Electing
         | ServiceError::Busy
         | ServiceError::Unknown
         | ServiceError::Corrupt
@@ -203,6 +204,8 @@ impl RaftNetworkV2<RaftTypes> for Peer {
             self.parts.low_space.note(self.target, answer.short_of_space);
             if answer.stored {
                 self.note_stored(sent);
+            } else if let Some(Ok(stored)) = answer.stored_to.map(LogIdRecord::to_log_id) {
+                self.note_stored(Some(stored));
             }
         }
         answer.and_then(append_response).map_err(|error| rpc_error(&error))

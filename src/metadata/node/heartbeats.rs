@@ -13,7 +13,8 @@ use cairn_runtime::{Clock, Context, Instant, OnExit};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
-use crate::limits::HEARTBEAT_DELAY_MAX;
+use crate::limits::{HEARTBEAT_DELAY_MAX, WAITING_HEARTBEAT_INTERVAL};
+use crate::network::Elections;
 use crate::state::ShardRaft;
 
 pub(super) struct Heartbeats {
@@ -21,15 +22,23 @@ pub(super) struct Heartbeats {
     interval: Duration,
     /// When this member last accepted a message of a leader.
     last_heard: Mutex<Option<Instant>>,
+    /// When `take_turn_for_raft` last returned `true`.
+    last_turn: Mutex<Option<Instant>>,
 }
 
 impl Heartbeats {
     /// Starts a task that ends when the member or the node stops.
-    pub(super) fn start(context: &Context, raft: ShardRaft, interval: Duration) -> Arc<Self> {
-        let heartbeats = Arc::new(Self { clock: context.clock.clone(), interval, last_heard: Mutex::default() });
+    pub(super) fn start(
+        context: &Context,
+        raft: ShardRaft,
+        elections: Arc<Elections>,
+        interval: Duration,
+    ) -> Arc<Self> {
+        let clock = context.clock.clone();
+        let heartbeats = Arc::new(Self { clock, interval, last_heard: Mutex::default(), last_turn: Mutex::default() });
         let (running, tasks) = (Arc::clone(&heartbeats), context.tasks.clone());
         context.tasks.spawn("heartbeats", OnExit::Ignore, async move {
-            select(tasks.shutdown_requested(), running.run(&raft)).await;
+            select(tasks.shutdown_requested(), running.run(&raft, &elections)).await;
         });
         heartbeats
     }
@@ -38,10 +47,22 @@ impl Heartbeats {
         *self.last_heard.lock() = Some(self.clock.now());
     }
 
-    async fn run(&self, raft: &ShardRaft) {
+    /// Returns whether a heartbeat that was answered without Raft should still be passed on to Raft.
+    pub(super) fn take_turn_for_raft(&self) -> bool {
+        let (mut last_turn, now) = (self.last_turn.lock(), self.clock.now());
+        let is_due = last_turn.is_none_or(|last| now >= last + WAITING_HEARTBEAT_INTERVAL);
+        if is_due {
+            *last_turn = Some(now);
+        }
+        is_due
+    }
+
+    async fn run(&self, raft: &ShardRaft, elections: &Elections) {
         while raft.metrics().borrow_watched().running_state.is_ok() {
             let is_leader = raft.is_leader();
-            raft.runtime_config().tick(!is_leader && self.misses_leader());
+            let has_leader = is_leader || !self.misses_leader();
+            raft.runtime_config().tick(!has_leader);
+            elections.resume(has_leader && raft.server_metrics().borrow_watched().current_leader.is_some());
             if is_leader && raft.trigger().heartbeat().await.is_err() {
                 return;
             }

@@ -15,6 +15,7 @@
 //! A node whose log cannot be written stops answering until it is restarted. If the entries of one shard cannot be
 //! applied, only this shard stops.
 
+mod answers;
 mod compare;
 mod export;
 mod feed_space;

@@ -55,7 +55,7 @@ impl Node {
         if is_over { Err(ServiceError::StaleGeneration) } else { Ok(shard) }
     }
 
-    pub(super) async fn take_append(&self, call: AppendCall) -> Result<AppendAnswer, ServiceError> {
+    pub(super) async fn take_append(&self, call: AppendCall, deadline: Instant) -> Result<AppendAnswer, ServiceError> {
         let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
         if !call.entries.is_empty() && self.space.is_used_up() {
             return Err(ServiceError::Busy);
@@ -67,7 +67,7 @@ impl Node {
             entries: entries.map_err(|_| ServiceError::Invalid)?,
             leader_commit: log_id(call.committed)?,
         };
-        let response = shard.raft.append_entries(request).await.map_err(|_| ServiceError::Unreachable)?;
+        let response = shard.answer_append(self, request, deadline).await?;
         let mut answer = AppendAnswer { short_of_space: self.space.is_short(), ..AppendAnswer::default() };
         match response {
             AppendEntriesResponse::Success => answer.stored = true,
@@ -90,11 +90,13 @@ impl Node {
         if call.last < since { Err(ServiceError::Busy) } else { Ok(()) }
     }
 
-    pub(super) async fn take_vote(&self, call: VoteCall) -> Result<VoteAnswer, ServiceError> {
+    pub(super) async fn take_vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError> {
         let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
         self.refuse_old_candidate(&call)?;
-        let response = shard.raft.vote(vote_request(&call)?).await.map_err(|_| ServiceError::Unreachable)?;
-        Ok(vote_answer(&response))
+        Ok(match shard.answer_vote(vote_request(&call)?, deadline).await? {
+            Some(response) => vote_answer(&response),
+            None => VoteAnswer { vote: call.vote, is_saving: true, ..VoteAnswer::default() },
+        })
     }
 
     pub(super) async fn take_pre_vote(&self, call: VoteCall) -> Result<VoteAnswer, ServiceError> {
@@ -106,6 +108,9 @@ impl Node {
 
     pub(super) async fn take_transfer(&self, call: TransferCall) -> Result<(), ServiceError> {
         let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
+        if call.to == shard.node() {
+            shard.elections.note_invitation(call.vote.to_vote());
+        }
         let request = TransferLeaderRequest::new(call.vote.to_vote(), call.to, log_id(call.last)?);
         let response = shard.raft.handle_transfer_leader(request).await.map_err(|_| ServiceError::Unreachable)?;
         response.map_err(|_| ServiceError::Busy)

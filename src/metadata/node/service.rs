@@ -100,12 +100,12 @@ impl MetadataService for Node {
         shard.change_members(self, call.change, deadline).await
     }
 
-    async fn append(&self, call: AppendCall, _: Instant) -> Result<AppendAnswer, ServiceError> {
-        self.take_append(call).await
+    async fn append(&self, call: AppendCall, deadline: Instant) -> Result<AppendAnswer, ServiceError> {
+        self.take_append(call, deadline).await
     }
 
-    async fn vote(&self, call: VoteCall, _: Instant) -> Result<VoteAnswer, ServiceError> {
-        self.take_vote(call).await
+    async fn vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError> {
+        self.take_vote(call, deadline).await
     }
 
     async fn pre_vote(&self, call: VoteCall, _: Instant) -> Result<VoteAnswer, ServiceError> {

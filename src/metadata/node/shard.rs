@@ -26,9 +26,9 @@ use openraft::{Raft, ReadPolicy};
 use super::Node;
 use super::heartbeats::Heartbeats;
 use super::identity::{HostedShard, IdentityRecord};
-use crate::limits::{COMMAND_BYTES_MAX, ELECTION_MAX, STOP_GRACE};
+use crate::limits::{COMMAND_BYTES_MAX, ELECTION_MAX, PROPOSAL_WAIT_MAX, STOP_GRACE};
 use crate::log::{ShardLog, ShardLogStorage};
-use crate::network::{Copies, LowSpaceMembers, NetworkParts, PeerFactory};
+use crate::network::{Copies, Elections, LowSpaceMembers, NetworkParts, PeerFactory};
 use crate::raft::{Membership, Proposal, RaftTypes, raft_config};
 use crate::rounds::Rounds;
 use crate::service::{Answered, ServiceError};
@@ -49,6 +49,7 @@ pub(crate) struct Shard {
     pub(crate) state: Arc<ShardState>,
     pub(crate) log: Arc<ShardLog>,
     pub(super) heartbeats: Arc<Heartbeats>,
+    pub(super) elections: Arc<Elections>,
     node: NodeId,
     clock: Clock,
     /// Timestamp of the last command proposed here. The timestamps assigned by one leader never decrease.
@@ -83,10 +84,12 @@ impl Shard {
             shard: hosted.shard,
         };
         let config = raft_config(hosted.shard)?;
-        let storage = ShardLogStorage::new(hosted.shard, Arc::clone(&node.log));
-        let machine = ShardMachine::new(Arc::clone(&state), Arc::clone(&node.flushes), node.context.clock.clone());
         let peers = PeerFactory(Arc::new(parts));
+        let elections = Arc::new(Elections::new(Arc::clone(&peers.0)));
+        let storage = ShardLogStorage::new(hosted.shard, Arc::clone(&node.log)).with_elections(&elections);
+        let machine = ShardMachine::new(Arc::clone(&state), Arc::clone(&node.flushes), node.context.clock.clone());
         let raft = Raft::new(identity.node, config, peers, storage, machine).await.map_err(io::Error::other)?;
+        elections.attach(&raft);
         let voters = identity.first_voters(hosted);
         if voters.first() == Some(&identity.node) {
             match raft.initialize(voters).await {
@@ -94,7 +97,7 @@ impl Shard {
                 Err(error) => return Err(io::Error::other(error)),
             }
         }
-        Ok(Self::assemble(node, hosted.shard, raft, state, low_space, copies))
+        Ok(Self::assemble(node, hosted.shard, raft, state, low_space, copies, elections))
     }
 
     fn assemble(
@@ -104,6 +107,7 @@ impl Shard {
         state: Arc<ShardState>,
         low_space: Arc<LowSpaceMembers>,
         copies: Arc<Copies>,
+        elections: Arc<Elections>,
     ) -> Self {
         let id = *raft.node_id();
         let log = node.log.shard(shard);
@@ -114,7 +118,13 @@ impl Shard {
         });
         Self {
             id: shard,
-            heartbeats: Heartbeats::start(&node.context, raft.clone(), node.settings().heartbeat),
+            heartbeats: Heartbeats::start(
+                &node.context,
+                raft.clone(),
+                Arc::clone(&elections),
+                node.settings().heartbeat,
+            ),
+            elections,
             raft,
             state,
             log,
@@ -150,7 +160,8 @@ impl Shard {
             return Err(ServiceError::Invalid);
         }
         COPIED_BYTES.increment(proposal.0.len() as u64);
-        let permit = self.clock.until(deadline, node.budget.take(proposal.0.len() as u64)).await;
+        let until = deadline.min(self.clock.now() + PROPOSAL_WAIT_MAX);
+        let permit = self.clock.until(until, node.budget.take(proposal.0.len() as u64)).await;
         let _permit = permit.map_err(|_| ServiceError::Busy)?;
         match self.clock.until(deadline, self.raft.client_write(proposal)).await {
             Ok(Ok(written)) => Ok(written.data.0),
@@ -264,6 +275,9 @@ impl Shard {
     }
 
     fn must_lead(&self) -> Result<(), ServiceError> {
+        if self.elections.is_saving_vote() {
+            return Err(ServiceError::Electing);
+        }
         if self.is_leader() {
             return Ok(());
         }
@@ -298,8 +312,11 @@ impl ReadRound {
         READ_ROUNDS.increment(1);
         let index = linearizer.read_log_id().index();
         let waited = clock.within(ELECTION_MAX, self.state.wait_applied(index)).await;
-        if waited != Ok(true) {
-            return Err(ServiceError::Unreachable);
+        match waited {
+            Ok(true) => {}
+            // A new leader waits for the sync of its first entry.
+            Err(_) if !self.state.is_stalled(clock.now()) => return Err(ServiceError::Busy),
+            Ok(false) | Err(_) => return Err(ServiceError::Unreachable),
         }
         if self.is_only_voter() {
             self.log.mark_only_voter(changes);

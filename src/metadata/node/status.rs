@@ -5,10 +5,12 @@ use std::fmt::Display;
 
 use cairn_catalog::rows::DigestRow;
 use cairn_runtime::gauges::Samples;
+use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_types::{LogIndex, NodeId, ShardId};
 use openraft::async_runtime::WatchReceiver;
 
 use super::{Node, Shard};
+use crate::limits::ELECTION_MAX;
 use crate::raft::LogId;
 use crate::service::{DigestAt, MemberStatus, NodeStatus, ShardStatus};
 
@@ -28,6 +30,8 @@ impl Node {
             given_up_below: identity.given_up_below,
             is_full: self.space.is_used_up(),
             is_short: self.space.is_short(),
+            is_log_slow: self.log.writes().is_slow(),
+            is_log_stuck: self.log.writes().current_wait() >= DURABLE_WAIT_MAX,
             release: self.settings.release.info(),
             directory_format: *self.directory_format.lock(),
             ..NodeStatus::default()
@@ -78,8 +82,13 @@ impl Shard {
         };
         let DigestRow { index: digest_index, digest } = self.state.progress().digest;
         let is_stalled = self.state.is_stalled(self.clock().now());
+        let is_confirmed =
+            metrics.last_quorum_acked.as_ref().is_some_and(|at| openraft::Instant::elapsed(&**at) < ELECTION_MAX);
+        let is_only_voter = voters.iter().eq([&self.node()]);
         ShardStatus {
             shard: self.id,
+            committed: index(metrics.local_committed),
+            has_majority: metrics.state.is_leader() && (is_confirmed || is_only_voter),
             leader: metrics.current_leader,
             term: metrics.current_term,
             last: LogIndex(last),

@@ -31,7 +31,7 @@ record! {
     pub struct AppendAnswer {
         /// All entries were stored.
         1 => pub stored: bool,
-        /// Only the entries up to this one were stored.
+        /// Only the entries up to this one are durable so far.
         2 => pub stored_to: Option<LogIdRecord>,
         /// This member's log does not contain the entry `previous`.
         3 => pub conflict: bool,
@@ -69,5 +69,7 @@ record! {
         2 => pub granted: bool,
         /// Last entry of this member.
         3 => pub last: Option<LogIdRecord>,
+        /// This member has chosen the candidate, and grants the vote as soon as the vote is durable.
+        4 => pub is_saving: bool,
     }
 }

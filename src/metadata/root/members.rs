@@ -134,15 +134,15 @@ fn hosts(map: &ShardMap, registered: &Members, statuses: &[NodeStatus], wall: Un
     map.hosts.iter().map(host).collect()
 }
 
-/// Returns whether a node's key-value engine seems to hang. There are two signs: a member is stalled, or the node holds
-/// a member for which it reports no status.
+/// Returns whether a node's log or key-value engine seems to hang. The engine shows two signs: a member is stalled, or
+/// the node holds a member for which it reports no status.
 ///
 /// The second sign matters after the stalled members were removed from their shards: the node has stopped them, but
 /// cannot delete their rows. A healthy node shows this sign only briefly, while it starts or deletes a member. If a
 /// member never starts, the node is told to delete that member, so the sign disappears in this case too.
 fn is_stuck(status: &NodeStatus) -> bool {
     let is_reported = |hosted: &ShardId| status.shards.iter().any(|shard| shard.shard == *hosted);
-    status.is_stalled() || !status.hosted.iter().all(is_reported)
+    status.is_stalled() || status.is_log_stuck || !status.hosted.iter().all(is_reported)
 }
 
 /// Describes a shard, based on the status of its leader. If two members claim to lead, uses the one with the higher
@@ -166,8 +166,9 @@ fn members(status: &ShardStatus, hosts: &[NodeStatus], heard: &Heard, now: Insta
     let member = |member: &crate::service::MemberStatus| {
         let last = heard.last(Seat { shard: status.shard, node: member.node });
         let silence = now.duration_since(last);
-        let is_unfit_to_lead =
-            hosts.iter().any(|host| host.node == member.node && (host.is_short || host.is_stalled()));
+        let is_unfit_to_lead = hosts
+            .iter()
+            .any(|host| host.node == member.node && (host.is_short || host.is_log_slow || host.is_stalled()));
         let has_answered = hosts.iter().any(|host| host.node == member.node && host.has_working_member(status.shard));
         (member.node, Member { is_voter: member.is_voter, lag: member.lag, has_answered, silence, is_unfit_to_lead })
     };

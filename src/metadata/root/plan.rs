@@ -74,7 +74,7 @@ pub(super) struct Member {
     /// does not prove that the member runs.
     pub(super) silence: Duration,
     /// Whether the member's node is short of space, or is stalled (cannot apply log entries). If such a member became
-    /// the leader, it would step down again.
+    /// the leader, it would step down again. A member with slow syncs is unfit too, because its election would be slow.
     pub(super) is_unfit_to_lead: bool,
 }
 

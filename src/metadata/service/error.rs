@@ -13,6 +13,9 @@ pub enum ServiceError {
         /// The member that is believed to be the leader.
         hint: Option<NodeId>,
     },
+    /// An election waits for this member's disk. The search for the leader deserves more time.
+    #[error("this member is saving its vote in an election")]
+    Electing,
     /// The node holds no member of the shard, or waits to be invited to a cluster.
     #[error("the node is not a member of the shard")]
     NotMember,
@@ -68,13 +71,15 @@ record! {
         1 => pub number: ErrorNumber,
         /// The member that is believed to be the leader.
         2 => pub hint: Option<NodeId>,
+        /// Refines `NotLeader`: the member is saving its vote in an election.
+        3 => pub is_electing: bool,
     }
 }
 
 impl ServiceError {
     fn number(&self) -> ErrorNumber {
         match self {
-            Self::NotLeader { .. } => ErrorNumber::NotLeader,
+            Self::NotLeader { .. } | Self::Electing => ErrorNumber::NotLeader,
             Self::NotMember => ErrorNumber::NotMember,
             Self::NotStarted => ErrorNumber::NotStarted,
             Self::Quarantined => ErrorNumber::Quarantined,
@@ -90,6 +95,7 @@ impl ServiceError {
 
     fn of_record(record: ServiceErrorRecord) -> Self {
         match record.number {
+            ErrorNumber::NotLeader if record.is_electing => Self::Electing,
             ErrorNumber::NotLeader => Self::NotLeader { hint: record.hint },
             ErrorNumber::NotMember => Self::NotMember,
             ErrorNumber::NotStarted => Self::NotStarted,
@@ -112,7 +118,7 @@ impl HasKind for ServiceError {
                 ErrorKind::Unavailable
             }
             Self::Foreign | Self::StaleGeneration => ErrorKind::Denied,
-            Self::Busy => ErrorKind::Busy,
+            Self::Busy | Self::Electing => ErrorKind::Busy,
             Self::Unknown => ErrorKind::Unknown,
             Self::Corrupt => ErrorKind::Corrupt,
             Self::Invalid => ErrorKind::Invalid,
@@ -126,7 +132,8 @@ impl From<&ServiceError> for Failure {
             ServiceError::NotLeader { hint } => *hint,
             _ => None,
         };
-        let record = ServiceErrorRecord { number: error.number(), hint, ..ServiceErrorRecord::default() };
+        let is_electing = *error == ServiceError::Electing;
+        let record = ServiceErrorRecord { number: error.number(), hint, is_electing, ..ServiceErrorRecord::default() };
         Self { kind: error.kind(), detail: record.encode(), text: error.to_string() }
     }
 }
@@ -167,6 +174,7 @@ mod tests {
         let all = [
             ServiceError::NotLeader { hint: Some(NodeId(3)) },
             ServiceError::NotLeader { hint: None },
+            ServiceError::Electing,
             ServiceError::NotMember,
             ServiceError::NotStarted,
             ServiceError::Quarantined,

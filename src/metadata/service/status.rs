@@ -60,6 +60,10 @@ record! {
         16 => pub is_stalled: bool,
         /// The running digest after the last command that this member has applied.
         20 => pub last_digest: DigestAt,
+        /// Last entry that this member knows to be committed.
+        110 => pub committed: LogIndex,
+        /// Whether this member leads, and a majority has just confirmed that.
+        111 => pub has_majority: bool,
     }
 }
 
@@ -105,6 +109,10 @@ record! {
         /// Whether the node has read the roster from the root shard's leader in the last few seconds. The roster lists
         /// the nodes and the revoked certificates.
         33 => pub has_fresh_roster: bool,
+        /// Whether the log's syncs have recently taken seconds.
+        110 => pub is_log_slow: bool,
+        /// Whether the log has waited for a sync for longer than any request waits.
+        111 => pub is_log_stuck: bool,
     }
 }
 

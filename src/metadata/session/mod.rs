@@ -152,7 +152,9 @@ impl WriterSession {
     pub async fn close(&self, deadline: Instant) -> Result<(), MetadataError> {
         let session = self.0.incarnation().end();
         let close = CloseSession { session };
-        match self.0.client.submit(Route::ROOT, close, deadline).await {
+        // A stopping process does not wait for slow disks: the session expires by itself.
+        let closed = self.0.client.context().clock.until(deadline, self.0.client.submit(Route::ROOT, close, deadline));
+        match closed.await.unwrap_or(Err(MetadataError::Unknown { shard: ShardId::ROOT })) {
             Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchSession)) => Ok(()),
             Err(error) => Err(error),
         }

@@ -99,12 +99,9 @@ pub(super) async fn raise_floors_once(state: &State, deadline: Instant) -> Resul
         return Ok(());
     }
     let map = state.client.shard_map(deadline).await?;
-    let mut result = Ok(());
-    for shard in &map.shards {
-        let sent = send_update(state, &incarnation, shard.id, deadline).await;
-        result = result.and(sent);
-    }
-    result
+    // All at once, so that a shard with slow disks does not use up the time of the others.
+    let updates = map.shards.iter().map(|shard| send_update(state, &incarnation, shard.id, deadline));
+    futures::future::join_all(updates).await.into_iter().collect()
 }
 
 async fn send_update(

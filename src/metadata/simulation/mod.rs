@@ -15,6 +15,7 @@ mod restores;
 mod retries;
 mod sessions;
 mod silent_voters;
+mod slow_disks;
 mod storage_suite;
 mod support;
 mod threads;
