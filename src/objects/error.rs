@@ -262,8 +262,8 @@ pub enum BlobError {
         written: u8,
         floor: u8,
     },
-    /// The disks could not reserve memory for the fragments before the deadline.
-    #[error("the disks are busy: they had no free buffer memory before the deadline")]
+    /// The disks could not reserve memory for the fragments before the deadline, or their syncs take too long.
+    #[error("the disks are busy: they did not take the data in time")]
     Busy,
     /// The placement groups could not be looked up.
     #[error("could not look up the placement groups")]

@@ -86,8 +86,12 @@ pub const RESERVE_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Time limit for writing one blob. It covers the attempts in all groups, and the waits for room.
 pub const BLOB_WRITE_MAX: Duration = Duration::from_secs(120);
 
-/// Time limit for one fragment to become durable.
+/// Time limit for one fragment to become durable. A slow disk gets up to `DURABLE_WAIT_MAX` (in `cairn-runtime`) while
+/// no group of quick disks could take the blob instead.
 pub const FRAGMENT_PUT_MAX: Duration = Duration::from_secs(30);
+
+/// After [`FRAGMENT_PUT_MAX`], a put checks at this interval whether its disk is still worth the wait.
+pub const SLOW_PUT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writing a blob is abandoned after it has failed in this many groups. Busy groups do not count.
 pub const GROUPS_TRIED_MAX: usize = 4;
@@ -104,7 +108,7 @@ pub const REST_WAIT_MIN: Duration = Duration::from_millis(20);
 /// fails if a disk is slower.
 pub const REST_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Time limit for one call to a metadata shard.
+/// Time limit for one call to a metadata shard. A command gets more time while its shard waits for slow disks.
 pub const CATALOG_CALL_MAX: Duration = Duration::from_secs(20);
 
 /// If the session of a command was fenced, the command is sent again in a new session after this pause.

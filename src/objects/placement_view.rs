@@ -127,7 +127,7 @@ impl PlacementView {
         self.begun.load(Ordering::Relaxed)
     }
 
-    fn known(&self) -> Option<Arc<PlacementTable>> {
+    pub(crate) fn known(&self) -> Option<Arc<PlacementTable>> {
         self.known.read().as_ref().map(|(_, table)| Arc::clone(table))
     }
 

@@ -24,8 +24,8 @@ pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 /// Further calls wait in line.
 pub const CONNECTIONS_FOR_CONTROL_MAX: usize = 32;
 
-/// Maximum number of connections from a process to one disk of a peer. Further calls wait in line. This default is
-/// enough to keep a disk busy. The setting `disk-calls-max` overrides it.
+/// Maximum number of connections from a process to one disk of a peer, for each of writes, reads and reservations.
+/// Further calls wait in line. This default is enough to keep a disk busy. The setting `disk-calls-max` overrides it.
 pub const CONNECTIONS_PER_DISK_MAX: usize = 16;
 
 /// Maximum total size of the incoming calls that a process holds in memory. Further calls are not read yet, and wait in

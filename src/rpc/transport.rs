@@ -40,8 +40,12 @@ impl HasKind for CallError {
 pub enum CallClass {
     /// The call waits for no resource, so the peer answers at once.
     Control,
-    /// The call may wait for this disk.
+    /// The call may wait for a sync of this disk.
     Disk(DiskId),
+    /// The call reads from this disk, and needs no sync.
+    DiskRead(DiskId),
+    /// The call may wait for buffer memory of this disk.
+    DiskRoom(DiskId),
 }
 
 /// Carries calls to other processes.

@@ -17,7 +17,7 @@ use parking_lot::RwLock;
 
 use crate::limits::{DOWN_RETRY, PING_WAIT_MAX};
 use crate::remote::RemoteStorage;
-use crate::service::{DiskStatus, FragmentService, FragmentServices};
+use crate::service::{DiskStatus, FragmentService, FragmentServices, WritePace};
 
 pub struct StorageDirectory {
     context: Context,
@@ -40,9 +40,8 @@ struct Route {
     service: Arc<dyn FragmentService>,
     /// Whether the cluster map allows writes to the disk.
     is_active: bool,
-    /// Whether the disk's last status said that it is full, stalled (its writes hang), or fenced (read-only after a
-    /// failed sync).
-    refuses_writes: bool,
+    /// How the disk takes writes, according to its last status.
+    pace: WritePace,
     filled_percent: u8,
     /// The disk counts as down until this time; afterwards calls try it again.
     down_until: Option<Instant>,
@@ -90,7 +89,7 @@ impl StorageDirectory {
             let status = found.iter().find(|status| status.disk == *disk);
             let is_up = status.is_some_and(|status| status.is_readable);
             route.down_until = if is_up { None } else { down_until };
-            route.refuses_writes = status.is_some_and(|status| !status.takes_writes());
+            route.pace = status.map(DiskStatus::write_pace).unwrap_or_default();
             route.filled_percent = status.map_or(0, DiskStatus::filled_percent);
         }
     }
@@ -148,9 +147,13 @@ impl FragmentServices for StorageDirectory {
     }
 
     fn takes_writes(&self, disk: DiskId) -> bool {
+        self.write_pace(disk) < WritePace::Stalled
+    }
+
+    fn write_pace(&self, disk: DiskId) -> WritePace {
         let routes = self.routes.read();
-        let Some(route) = routes.disks.get(&disk) else { return false };
-        route.is_active && !route.refuses_writes && route.is_up(self.context.clock.now())
+        let usable = routes.disks.get(&disk).filter(|route| route.is_active && route.is_up(self.context.clock.now()));
+        usable.map_or(WritePace::Refused, |route| route.pace)
     }
 
     fn filled_percent(&self, disk: DiskId) -> u8 {
@@ -209,7 +212,7 @@ impl FragmentServices for StorageDirectory {
                 node: disk.node,
                 service,
                 is_active: map.takes_writes(disk.id),
-                refuses_writes: known.is_some_and(|route| route.refuses_writes),
+                pace: known.map(|route| route.pace).unwrap_or_default(),
                 filled_percent: known.map_or(0, |route| route.filled_percent),
                 down_until: known.and_then(|route| route.down_until),
             };

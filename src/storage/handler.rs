@@ -145,17 +145,20 @@ impl StorageHandler {
     }
 
     /// Returns the reservation for a fragment that has arrived. If the sender made none, tries to reserve room now.
+    /// Does the same if the reservation has expired, for example while the put waited behind others for a slow sync.
     /// Never waits for room, because the waiting fragment would occupy memory outside the budget. After `Busy`, the
     /// sender can wait for room by calling `reserve`.
     async fn room(&self, call: &PutCall, bytes: u64) -> Result<Reservation, StorageError> {
-        if call.number == NO_PROMISE {
-            if self.is_leaving() {
-                return Err(StorageError::Unreachable);
+        if call.number != NO_PROMISE {
+            let promised = self.promises.lock().kept.remove(&call.number).filter(|(_, room)| room.disk == call.disk);
+            if let Some((_, room)) = promised {
+                return Ok(room);
             }
-            return self.service.reserve(call.disk, bytes, self.clock.now()).await;
         }
-        let promised = self.promises.lock().kept.remove(&call.number).filter(|(_, room)| room.disk == call.disk);
-        promised.map(|(_, room)| room).ok_or(StorageError::Busy)
+        if self.is_leaving() {
+            return Err(StorageError::Unreachable);
+        }
+        self.service.reserve(call.disk, bytes, self.clock.now()).await
     }
 
     async fn read(&self, head: Bytes, deadline: Instant) -> Result<Message, Failure> {

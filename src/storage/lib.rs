@@ -43,5 +43,5 @@ pub use remote::RemoteStorage;
 pub use scrub::{LostFragment, LostFragments, Noted};
 pub use service::{
     Cells, DiskStatus, FragmentService, FragmentServices, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells,
-    Reservation, RoomGuard, Traffic,
+    Reservation, RoomGuard, Traffic, WritePace,
 };

@@ -17,8 +17,10 @@ use cairn_erasure::StripeNumber;
 use cairn_erasure::limits::CELL_BYTES;
 use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, WriteError};
 use cairn_runtime::disk::{Disk, Space};
+use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_runtime::trace::Span;
+use cairn_runtime::write_watch::WriteWatch;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{DiskId, Epoch, FragmentId, GroupId, MIB};
 use futures::future::join;
@@ -26,7 +28,7 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::bandwidth::Bandwidth;
 use crate::error::StorageError;
-use crate::limits::SPACE_WAIT_MAX;
+use crate::limits::{SPACE_WAIT_MAX, WRITE_STALL_MAX};
 use crate::probe::{DeviceProbe, DeviceState, StallWatch};
 use crate::service::{
     Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells, Reservation,
@@ -59,6 +61,8 @@ struct Mounted {
     bandwidth: Arc<Bandwidth>,
     /// Notices when writes hang.
     stall: Mutex<StallWatch>,
+    /// Notices when puts are slow.
+    puts: WriteWatch,
     /// Last known space of the device.
     space: Mutex<Space>,
     /// Checks whether the device still answers, by reading one sector in each status call.
@@ -166,6 +170,7 @@ impl StorageNode {
             room,
             bandwidth: shared.unwrap_or_else(|| Arc::new(Bandwidth::new(self.clock.clone()))),
             stall: Mutex::default(),
+            puts: WriteWatch::new(self.clock.clone()),
             space: Mutex::default(),
             probe: Mutex::default(),
             is_full: AtomicBool::default(),
@@ -198,12 +203,16 @@ impl StorageNode {
         let usage = disk.store.usage();
         let missing_bytes = disk.store.missing_bytes(space.free_bytes);
         disk.log_when_full(id, missing_bytes);
+        let waited = disk.stall.lock().note(disk.store.appends(), self.clock.now());
+        let is_stalled = waited >= WRITE_STALL_MAX;
         DiskStatus {
             disk: id,
             is_readable: device != DeviceState::Unreadable,
             is_hanging: device == DeviceState::Hanging,
             writable: disk.store.is_writable(),
-            is_stalled: disk.stall.lock().note(disk.store.appends(), self.clock.now()),
+            is_stalled,
+            is_slow: is_stalled || disk.puts.is_slow(),
+            is_stuck: waited >= DURABLE_WAIT_MAX,
             missing_bytes,
             free_bytes: if missing_bytes > 0 { 0 } else { space.free_bytes },
             capacity_bytes: space.total_bytes,
@@ -284,6 +293,7 @@ impl FragmentService for StorageNode {
         }
         let put = async {
             let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;
+            let _write = mounted.puts.begin();
             mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await
         };
         let put = Span::step("write fragment").with_number("cairn.disk", room.disk.0).run(put);

@@ -7,6 +7,7 @@
 
 use std::io;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use cairn_fragments::{Appends, DiskIdentity};
 use cairn_runtime::Instant;
@@ -14,7 +15,7 @@ use cairn_runtime::disk::{Disk, File, ReadMode};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 
-use crate::limits::{DEVICE_SILENCE_MAX, READ_ERRORS_MAX, READ_STALL_MAX, WRITE_STALL_MAX};
+use crate::limits::{DEVICE_SILENCE_MAX, READ_ERRORS_MAX, READ_STALL_MAX};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DeviceState {
@@ -154,11 +155,10 @@ pub(crate) struct StallWatch {
 }
 
 impl StallWatch {
-    /// Records the current counts, and returns whether the disk is stalled: appends have been waiting for
-    /// `WRITE_STALL_MAX`, and none has ended in that time.
-    pub(crate) fn note(&mut self, appends: Appends, now: Instant) -> bool {
+    /// Records the current counts, and returns how long appends have been waiting without any of them ending.
+    pub(crate) fn note(&mut self, appends: Appends, now: Instant) -> Duration {
         let since = self.waiting_since.filter(|_| appends.ended == self.ended).unwrap_or(now);
         *self = Self { ended: appends.ended, waiting_since: (appends.begun > appends.ended).then_some(since) };
-        self.waiting_since.is_some_and(|since| now >= since + WRITE_STALL_MAX)
+        self.waiting_since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since))
     }
 }

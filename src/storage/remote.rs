@@ -56,12 +56,12 @@ impl RemoteStorage {
     /// Sends a call about one disk. The call has only a head (its encoded arguments), and no fragment data.
     async fn ask<A: Record>(
         &self,
-        disk: DiskId,
+        class: CallClass,
         method: Method,
         head: Bytes,
         deadline: Instant,
     ) -> Result<A, StorageError> {
-        let answer = self.call(CallClass::Disk(disk), method, Message::of(head), deadline).await;
+        let answer = self.call(class, method, Message::of(head), deadline).await;
         answer.map(|(answer, _)| answer)
     }
 
@@ -75,7 +75,7 @@ impl RemoteStorage {
     ) -> Result<Vec<bool>, StorageError> {
         let asked = fragments.len();
         let head = FragmentsCall { disk, fragments, ..FragmentsCall::default() }.encode();
-        let answer: ContainsAnswer = self.ask(disk, method, head, deadline).await?;
+        let answer: ContainsAnswer = self.ask(CallClass::DiskRead(disk), method, head, deadline).await?;
         let there: Vec<bool> = answer.there.iter().map(|there| *there == 1).collect();
         if there.len() == asked { Ok(there) } else { Err(StorageError::Lost) }
     }
@@ -84,7 +84,7 @@ impl RemoteStorage {
     async fn promise(&self, disk: DiskId, bytes: u64, deadline: Instant) -> Result<Promise, StorageError> {
         let keep_ms = deadline.saturating_duration_since(self.context.clock.now()).as_millis() as u64;
         let head = ReserveCall { disk, bytes, keep_ms, ..ReserveCall::default() }.encode();
-        let answer: ReserveAnswer = self.ask(disk, RESERVE, head, deadline).await?;
+        let answer: ReserveAnswer = self.ask(CallClass::DiskRoom(disk), RESERVE, head, deadline).await?;
         Ok(Promise {
             number: answer.number,
             used: false,
@@ -226,7 +226,7 @@ impl FragmentService for RemoteStorage {
             ..ReadCall::default()
         };
         let message = Message::of(head.encode());
-        let (answer, payload) = self.call::<CellsAnswer>(CallClass::Disk(disk), READ, message, deadline).await?;
+        let (answer, payload) = self.call::<CellsAnswer>(CallClass::DiskRead(disk), READ, message, deadline).await?;
         let digests = split_digests(&answer.digests).ok_or(StorageError::Lost)?;
         Ok(Cells { payload, digests })
     }
@@ -251,13 +251,13 @@ impl FragmentService for RemoteStorage {
 
     async fn delete(&self, disk: DiskId, fragments: Vec<FragmentId>, deadline: Instant) -> Result<(), StorageError> {
         let head = FragmentsCall { disk, fragments, ..FragmentsCall::default() }.encode();
-        self.ask::<EmptyAnswer>(disk, DELETE, head, deadline).await.map(drop)
+        self.ask::<EmptyAnswer>(CallClass::Disk(disk), DELETE, head, deadline).await.map(drop)
     }
 
     async fn delete_moved(&self, disk: DiskId, moved: MovedCopies, deadline: Instant) -> Result<(), StorageError> {
         let MovedCopies { group, epoch, fragments } = moved;
         let head = FragmentsCall { disk, fragments, group: Some(group), epoch, ..FragmentsCall::default() }.encode();
-        self.ask::<EmptyAnswer>(disk, DELETE, head, deadline).await.map(drop)
+        self.ask::<EmptyAnswer>(CallClass::Disk(disk), DELETE, head, deadline).await.map(drop)
     }
 
     async fn list(
@@ -269,7 +269,7 @@ impl FragmentService for RemoteStorage {
     ) -> Result<Vec<ListedFragment>, StorageError> {
         let ListRange { group, after } = range;
         let call = ListCall { disk, after, limit: limit as u64, group, ..ListCall::default() };
-        let answer: ListAnswer = self.ask(disk, LIST, call.encode(), deadline).await?;
+        let answer: ListAnswer = self.ask(CallClass::DiskRead(disk), LIST, call.encode(), deadline).await?;
         Ok(answer.fragments)
     }
 
@@ -282,7 +282,7 @@ impl FragmentService for RemoteStorage {
         // Release 0.1.0 takes this call for a request of zero fragments.
         let asked = groups.len();
         let call = ListCall { disk, digests_of: groups, ..ListCall::default() };
-        let answer: ListAnswer = self.ask(disk, LIST, call.encode(), deadline).await?;
+        let answer: ListAnswer = self.ask(CallClass::DiskRead(disk), LIST, call.encode(), deadline).await?;
         Ok((answer.digests.len() == asked).then_some(answer.digests))
     }
 
@@ -293,7 +293,7 @@ impl FragmentService for RemoteStorage {
         deadline: Instant,
     ) -> Result<(), StorageError> {
         let head = RaiseEpochsCall { disk, epochs: epochs.into_iter().collect(), ..RaiseEpochsCall::default() };
-        self.ask::<EmptyAnswer>(disk, RAISE_EPOCHS, head.encode(), deadline).await.map(drop)
+        self.ask::<EmptyAnswer>(CallClass::Disk(disk), RAISE_EPOCHS, head.encode(), deadline).await.map(drop)
     }
 
     async fn status(&self, deadline: Instant) -> Result<Vec<DiskStatus>, StorageError> {

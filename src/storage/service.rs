@@ -148,6 +148,10 @@ record! {
         11 => pub is_hanging: bool,
         /// Changes whenever the process opens the disk again. The disk might then be an older copy of itself.
         12 => pub opening: u64,
+        /// Whether writes have recently waited for the device for seconds.
+        13 => pub is_slow: bool,
+        /// Whether the disk has been stalled for longer than any request waits.
+        14 => pub is_stuck: bool,
     }
 }
 
@@ -162,6 +166,21 @@ record! {
     }
 }
 
+/// How a disk takes new fragments. The variants are ordered from the best to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub enum WritePace {
+    #[default]
+    Quick,
+    /// Writes have recently waited for seconds.
+    Slow,
+    /// Writes are waiting now. The disk gets new fragments only if there are too few quick disks.
+    Stalled,
+    /// The disk has been stalled for so long that waiting is useless.
+    Stuck,
+    /// The disk is down, full, fenced or draining.
+    Refused,
+}
+
 impl DiskStatus {
     /// Returns whether the device fails or hangs. The disk then counts as missing.
     pub fn has_failed(&self) -> bool {
@@ -171,6 +190,20 @@ impl DiskStatus {
     /// Returns whether the disk takes new fragments now. A fenced, stalled or full disk does not.
     pub fn takes_writes(&self) -> bool {
         self.writable && !self.is_stalled && self.missing_bytes == 0
+    }
+
+    pub fn write_pace(&self) -> WritePace {
+        if !self.writable || self.missing_bytes > 0 {
+            WritePace::Refused
+        } else if self.is_stuck {
+            WritePace::Stuck
+        } else if self.is_stalled {
+            WritePace::Stalled
+        } else if self.is_slow {
+            WritePace::Slow
+        } else {
+            WritePace::Quick
+        }
     }
 
     /// Returns how full the device is, in percent.
@@ -263,6 +296,11 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// Returns whether the disk seems to be up and takes new fragments. Full, stalled, fenced and draining disks serve
     /// reads, but take no new fragments.
     fn takes_writes(&self, disk: DiskId) -> bool;
+
+    /// Returns how the disk seems to take new fragments. The default suits an implementation that knows no slow disks.
+    fn write_pace(&self, disk: DiskId) -> WritePace {
+        if self.takes_writes(disk) { WritePace::Quick } else { WritePace::Refused }
+    }
 
     /// Returns how full the disk was at its last status, in percent; 0 while this is unknown.
     fn filled_percent(&self, disk: DiskId) -> u8;

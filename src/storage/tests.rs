@@ -510,3 +510,28 @@ fn a_read_for_rebuilding_from_another_node_waits_for_a_client() {
         let (_stored, ()) = futures::future::join(put(&node, fragment(1, 0, 1_000)), reads).await;
     });
 }
+
+#[test]
+fn puts_that_wait_for_a_slow_sync_do_not_delay_reads() {
+    SimWorld::run(12, |world| async move {
+        let (host, _, client) = remote(&world).await;
+        let (client, clock) = (&client, Context::current().clock);
+        let old = fragment(1, 0, 1_000);
+        put(client, old.clone()).await.unwrap();
+        host.disk("fragments").delay_syncs(Duration::from_secs(15));
+        let waiting = (2..22).map(|sequence| async move {
+            let room = client.reserve(DISK, 1_000, after(1_000)).await.unwrap();
+            client.put(room, fragment(sequence, 0, 1_000), after(120_000)).await.unwrap();
+        });
+        let others = async {
+            clock.sleep(Duration::from_secs(1)).await;
+            let cells =
+                ReadCells { blob: old.blob, index: old.index, first_stripe: 0, stripes: 1, traffic: Traffic::Client };
+            client.read_cells(DISK, cells, after(1_000)).await.unwrap();
+            // This reservation expires while its put waits for a connection.
+            let room = client.reserve(DISK, LONG, after(1_000)).await.unwrap();
+            client.put(room, fragment(22, 0, 1_000), after(120_000)).await.unwrap();
+        };
+        futures::future::join(futures::future::join_all(waiting), others).await;
+    });
+}

@@ -294,7 +294,7 @@ const KEYS: &[Key] = &[
             "disk-calls-max",
             &[Role::Storage, Role::Gateway, Role::Replicator],
             "number, 1 to 1024",
-            "maximum number of calls from this process to one disk of another process at once; further calls wait",
+            "maximum number of writes, of reads and of reservations from this process to one disk of another at once",
         ),
     ),
     with_default(

@@ -139,11 +139,11 @@ impl NodeStatus {
         self.shards.iter().any(|shard| shard.is_stalled)
     }
 
-    /// Returns whether the node's member of `shard` runs and stores new entries. A node with a full disk stores none. A
+    /// Returns whether the node's member of `shard` runs and stores new entries. A full or hanging disk stores none. A
     /// stalled member stops storing entries once too many of them wait to be applied.
     pub(crate) fn has_working_member(&self, shard: ShardId) -> bool {
         let works = |member: &ShardStatus| member.shard == shard && member.failure.is_empty() && !member.is_stalled;
-        !self.is_full && self.shards.iter().any(works)
+        !self.is_full && !self.is_log_stuck && self.shards.iter().any(works)
     }
 
     /// Returns the certificates and names that the node refuses.

@@ -1,6 +1,8 @@
 //! Choosing the placement group of a blob.
 
 use cairn_catalog::rows::FragmentSet;
+use cairn_placement::PlacementTable;
+use cairn_storage::WritePace;
 use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupId};
 
 use crate::error::BlobError;
@@ -39,7 +41,7 @@ impl Core {
     /// if there is no such group. For example, a two-node cluster has no such group while one node is down.
     pub(super) async fn choose_target_group(&self) -> Result<Group, BlobError> {
         let table = self.placement.table(&self.context).await.map_err(BlobError::Maps)?;
-        let group = self.choose_from(&table, &[]).filter(Group::is_whole);
+        let group = self.choose_among(&table, &[], WritePace::Slow).filter(Group::is_whole);
         let map = table.map();
         let is_lasting = |group: &Group| {
             group.geometry == map.target.geometry && map.group(group.id).is_some_and(|group| !map.is_outdated(group))
@@ -68,11 +70,35 @@ impl Core {
             // stop before this process has noticed that the previous one is back. So check the down disks again.
             self.services.recheck_down_disks().await;
         }
-        self.choose_from(&table, tried).ok_or(BlobError::NoPlacement)
+        let would_wait_in_vain =
+            || !self.has_group(&table, WritePace::Stalled) && self.has_group(&table, WritePace::Stuck);
+        let failure = || if would_wait_in_vain() { BlobError::Busy } else { BlobError::NoPlacement };
+        self.choose_from(&table, tried).ok_or_else(failure)
     }
 
-    fn choose_from(&self, table: &cairn_placement::PlacementTable, tried: &[GroupId]) -> Option<Group> {
-        let takes_writes = |disk| self.services.takes_writes(disk);
+    /// Returns whether the node of `disk` answers, and says that the disk's syncs take long.
+    pub(super) fn is_slow(&self, disk: DiskId) -> bool {
+        (WritePace::Slow..=WritePace::Stuck).contains(&self.services.write_pace(disk))
+    }
+
+    /// Returns whether a put should keep waiting for `disk`: the disk is slow, and no other group would be quicker.
+    pub(super) fn is_worth_waiting_for(&self, disk: DiskId) -> bool {
+        self.is_slow(disk) && self.placement.known().is_some_and(|table| !self.has_group(&table, WritePace::Quick))
+    }
+
+    /// Returns whether a blob could be written to disks whose pace is `slowest` or better.
+    fn has_group(&self, table: &PlacementTable, slowest: WritePace) -> bool {
+        table.choose(&|disk| self.services.write_pace(disk) <= slowest, &|_| 0, 0, &[]).is_some()
+    }
+
+    /// Chooses a group. Stalled disks are the last choice: they are used if there are too few quick disks.
+    fn choose_from(&self, table: &PlacementTable, tried: &[GroupId]) -> Option<Group> {
+        let slowest = if self.has_group(table, WritePace::Quick) { WritePace::Slow } else { WritePace::Stalled };
+        self.choose_among(table, tried, slowest)
+    }
+
+    fn choose_among(&self, table: &PlacementTable, tried: &[GroupId], slowest: WritePace) -> Option<Group> {
+        let takes_writes = |disk| self.services.write_pace(disk) <= slowest;
         let filled = |disk| self.services.filled_percent(disk);
         let choice = table.choose(&takes_writes, &filled, self.context.entropy.u64(), tried)?;
         Some(Group {

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_runtime::OnExit;
+use cairn_runtime::limits::DURABLE_WAIT_MAX;
+use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Instant, OnExit};
 use cairn_storage::{FragmentService, PutFragment, Reservation, StorageError};
 use cairn_types::{DiskId, FragmentIndex};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 
-use crate::limits::FRAGMENT_PUT_MAX;
+use crate::limits::{FRAGMENT_PUT_MAX, SLOW_PUT_CHECK_INTERVAL};
 use crate::objects::Core;
 
 /// Memory that one disk has reserved for a fragment.
@@ -69,12 +71,18 @@ impl Puts {
 async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
     let clock = &core.context.clock;
     let (index, disk, began) = (room.index, room.reservation.disk, clock.now());
-    let deadline = began + FRAGMENT_PUT_MAX;
+    let deadline = began + DURABLE_WAIT_MAX;
     let was_promised = room.reservation.guard.is_promised();
     let (group, epoch) = (fragment.group, fragment.epoch);
     let put = room.service.put(room.reservation, fragment, deadline);
-    let result = clock.until(deadline, put).await.unwrap_or(Err(StorageError::Lost));
-    report_disk(&core, disk, result.as_ref());
+    let result = match clock.until(deadline, select(put, patience_ends(&core, disk, began))).await {
+        Ok(Either::Left(result)) => result,
+        Ok(Either::Right(())) | Err(_) => Err(StorageError::Lost),
+    };
+    // A slow disk is not down: reads still use it, and its pace already keeps other blobs away.
+    if !(matches!(result, Err(StorageError::Lost)) && core.is_slow(disk)) {
+        report_disk(&core, disk, result.as_ref());
+    }
     if matches!(result, Err(StorageError::StaleEpoch)) {
         // Looks up the new epoch in the background, because later blobs would be refused too. This blob does not wait
         // for the lookup: the other disks might still store enough of its fragments.
@@ -88,6 +96,14 @@ async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
     let is_full = matches!(result, Err(StorageError::Full));
     let is_refused = is_full || (!was_promised && matches!(&result, Err(error) if has_no_room(error)));
     PutEnd { index, took: clock.now() - began, result, is_refused }
+}
+
+/// Waits until a put that began at `began` should be given up.
+async fn patience_ends(core: &Core, disk: DiskId, began: Instant) {
+    core.context.clock.sleep_until(began + FRAGMENT_PUT_MAX).await;
+    while core.is_worth_waiting_for(disk) {
+        core.context.clock.sleep(SLOW_PUT_CHECK_INTERVAL).await;
+    }
 }
 
 /// Returns whether the error means that the disk takes no fragments and has not stored this one.

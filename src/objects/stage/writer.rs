@@ -116,7 +116,8 @@ impl Writer {
                 failures += usize::from(!matches!(error, BlobError::Busy));
             }
             if failures == GROUPS_TRIED_MAX || clock.now() >= deadline {
-                return Err(error);
+                let is_slow = group.targets().into_iter().any(|(_, disk)| self.core.is_slow(disk));
+                return Err(if is_slow { BlobError::Busy } else { error });
             }
             group = self.next_group(&tried, error).await?;
         }
@@ -319,7 +320,8 @@ impl LateFragments {
         }
     }
 
-    /// If a disk has not answered, reports it as failing, so that it gets no new blobs for a while.
+    /// If a disk has not answered, reports it as failing, so that it gets no new blobs for a while. A disk that is known
+    /// to be slow is not reported, because other blobs might have to wait for it.
     fn give_up(&self, puts: &Puts) {
         for disk in puts.disks() {
             tracing::warn!(
@@ -327,7 +329,9 @@ impl LateFragments {
                 %disk,
                 "a disk did not store a fragment in time: the blob is below full redundancy"
             );
-            self.core.services.note(disk, false);
+            if !self.core.is_slow(disk) {
+                self.core.services.note(disk, false);
+            }
         }
     }
 

@@ -18,6 +18,7 @@ mod races;
 mod reencodes;
 mod renames;
 mod sizes;
+mod slow_disks;
 mod support;
 mod updates;
 mod uploads;

@@ -17,7 +17,7 @@ use crate::security::{Peer, Security};
 use crate::transport::{CallClass, CallError, Transport};
 
 /// Makes calls over HTTP/1.1. A connection carries one call at a time. For each peer, the transport keeps one pool of
-/// connections per disk, and one for all other calls.
+/// connections per [`CallClass`].
 pub struct HttpTransport {
     context: Context,
     security: Security,
@@ -32,7 +32,7 @@ impl HttpTransport {
         Self { context, security, pool, buffers: BufferPool::new(RECEIVE_POOL_BYTES) }
     }
 
-    /// Sets the maximum number of calls that run at once to one disk of a peer. Further calls wait in line.
+    /// Sets the maximum number of calls of one class that run at once to one disk of a peer. Further calls wait in line.
     #[must_use]
     pub fn with_disk_calls_max(mut self, calls: usize) -> Self {
         self.pool.connections_per_disk = calls;

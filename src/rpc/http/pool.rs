@@ -1,9 +1,9 @@
-//! Pools of connections, one for each peer and `CallClass`. The calls for each disk form one class, and all other calls
-//! ("control calls") form one more.
+//! Pools of connections, one for each peer and `CallClass`. Each disk has three classes: writes, reads and reservations.
+//! All other calls ("control calls") form one more.
 //!
 //! # Invariants
 //! A call waits only for connections of its own class. So if a disk hangs, the node's other disks can still be called,
-//! and the node still answers status calls.
+//! and the node still answers status calls. Writes that wait for a slow sync delay no read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -148,10 +148,10 @@ impl ClassPool {
     fn new(peer: &Peer, class: CallClass, connections_per_disk: usize) -> Self {
         let connections = match class {
             CallClass::Control => CONNECTIONS_FOR_CONTROL_MAX,
-            CallClass::Disk(_) => connections_per_disk,
+            CallClass::Disk(_) | CallClass::DiskRead(_) | CallClass::DiskRoom(_) => connections_per_disk,
         };
         let permits = Arc::new(Semaphore::new(connections));
-        if matches!(class, CallClass::Disk(_)) {
+        if class != CallClass::Control {
             let used = move |free: &Semaphore| (connections - free.available_permits()) as u64;
             gauges::limit("calls_to_one_disk", connections as u64, &permits, used);
         }
