@@ -111,10 +111,11 @@ impl Elections {
         let mut request = VoteRequest::new(vote, self.parts.log.last());
         request.leadership_transfer = self.state.lock().invited_for == Some(vote.leader_id().term);
         let end = self.parts.clock.now() + DURABLE_WAIT_MAX;
+        let voters: BTreeSet<NodeId> = membership.voter_ids().collect();
         let mut granted = BTreeSet::from([self.parts.node]);
         while !is_majority(&membership, &granted) && self.parts.clock.now() < end {
-            let undecided = membership.voter_ids().filter(|voter| !granted.contains(voter));
-            let mut calls: FuturesUnordered<_> = undecided.map(|voter| self.ask(voter, &request)).collect();
+            let mut calls = FuturesUnordered::new();
+            calls.extend(voters.difference(&granted).map(|voter| self.ask(*voter, &request)));
             let (mut is_awaited, mut is_refused) = (false, false);
             while !is_majority(&membership, &granted)
                 && let Some((voter, answer)) = calls.next().await
