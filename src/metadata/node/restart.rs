@@ -71,8 +71,8 @@ pub(super) struct Successor<'a> {
 impl Shard {
     /// Asks the best of `successors` to lead, and waits until it is elected. The election might need the vote of this
     /// member.
-    /// Successors are ranked first by whether they have caught up, then by the speed of their syncs, then by free space,
-    /// then by the length of their log.
+    /// Successors are ranked first by whether they have caught up, then by the speed of their syncs, then by free
+    /// space, then by the length of their log.
     pub(super) async fn hand_over(&self, successors: Vec<Successor<'_>>) {
         let rank = |next: &Successor<'_>| {
             (!next.member.is_behind, !next.host.is_log_slow, next.host.space(), next.member.last)

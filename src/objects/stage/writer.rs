@@ -320,8 +320,8 @@ impl LateFragments {
         }
     }
 
-    /// If a disk has not answered, reports it as failing, so that it gets no new blobs for a while. A disk that is known
-    /// to be slow is not reported, because other blobs might have to wait for it.
+    /// If a disk has not answered, reports it as failing, so that it gets no new blobs for a while. A disk that is
+    /// known to be slow is not reported, because other blobs might have to wait for it.
     fn give_up(&self, puts: &Puts) {
         for disk in puts.disks() {
             tracing::warn!(

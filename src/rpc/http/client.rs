@@ -32,7 +32,7 @@ impl HttpTransport {
         Self { context, security, pool, buffers: BufferPool::new(RECEIVE_POOL_BYTES) }
     }
 
-    /// Sets the maximum number of calls of one class that run at once to one disk of a peer. Further calls wait in line.
+    /// Sets the maximum number of calls of one class that run at once to one disk of a peer. Further calls wait.
     #[must_use]
     pub fn with_disk_calls_max(mut self, calls: usize) -> Self {
         self.pool.connections_per_disk = calls;

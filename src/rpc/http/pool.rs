@@ -1,5 +1,5 @@
-//! Pools of connections, one for each peer and `CallClass`. Each disk has three classes: writes, reads and reservations.
-//! All other calls ("control calls") form one more.
+//! Pools of connections, one for each peer and `CallClass`. Each disk has three classes: writes, reads and
+//! reservations. All other calls ("control calls") form one more.
 //!
 //! # Invariants
 //! A call waits only for connections of its own class. So if a disk hangs, the node's other disks can still be called,
