@@ -162,7 +162,9 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
         for name in ("gateway-1", "replicator-1", "storage-1", "metadata-1", "metadata-2", "metadata-3"):
             cluster.restart(name)
     assert "gateway-2 has release" in refusal_of_finish(cluster)
-    assert b"is not finished: the old release can still come back" in cluster.admin.command("status").stdout
+    status = cluster.admin.command("status").stdout
+    assert b"is not finished: the old release can still come back" in status
+    assert b"fixes that need the new format wait" in status
     cluster.stop_processes([cluster.process("gateway-2")])
 
     # Make `finish` hang, then kill it. `finish` waits until each metadata node has written the new format number to
