@@ -19,6 +19,7 @@ mod operator;
 mod operator_seed;
 mod oracle;
 mod planted_seed;
+mod regions;
 mod runs;
 mod same_log;
 mod versioned_seed;

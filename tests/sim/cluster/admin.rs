@@ -71,7 +71,7 @@ impl SimCluster {
     }
 }
 
-fn signed(operation: &str, body: Bytes) -> Request<Bytes> {
+pub(crate) fn signed(operation: &str, body: Bytes) -> Request<Bytes> {
     let path = format!("{PATH_PREFIX}{operation}");
     let payload = PayloadMode::Signed(Sha256::digest(&body).into());
     let mut request = Request::post(&path).header(HOST, "gateway").body(body).expect("a good request");

@@ -18,16 +18,16 @@ pub(crate) const SECRET_KEY: &str = "a simulated secret, forty characters long";
 pub(crate) const REGION: &str = "us-east-1";
 
 /// Holds the cluster key, with which gateways encrypt and decrypt the secret keys of accounts.
-pub(super) struct Secrets {
+pub(crate) struct Secrets {
     key: String,
 }
 
 impl Secrets {
-    pub(super) fn generate(entropy: &Entropy) -> Self {
+    pub(crate) fn generate(entropy: &Entropy) -> Self {
         Self { key: ClusterKey::generate(entropy).as_str().to_owned() }
     }
 
-    pub(super) fn cluster_key(&self, entropy: Entropy) -> ClusterKey {
+    pub(crate) fn cluster_key(&self, entropy: Entropy) -> ClusterKey {
         ClusterKey::parse(&self.key, entropy).expect("it was generated")
     }
 }
@@ -46,15 +46,14 @@ pub(super) async fn found(
         claim: Bytes::from(host.name().to_owned()),
     };
     let new = NewCluster {
-        init: init(&Context::current(), secrets),
+        init: init(&Context::current(), secrets, CanonicalId { digits: "c0ffee00".repeat(8) }),
         founders: metadata.iter().enumerate().map(founder).collect(),
         data_shards,
     };
     create_cluster(client, new, deadline).await.expect("waiting nodes make a cluster");
 }
 
-fn init(context: &Context, secrets: &Secrets) -> InitCluster {
-    let root_account = CanonicalId { digits: "c0ffee00".repeat(8) };
+pub(crate) fn init(context: &Context, secrets: &Secrets, root_account: CanonicalId) -> InitCluster {
     let now = context.clock.wall();
     let account = AccountRow {
         account: AccountId { number: 123_456_789_012 },

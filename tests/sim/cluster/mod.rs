@@ -29,10 +29,11 @@ use parking_lot::Mutex;
 
 use self::calls::Breakpoints;
 pub(crate) use self::calls::{Breakpoint, CommandFilter, Moment};
+pub(crate) use self::admin::signed;
 pub(crate) use self::drive::Drive;
-use self::founding::Secrets;
-pub(crate) use self::founding::{ACCESS_KEY, REGION, SECRET_KEY};
+pub(crate) use self::founding::{ACCESS_KEY, REGION, SECRET_KEY, Secrets, init};
 use self::gateway::RunningGateway;
+pub(crate) use self::registration::profile;
 pub(crate) use self::storage::{Bay, Machine};
 
 const METADATA_PORT: u16 = 9_100;

@@ -17,7 +17,7 @@ pub(super) async fn cluster(client: &MetadataClient, deadline: Instant) -> Clust
 }
 
 /// Returns the profile with which a node registers.
-pub(super) fn profile(host: &SimNode, port: u16, role: &str) -> NodeProfile {
+pub(crate) fn profile(host: &SimNode, port: u16, role: &str) -> NodeProfile {
     NodeProfile {
         name: host.name().to_owned(),
         address: format!("{}:{port}", host.address()),

@@ -1,0 +1,104 @@
+//! Checks Cairn's claims about two regions. The oracle knows what the clients were told, and lists the buckets itself.
+//! It uses no cursor, digest or comparison of the replication.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use cairn_runtime::Instant;
+
+use super::BUCKET;
+use super::region::Region;
+
+/// More versions than any run writes.
+const LISTED_MAX: usize = 1_000;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Version {
+    pub(super) key: String,
+    pub(super) id: String,
+}
+
+/// The versions and delete markers of a bucket.
+#[derive(Default)]
+pub(super) struct Listing {
+    pub(super) all: BTreeSet<Version>,
+    /// The versions that a GET without a version id returns.
+    pub(super) current: BTreeSet<Version>,
+}
+
+impl Listing {
+    pub(super) async fn of(region: &Region) -> Self {
+        let answer = region.s3.list_versions(0, BUCKET, (LISTED_MAX, None)).await.expect("the region answers");
+        assert_eq!(answer.text("IsTruncated").as_deref(), Some("false"), "{:?}", answer.code());
+        let mut listing = Self::default();
+        for (kind, entry) in answer.elements(&["Version", "DeleteMarker"]) {
+            let version = Version { key: entry.text("Key").unwrap(), id: entry.text("VersionId").unwrap() };
+            if kind == "Version" && entry.text("IsLatest").as_deref() == Some("true") {
+                listing.current.insert(version.clone());
+            }
+            listing.all.insert(version);
+        }
+        listing
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Written {
+    /// `None` for a delete marker.
+    pub(super) body: Option<Bytes>,
+    pub(super) acknowledged: Instant,
+}
+
+/// The changes that were acknowledged to clients.
+#[derive(Default)]
+pub(super) struct Ledger {
+    /// A version leaves this map before a client asks to remove or rename it.
+    pub(super) kept: BTreeMap<Version, Written>,
+    /// The removals that must reach the other region, each with the time of its acknowledgement.
+    pub(super) removed: BTreeMap<Version, Instant>,
+}
+
+impl Ledger {
+    /// Returns the versions whose write or removal was acknowledged before `time`, and is not in `listing`.
+    pub(super) fn undelivered(&self, listing: &Listing, time: Instant) -> Vec<Version> {
+        let kept = self.kept.iter().filter(|(_, written)| written.acknowledged < time);
+        let missing = kept.map(|(version, _)| version).filter(|version| !listing.all.contains(version));
+        let removed = self.removed.iter().filter(|(_, acknowledged)| **acknowledged < time);
+        let lingering = removed.map(|(version, _)| version).filter(|version| listing.all.contains(version));
+        missing.chain(lingering).cloned().collect()
+    }
+
+    /// Forgets the changes that were lost with a region. `survivor` is the listing of the other region.
+    pub(super) fn accept_loss(&mut self, survivor: &Listing) {
+        self.kept.retain(|version, _| survivor.all.contains(version));
+        self.removed.retain(|version, _| !survivor.all.contains(version));
+    }
+
+    pub(super) fn bodies(&self) -> Vec<(Version, Bytes)> {
+        self.kept.iter().filter_map(|(version, written)| Some((version.clone(), written.body.clone()?))).collect()
+    }
+}
+
+/// Reads each version from `region`.
+pub(super) async fn check_bodies(region: &Region, bodies: Vec<(Version, Bytes)>) {
+    for (version, body) in bodies {
+        let answer = region.s3.get_version(0, BUCKET, (&version.key, &version.id)).await.expect("the region answers");
+        assert!(answer.body == body, "{} returns other bytes for {version:?}: {:?}", region.name(), answer.code());
+    }
+}
+
+#[test]
+fn the_oracle_finds_a_missing_version_and_a_missing_removal_but_no_later_change() {
+    cairn_runtime::sim::run(1, |context| async move {
+        let [here, missing, lingering] = ["1", "2", "3"].map(|id| Version { key: "key".into(), id: id.into() });
+        let written = Written { body: None, acknowledged: context.clock.now() };
+        let ledger = Ledger {
+            removed: [(lingering.clone(), written.acknowledged)].into(),
+            kept: [(here.clone(), written.clone()), (missing.clone(), written)].into(),
+        };
+        let listing = Listing { all: [here, lingering.clone()].into(), ..Listing::default() };
+        assert_eq!(ledger.undelivered(&listing, context.clock.now()), []);
+        context.clock.sleep(std::time::Duration::from_secs(1)).await;
+        assert_eq!(ledger.undelivered(&listing, context.clock.now()), [missing, lingering]);
+    });
+}
