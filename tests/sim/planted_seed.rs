@@ -116,3 +116,8 @@ fn the_oracle_detects_a_drain_that_ignores_an_open_upload() {
 fn the_oracle_detects_a_moved_disk_that_shares_a_failure_domain() {
     is_found_by_the_oracle(Bug::MovedDiskIgnored, Step::MoveDisk, &["such as Crowded"]);
 }
+
+#[test]
+fn the_oracle_detects_an_old_copy_of_a_disk_that_counts_as_complete() {
+    is_found_by_the_oracle(Bug::OldDiskTrusted, Step::PutBackOldCopy, &["such as Missing", "but has Missing"]);
+}

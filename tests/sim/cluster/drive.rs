@@ -27,9 +27,11 @@ impl Drive {
         self.index_at_stop.clone().unwrap_or_else(|| self.engine.mount().snapshot())
     }
 
-    /// Returns an independent copy, as a snapshot of a volume does. The copy lacks the data that was not synced.
+    /// Returns an independent copy, as a snapshot of a volume does. The copy lacks the data that was not synced. Its
+    /// index agrees with its segments, so the copy looks healthy.
     pub(crate) fn copy(&self) -> Self {
         let mut copy = Self { device: self.device.fork(), engine: self.engine.fork(), ..self.clone() };
+        copy.engine.crash(KvCrash::KeepUnflushed);
         copy.lose_power();
         copy
     }

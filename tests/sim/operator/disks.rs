@@ -119,16 +119,13 @@ impl Operator<'_> {
         }
     }
 
-    /// Copies a disk while its node is stopped. Some writes later, the node starts with the copy.
+    /// Takes a snapshot of a disk. Some writes later, the node starts with the copy.
     pub(super) async fn put_back_old_copy(&self) {
         let site = self.any_disk();
         let machine = self.cluster.machine(site.machine);
-        machine.crash().await;
-        let drive = self.pull(&site);
-        let copy = drive.copy();
-        machine.insert(&site.directory, drive);
-        self.cluster.start_storage(site.machine).await;
-        self.note_fault();
+        let bay = machine.bays().into_iter().find(|bay| bay.directory == site.directory);
+        let copy = bay.expect("the disk is mounted").drive.copy();
+        self.clock.sleep(self.seconds(4, 12)).await;
         self.wait_until_healed().await;
         machine.crash().await;
         log(format!("{site:?} goes back in time"));
