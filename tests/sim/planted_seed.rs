@@ -8,7 +8,7 @@ use cairn_types::planted::Bug;
 use crate::log_watch::LogWatch;
 use crate::operator::{Script, Step};
 use crate::runs::old_cache::a_policy_governs_where_a_cache_is_old;
-use crate::{healing_seed, operator_seed, versioned_seed};
+use crate::{healing_seed, operator_seed, regions, versioned_seed};
 
 /// Number of seeds that are tried for a bug.
 const SEEDS_MAX: usize = 12;
@@ -120,4 +120,14 @@ fn the_oracle_detects_a_moved_disk_that_shares_a_failure_domain() {
 #[test]
 fn the_oracle_detects_an_old_copy_of_a_disk_that_counts_as_complete() {
     is_found_by_the_oracle(Bug::OldDiskTrusted, Step::PutBackOldCopy, &["such as Missing", "but has Missing"]);
+}
+
+#[test]
+fn the_oracle_detects_a_new_region_without_the_replicas_from_a_lost_one() {
+    is_found(Bug::OrphanedReplicasIgnored, regions::watched_run, &["\" is untrue"]);
+}
+
+#[test]
+fn the_oracle_detects_a_takeover_that_hides_a_backfill() {
+    is_found(Bug::GapsNotAnnounced, regions::watched_run, &["waiting\" is untrue"]);
 }

@@ -27,9 +27,9 @@ use cairn_storage::StorageDirectory;
 use cairn_types::{NodeId, SessionId, ShardId};
 use parking_lot::Mutex;
 
+pub(crate) use self::admin::signed;
 use self::calls::Breakpoints;
 pub(crate) use self::calls::{Breakpoint, CommandFilter, Moment};
-pub(crate) use self::admin::signed;
 pub(crate) use self::drive::Drive;
 pub(crate) use self::founding::{ACCESS_KEY, REGION, SECRET_KEY, Secrets, init};
 use self::gateway::RunningGateway;
