@@ -42,7 +42,7 @@ impl Cluster {
     async fn have_filled(&self, name: PlaceName) {
         let (board, latest) = (self.metadata.health_board(), self.deadline(60));
         board.set_work(board.reports().unwrap().term, [(NodeId(4), vec![name])].into());
-        while !board.reports().unwrap().nodes.get(&NodeId(4)).is_some_and(|last| last.report.whole == [name]) {
+        while board.reports().unwrap().nodes.get(&NodeId(4)).is_none_or(|last| last.report.whole != [name]) {
             assert!(self.context.clock.now() < latest, "{name:?} does not become whole");
             self.context.clock.sleep(Duration::from_millis(100)).await;
         }
