@@ -46,6 +46,7 @@ COMMANDS_OF_PARTS = {
         "/usr/sbin/nginx": "nginx",
         "/sbin/mkfs.btrfs": "btrfs-progs",
         "/sbin/mkfs.xfs": "xfsprogs",
+        "strace": "strace",
     },
     "sdks": {
         "chromium": "chromium",

@@ -123,6 +123,7 @@ mod tests {
             live_bytes: GIB,
             fragments: 700,
             missing_bytes: 0,
+            is_slow: false,
         }
     }
 

@@ -30,12 +30,14 @@ pub(crate) enum ProblemKind {
     BelowFullRedundancy,
     /// Places cannot leave their disks, for example in a drain.
     MovesBlocked,
+    /// The syncs of a disk or of a metadata member take seconds.
+    DiskSlow,
     RestoreUnfinished,
     Unknown,
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::NodeDown,
         Self::DiskDown,
         Self::DiskMissing,
@@ -45,6 +47,7 @@ impl ProblemKind {
         Self::MetadataMember,
         Self::BelowFullRedundancy,
         Self::MovesBlocked,
+        Self::DiskSlow,
         Self::RestoreUnfinished,
         Self::Unknown,
     ];
@@ -61,6 +64,7 @@ impl ProblemKind {
             Self::MetadataMember => "metadata_member",
             Self::BelowFullRedundancy => "below_full_redundancy",
             Self::MovesBlocked => "moves_blocked",
+            Self::DiskSlow => "disk_slow",
             Self::RestoreUnfinished => "restore_unfinished",
             Self::Unknown => "unknown",
         }
@@ -78,6 +82,7 @@ pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(of_members(page))
         .chain(of_catching_up(page))
         .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
+        .chain(of_slow_devices(page))
         .chain(of_restore(page))
         .chain(unknowns(page))
         .collect()
@@ -192,6 +197,16 @@ fn of_obstacles(page: &StatusPage) -> Option<Problem> {
     Some(problem(ProblemKind::MovesBlocked, format!("data cannot move to other disks, because {obstacle}")))
 }
 
+fn of_slow_devices(page: &StatusPage) -> Vec<Problem> {
+    let disks = page.disks.iter().filter(|line| line.is_slow && line.state != "failed");
+    let disks = disks.map(|line| format!("disk {} on node {} ({})", line.disk, line.node, line.directory));
+    let members = page.shards.iter().flat_map(|shard| &shard.members);
+    let nodes: BTreeSet<u64> = members.filter(|member| member.is_slow).map(|member| member.node).collect();
+    let members = nodes.into_iter().map(|node| format!("metadata member {node}"));
+    let text = |name| format!("{name} is slow: its syncs take seconds. Check the device, and any limit on its I/O");
+    disks.chain(members).map(|name| problem(ProblemKind::DiskSlow, text(name))).collect()
+}
+
 fn of_restore(page: &StatusPage) -> Option<Problem> {
     let taken = page.unfinished_restore.as_ref()?;
     let text = format!(
@@ -282,6 +297,16 @@ mod tests {
         let mut page = well();
         page.shards[0].members.push(MemberLine { node: 1, is_catching_up: true, ..MemberLine::default() });
         assert_eq!(problems(&page)[0].text, "metadata member 1 is catching up: wait before you stop another node");
+    }
+
+    #[test]
+    fn slow_disks_and_members_are_named() {
+        let mut page = well();
+        (page.disks[1].is_slow, page.disks[1].directory) = (true, "/d2".to_owned());
+        page.shards[0].members.push(MemberLine { node: 3, is_slow: true, ..MemberLine::default() });
+        let found = problems(&page);
+        let names: Vec<_> = found.iter().filter_map(|problem| Some(problem.text.split_once(" is slow")?.0)).collect();
+        assert_eq!(names, ["disk 2 on node 1 (/d2)", "metadata member 3"]);
     }
 
     #[test]

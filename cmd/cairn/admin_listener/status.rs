@@ -97,6 +97,9 @@ pub(crate) struct DiskLine {
     /// Bytes that must become free before a full disk takes new data; 0 if the disk is not full.
     #[serde(default)]
     pub(crate) missing_bytes: u64,
+    /// Whether writes have recently waited for the device for seconds.
+    #[serde(default)]
+    pub(crate) is_slow: bool,
 }
 
 #[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]
@@ -127,6 +130,9 @@ pub(crate) struct MemberLine {
     /// health check `ready`.
     #[serde(default)]
     pub(crate) is_catching_up: bool,
+    /// Whether the syncs of the member's log have recently taken seconds.
+    #[serde(default)]
+    pub(crate) is_slow: bool,
 }
 
 #[derive(Serialize, Deserialize, Debug)]

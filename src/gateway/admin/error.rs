@@ -212,7 +212,7 @@ impl AdminError {
             Self::KeyService(_) => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Catalog(error) => match error.kind() {
                 ErrorKind::Invalid => StatusCode::BAD_REQUEST,
-                ErrorKind::Unavailable | ErrorKind::Busy => StatusCode::SERVICE_UNAVAILABLE,
+                ErrorKind::Unavailable | ErrorKind::Busy | ErrorKind::Unknown => StatusCode::SERVICE_UNAVAILABLE,
                 _ => StatusCode::INTERNAL_SERVER_ERROR,
             },
         }

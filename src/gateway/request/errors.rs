@@ -224,7 +224,7 @@ mod tests {
         let shard = ShardId(3);
         assert_eq!(code(ObjectError::Metadata(MetadataError::Busy { shard })), S3ErrorCode::SlowDown);
         assert_eq!(code(ObjectError::Metadata(MetadataError::Unavailable { shard })), S3ErrorCode::ServiceUnavailable);
-        assert_eq!(code(ObjectError::Metadata(MetadataError::Unknown { shard })), S3ErrorCode::InternalError);
+        assert_eq!(code(ObjectError::Metadata(MetadataError::Unknown { shard })), S3ErrorCode::SlowDown);
         assert_eq!(code(StageError::<S3Error>::Busy), S3ErrorCode::SlowDown);
         let blob = StageError::<S3Error>::Blob(BlobError::BelowFloor { written: 2, floor: 5 });
         assert_eq!(code(blob), S3ErrorCode::ServiceUnavailable);

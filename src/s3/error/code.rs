@@ -164,9 +164,10 @@ impl From<ErrorKind> for S3ErrorCode {
             ErrorKind::Denied => Self::AccessDenied,
             ErrorKind::NotFound => Self::NoSuchKey,
             ErrorKind::Conflict => Self::OperationAborted,
-            ErrorKind::Busy => Self::SlowDown,
+            // An outcome is unknown if its answer did not come in time, usually because of slow disks or overload.
+            ErrorKind::Busy | ErrorKind::Unknown => Self::SlowDown,
             ErrorKind::Unavailable => Self::ServiceUnavailable,
-            ErrorKind::Unknown | ErrorKind::Corrupt | ErrorKind::Bug => Self::InternalError,
+            ErrorKind::Corrupt | ErrorKind::Bug => Self::InternalError,
         }
     }
 }
@@ -240,7 +241,7 @@ mod tests {
             (ErrorKind::Conflict, S3ErrorCode::OperationAborted),
             (ErrorKind::Busy, S3ErrorCode::SlowDown),
             (ErrorKind::Unavailable, S3ErrorCode::ServiceUnavailable),
-            (ErrorKind::Unknown, S3ErrorCode::InternalError),
+            (ErrorKind::Unknown, S3ErrorCode::SlowDown),
             (ErrorKind::Corrupt, S3ErrorCode::InternalError),
             (ErrorKind::Bug, S3ErrorCode::InternalError),
         ] {

@@ -9,6 +9,7 @@ mod locked;
 mod lost_reply;
 pub(crate) mod old_cache;
 mod resolved_sequence;
+mod slow_disks;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -45,7 +45,7 @@ impl Responses {
 
     /// Returns whether a member of a shard can store a new log entry right now.
     pub(super) fn can_store(&self, node: NodeId, shard: ShardId) -> bool {
-        self.metadata.get(&node).is_some_and(|status| !status.is_full)
+        self.metadata.get(&node).is_some_and(|status| !status.is_full && !status.is_log_stuck)
             && self.failure(node, shard).is_none()
             && !self.is_catching_up(node, shard)
     }
@@ -117,6 +117,7 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
                 live_bytes: status.map_or(0, |status| status.live_bytes),
                 fragments: status.map_or(0, |status| status.fragments),
                 missing_bytes: status.map_or(0, |status| status.missing_bytes),
+                is_slow: status.is_some_and(|status| status.is_slow || status.is_stalled),
             }
         })
         .collect()
@@ -158,6 +159,7 @@ fn shard(responses: &Responses, node: NodeId, status: &ShardStatus) -> ShardLine
         lag_entries: leads.then_some(member.lag),
         failure: responses.failure(member.node, status.shard),
         is_catching_up: responses.is_catching_up(member.node, status.shard),
+        is_slow: responses.metadata.get(&member.node).is_some_and(|host| host.is_log_slow),
     };
     let leader = status.leader.map(|leader| leader.0);
     ShardLine { shard: status.shard.0, leader, members: status.members.iter().map(member).collect() }

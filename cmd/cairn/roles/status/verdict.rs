@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cairn_metadata::{MetadataError, NodeStatus};
 use cairn_placement::PlacementTable;
+use cairn_storage::WritePace;
 use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
 
 use super::ClusterStatus;
@@ -31,6 +32,9 @@ pub(crate) fn metadata_obstacle(status: &NodeStatus) -> Option<String> {
     }
     if status.is_full {
         return Some("the node's device is full".to_owned());
+    }
+    if status.is_log_stuck {
+        return Some("the log cannot be written: check the node's device".to_owned());
     }
     if let Some(stopped) = status.shards.iter().find(|shard| !shard.failure.is_empty()) {
         return Some(format!("shard {} has stopped on this node: see `cairn admin status`", stopped.shard.0));
@@ -88,7 +92,9 @@ impl Survey {
         if let Some(shard) = self.shards.iter().find(|shard| !self.has_majority(**shard, without)) {
             return Some(format!("shard {} lacks a leader with a majority", shard.0));
         }
-        let writable = self.responses.working_disks().filter(|disk| disk.takes_writes()).map(|disk| disk.disk);
+        // Uploads wait for stalled disks if they must. But no node should stop while uploads would then have to wait.
+        let slowest = if without.is_some() { WritePace::Slow } else { WritePace::Stalled };
+        let writable = self.responses.working_disks().filter(|disk| disk.write_pace() <= slowest).map(|disk| disk.disk);
         let writable: BTreeSet<DiskId> = writable.filter(|disk| self.owner(*disk) != without).collect();
         // Ask the question that an upload would ask: is there a placement group with enough writable disks?
         let choice = self.table.choose(&|disk| writable.contains(&disk), &|_| 0, 0, &[]);
@@ -155,6 +161,7 @@ mod tests {
         };
         assert!(obstacle(|status| status.shards[1].is_behind = true).contains("catches up with the leader of shard 4"));
         assert!(obstacle(|status| status.shards[1].failure.push('x')).contains("shard 4 has stopped"));
+        assert!(obstacle(|status| status.is_log_stuck = true).contains("the log cannot be written"));
         assert!(obstacle(|status| status.is_full = true).contains("full"));
         assert!(obstacle(|status| status.is_started = false).contains("waits for a majority"));
         assert!(obstacle(|status| status.node = NodeId(0)).contains("metadata add"));
