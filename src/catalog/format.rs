@@ -29,6 +29,14 @@ pub const SHARED_REMOVALS_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, the shards know the filter `VersionFilter::LeftOut`.
 pub const LEFT_OUT_FILTER_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, replication keeps a second copy in more cases, and records what the copy lacks:
+/// - A rule can adopt the replicas of a removed region, and an arrival can replace a body that cannot be read.
+/// - Refused and slow changes each have their own room among the set-aside rows, and an overflow restarts no
+///   comparison.
+/// - A reader keeps the counts of its comparisons, and an announcement names the incomplete buckets.
+/// - A pair of buckets remembers the prefixes of its rule.
+pub const SECOND_COPY_FORMAT: FormatNumber = FormatNumber(2);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

@@ -85,8 +85,9 @@ pub const READERS_PER_BUCKET_MAX: usize = 32;
 /// must stay rare, because each deleted range slows down the key-value engine's reads until its next flush to disk.
 pub const FEED_ROW_DELETES_MAX: u64 = 3_072;
 
-/// Maximum number of set-aside rows of one reader in one shard, about 20 MB. If a reader needs more, the bucket must be
-/// compared with its destination instead (the reader gets a "gap").
+/// Maximum number of set-aside rows of one reader in one shard, about 20 MB. From format 2 on, the refused and the slow
+/// changes can each have this many. If a reader needs more, the bucket must be compared with its destination instead
+/// (the reader gets a "gap").
 pub const SET_ASIDE_PER_READER_MAX: u64 = 100_000;
 
 /// Maximum number of set-aside rows that one command writes or removes.

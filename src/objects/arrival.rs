@@ -111,11 +111,35 @@ impl Objects {
         bytes: ArrivingBytes<'_>,
     ) -> Result<Arrived, ArrivalError> {
         let ArrivingVersion { state, replacements } = version;
+        self.submit_arrival(bucket, arrival, Arrive { state, replacements, ..Arrive::default() }, bytes).await
+    }
+
+    /// Replaces the body of an existing version by another copy of the same bytes, and changes nothing else. The caller
+    /// must have failed to read the old body, and must have checked that the cluster has reached format 2.
+    pub async fn replace_body(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        state: VersionState,
+        bytes: ArrivingBytes<'_>,
+    ) -> Result<Arrived, ArrivalError> {
+        self.submit_arrival(bucket, arrival, Arrive { state, replaces_body: true, ..Arrive::default() }, bytes).await
+    }
+
+    /// Checks the bytes, adds them and the terms to `command`, and submits the command.
+    async fn submit_arrival(
+        &self,
+        bucket: &BucketView,
+        arrival: &Arrival,
+        command: Arrive,
+        bytes: ArrivingBytes<'_>,
+    ) -> Result<Arrived, ArrivalError> {
+        let state = &command.state;
         let (body, held) = match bytes {
             ArrivingBytes::Absent => (ArrivingBody::Absent, None),
             ArrivingBytes::ChangeOnly => (ArrivingBody::ChangeOnly, None),
             ArrivingBytes::Upload(upload) => {
-                self.check_pieces(&bucket.key_scope(&arrival.key), &state, upload).await?;
+                self.check_pieces(&bucket.key_scope(&arrival.key), state, upload).await?;
                 (ArrivingBody::Upload(upload), None)
             }
             ArrivingBytes::Staged(staged) => {
@@ -123,7 +147,7 @@ impl Objects {
                 (ArrivingBody::Whole(staged.body()), staged.held())
             }
         };
-        let command = Arrive { terms: arrival.terms(bucket), state, replacements, body, ..Arrive::default() };
+        let command = Arrive { terms: arrival.terms(bucket), body, ..command };
         let scope = bucket.key_scope(&arrival.key);
         Ok(self.0.submit(scope, command, held).await?)
     }

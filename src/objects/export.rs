@@ -133,6 +133,18 @@ impl Objects {
         Ok(done)
     }
 
+    /// Returns the digest of the first versions in a range that is not empty. Sends one query, so the digest's `end`
+    /// may lie before the end of `range`.
+    #[boxed]
+    pub async fn digest_start(
+        &self,
+        bucket: &BucketView,
+        filter: &VersionFilter,
+        range: Range<VersionCursor>,
+    ) -> Result<RangeDigest, ObjectError> {
+        Ok(self.digests(bucket, digest_query(bucket, filter, &range.start, &[range.end])).await?.swap_remove(0))
+    }
+
     /// Returns the first page of the versions in `range`, each with its *fingerprint*: a hash by which two buckets can
     /// compare the version.
     #[boxed]

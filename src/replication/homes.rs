@@ -109,6 +109,9 @@ record! {
         /// Whether the reverse rule (from the destination back to the source) replicates deletes by version id. A
         /// one-way pair of buckets gets this rule with its first move.
         5 => pub returns_removals: bool,
+        /// The prefixes of the rule that `replication enable` wrote; empty for all keys. A rule that a move adds gets
+        /// these prefixes. Always empty before format 2.
+        6 => pub prefixes: Vec<String>,
     }
 }
 

@@ -3,7 +3,9 @@
 //! To begin reading: `rules` says which versions go where, `replicator` follows the changes, `ship` sends them, `site`
 //! receives them, and `compare` finds and repairs differences. docs/architecture.md has a tour.
 
+pub mod announcement;
 pub mod compare;
+pub mod coverage;
 pub mod destinations;
 pub mod homes;
 pub mod limits;

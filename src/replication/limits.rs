@@ -156,6 +156,15 @@ pub const SITE_CATALOG_WAIT_MAX: std::time::Duration = std::time::Duration::from
 pub const SITE_SIGN_OF_LIFE_PERIOD: std::time::Duration = std::time::Duration::from_secs(2);
 /// Shortest time between two stored announcements of one region, in milliseconds. Each costs a Raft command.
 pub const ANNOUNCEMENT_PAUSE_MS: u64 = 1_500;
+/// An announcement names at most this many incomplete buckets, and counts the others.
+pub const ANNOUNCED_BUCKETS_MAX: usize = 32;
+/// Largest body of an announcement. Enough for [`ANNOUNCED_BUCKETS_MAX`] names with their causes.
+pub const ANNOUNCEMENT_BODY_BYTES_MAX: usize = 16 << 10;
+/// An announcement includes the idle buckets that are known to differ. Finding them takes a listing of all readers,
+/// which is repeated after this time for each reader: at every announcement for 200 readers, after 100 s for 10,000.
+pub const IDLE_READERS_PAUSE_PER_READER: std::time::Duration = std::time::Duration::from_millis(10);
+/// Time for which the commands `replication enable` and `region homes` count skipped replicas.
+pub const SKIPPED_REPLICAS_COUNT_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
 /// A digest is computed only for stored bodies up to this size. The limit is twice the size of the largest object,
 /// which leaves room for encryption.
 pub const DIGESTED_BODY_BYTES_MAX: u64 = 100 << 40;
@@ -169,6 +178,9 @@ pub const HOMES_PAUSE: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Pause before a comparison tries again to fetch lost versions back, after a refusal.
 pub const FETCH_BACK_PAUSE: std::time::Duration = std::time::Duration::from_secs(30 * 60);
+/// Pause between two comparisons while the destination refuses more versions than can be set aside. So the unlisted
+/// versions are offered as often as the listed ones.
+pub const OVERFLOW_PAUSE: std::time::Duration = REFUSED_RETRY_PAUSES.end;
 /// Longest time for which the status waits for the destination to confirm that it has lost nothing.
 pub const STATUS_CALL_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 /// Number of accounts or buckets that one query lists.

@@ -69,6 +69,12 @@ impl Replication {
         self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
     }
 
+    /// Returns whether this cluster has reached the format `SECOND_COPY_FORMAT`.
+    #[boxed]
+    pub async fn has_second_copy_format(&self) -> Result<bool, SiteError> {
+        self.sites.local().has_second_copy_format().await
+    }
+
     /// Returns a handle for calls to the bucket `other`. The calls are made in the name of the local bucket `own`.
     pub fn counterpart(&self, own: &Arc<LocalBucket>, other: &BucketAddress) -> Counterpart {
         Counterpart::new(self.sites.of(other.cluster), Arc::clone(own), other.clone())

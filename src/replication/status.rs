@@ -8,19 +8,21 @@
 //! reports that the replicators store in the root shard. Before it says "in step", the status also asks the destination
 //! whether it was recovered or created again.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_catalog::limits::SET_ASIDE_PER_READER_MAX;
 use cairn_catalog::query::{ListSetAside, ListedReader};
 use cairn_catalog::rows::{GapCause, RecoveryMarks, ReplicatorRoster, SetAsideReason, SetAsideRow};
 use cairn_metadata::MetadataError;
 use cairn_runtime::{Instant, boxed};
-use cairn_types::{BucketId, ClusterId, ShardId, UnixMillis};
+use cairn_types::{BucketId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
 use crate::Replication;
+use crate::announcement::Backlog;
+use crate::coverage::explain_different_bodies;
 use crate::limits::{
     BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_CALL_WAIT_MAX, STATUS_ROWS_MAX,
 };
@@ -47,7 +49,7 @@ pub enum RouteState {
     CatchingUp,
     /// Every change is delivered, but the destination is known to differ from the source.
     Differs,
-    /// Every change is delivered.
+    /// Every change that the rules select is delivered. The reason counts the skipped replicas, if there are any.
     InStep,
 }
 
@@ -124,10 +126,10 @@ impl Undelivered {
     }
 }
 
-/// Returns the undelivered work, grouped by destination cluster. Buckets whose readers have no work cause no query.
-pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<ClusterId, Undelivered>, MetadataError> {
+/// Returns the undelivered work. Buckets whose readers have no work cause no query.
+pub(crate) async fn backlogs(replication: &Replication) -> Result<Backlog, MetadataError> {
     let (client, deadline) = (replication.metadata(), deadline(replication));
-    let mut found = BTreeMap::<_, Undelivered>::new();
+    let mut found = Backlog::default();
     for shard in client.data_shards(deadline).await? {
         let mut news = client.news(shard, deadline).await?;
         // `news` lists the buckets whose readers have work. A sealed bucket is being deleted.
@@ -148,7 +150,8 @@ pub(crate) async fn backlogs(replication: &Replication) -> Result<BTreeMap<Clust
             } else {
                 Vec::new()
             };
-            found.entry(reader.row.destination.cluster).or_default().add(reader, &rows);
+            found.undelivered.entry(reader.row.destination.cluster).or_default().add(reader, &rows);
+            found.note(&reader.row);
         }
     }
     Ok(found)
@@ -167,6 +170,10 @@ pub async fn route_status(
         if reader.id == route.reader {
             shares.push(Share { set_aside: set_aside_rows(replication, shard, &reader).await?, reader });
         }
+    }
+    // A recovery can lose the reader in some of the bucket's shards. Their changes are then missing from the lag.
+    if shares.len() < client.shards_of_bucket(bucket, deadline).await?.len() {
+        shares.clear();
     }
     let roster = client.replicators(deadline).await?;
     let reports = reports(client, &roster, deadline).await?;
@@ -320,8 +327,8 @@ impl Facts {
             _ if is_comparing => (RouteState::Comparing, None),
             _ if has_work => (RouteState::CatchingUp, None),
             _ => match self.explain_difference() {
-                Some(reason) => (RouteState::Differs, Some(reason.into())),
-                None => (RouteState::InStep, None),
+                Some(reason) => (RouteState::Differs, Some(reason)),
+                None => (RouteState::InStep, self.explain_skipped_replicas()),
             },
         }
     }
@@ -333,19 +340,32 @@ impl Facts {
 
     /// Returns why the destination differs from the source although every change is delivered. Returns `None` if there
     /// is no sign of a difference.
-    fn explain_difference(&self) -> Option<&'static str> {
+    fn explain_difference(&self) -> Option<String> {
+        let bodies = self.shares.iter().map(|share| share.reader.row.different_bodies).max().unwrap_or(0);
         let findings = || self.shares.iter().map(|share| share.reader.row.findings);
         let present = self.present.and_then(|present| present.destination);
         let is_replaced = |known: BucketId| known != BucketId::default() && present.is_some_and(|id| id != known);
         if findings().any(|found| is_replaced(found.destination)) {
-            Some("the destination bucket was created again: `cairn admin replication resync` fills it")
+            Some("the destination bucket was created again: `cairn admin replication resync` fills it".into())
         } else if findings().any(|found| found.must_fetch_back) {
-            Some("lost versions could not be fetched back yet: `cairn admin replication verify --repair` says why")
+            Some(
+                "lost versions could not be fetched back yet: `cairn admin replication verify --repair` says why"
+                    .into(),
+            )
+        } else if bodies > 0 {
+            Some(explain_different_bodies(bodies))
         } else if findings().any(|found| found.differs) {
-            Some("the last comparison found differences: `cairn admin replication verify` names them")
+            Some("the last comparison found differences: `cairn admin replication verify` names them".into())
         } else {
             None
         }
+    }
+
+    fn explain_skipped_replicas(&self) -> Option<String> {
+        let skipped = self.shares.iter().filter_map(|share| share.reader.row.skipped_replicas).max()?;
+        (skipped > 0).then(|| {
+            format!("but the last comparison counted {skipped} replicas from other buckets that are not sent on")
+        })
     }
 
     /// Returns `true` if no replicator has reported lately. A recently added reader counts like a report, because an
@@ -365,10 +385,13 @@ impl Facts {
             SetAsideReason::Failed(reason) => Some(format!(" ({reason})")),
             SetAsideReason::Slow => None,
         });
-        format!(
-            "refused versions: {failed}{}; `cairn admin replication failures` lists them",
-            reason.unwrap_or_default()
-        )
+        let mut readers = self.shares.iter().map(|share| &share.reader.row);
+        let unlisted = match readers.any(|row| row.gap.is_some() && row.failed >= SET_ASIDE_PER_READER_MAX) {
+            true => ". There may be more, because the list is full: `cairn admin replication verify` counts all",
+            false => "",
+        };
+        let reason = reason.unwrap_or_default();
+        format!("refused versions: {failed}{reason}; `cairn admin replication failures` lists them{unlisted}")
     }
 }
 

@@ -84,10 +84,14 @@ pub enum Bug {
     /// A comparison of two buckets removes a version that only the destination has, although the source never
     /// removed it.
     ResyncRemovesUnsent,
+    /// The replicas from a lost region are neither sent to a new destination nor counted as skipped.
+    OrphanedReplicasIgnored,
+    /// A region announces its backlog without the buckets that have a gap, so a backfill looks like "nothing waiting".
+    GapsNotAnnounced,
 }
 
 impl Bug {
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 33] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -119,6 +123,8 @@ impl Bug {
         Self::WriteMissedAfterEnable,
         Self::CutFeedReadOn,
         Self::ResyncRemovesUnsent,
+        Self::OrphanedReplicasIgnored,
+        Self::GapsNotAnnounced,
     ];
 
     /// Returns whether this bug is active on this thread.

@@ -102,13 +102,23 @@ fn homes(list: &HomeList) -> String {
 
 /// Describes the other region's last report. The report counts the versions that were still waiting to be sent here.
 fn announcement(last: &Undelivered) -> String {
-    let Undelivered { versions, bytes, seconds, announced_seconds_ago } = last;
+    let Undelivered { versions, bytes, seconds, announced_seconds_ago, incomplete_buckets, incomplete } = last;
+    let mut caveats: String = incomplete.iter().map(|bucket| format!("Warning: {bucket}.\n")).collect();
+    match incomplete_buckets.map(|count| count.saturating_sub(incomplete.len() as u64)) {
+        Some(0) => {}
+        Some(more) => caveats += &format!("Warning: {more} more buckets are incomplete by an unknown amount.\n"),
+        None => {
+            caveats += "It is unknown whether a backfill or a comparison was unfinished: that report needs a finished \
+                        upgrade to release 0.2.0.\n";
+        }
+    }
     let report = match versions {
-        0 => "last announced no undelivered versions".to_owned(),
+        0 if caveats.is_empty() => "last announced no undelivered versions".to_owned(),
+        0 => "may hold an unknown number of undelivered versions".to_owned(),
         _ => format!("last announced {versions} undelivered versions with {bytes} bytes, up to {seconds} s old"),
     };
     format!(
-        "The other region {report}.\nThat report has not changed for {announced_seconds_ago} s. \
+        "The other region {report}.\n{caveats}That report has not changed for {announced_seconds_ago} s. \
          `cairn admin region list` shows whether the region still answers.\n"
     )
 }

@@ -11,6 +11,7 @@ use cairn_gateway::admin::{
     RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
 };
 use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally};
+use cairn_replication::coverage::{SKIPPED_REPLICAS_REMEDY, SkippedReplicas, explain_different_bodies};
 use cairn_types::{MIB, UnixMillis};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde::Serialize;
@@ -58,7 +59,7 @@ pub(super) fn command() -> Command {
     let verify = of_routes("verify", "Compares a bucket with its replicas, and exits with status 1 if they differ")
         .args([
             flag("deep", "also read and compare all bodies"),
-            flag("repair", "send the versions that are missing or outdated"),
+            flag("repair", "send the versions that are missing or outdated; with --deep, also replace lost bodies"),
         ]);
     Command::new("replication")
         .about("Manages the replication of buckets")
@@ -149,6 +150,13 @@ fn enabled_text(enabled: &ReplicationEnabled, deletes: bool) -> String {
         (!enabled.existing)
             .then(|| "Versions that exist already are left out. To send them, add --existing.".to_owned()),
         enabled.owner_problem.as_ref().map(|problem| format!("Warning: {problem}.")),
+        (enabled.skipped_replicas.as_ref()).map(|what| format!("Not replicated: {what}; {SKIPPED_REPLICAS_REMEDY}.")),
+        enabled.replaces_kms_keys.then(|| {
+            format!(
+                "The bucket {destination} has another owner, so replicas of objects with a KMS key get that owner's \
+                 key `default`. They stay readable if you disable or delete the original key."
+            )
+        }),
         Some(format!("To watch it, run: cairn admin replication status {}", source.bucket)),
     ];
     lines.into_iter().flatten().map(|line| line + "\n").collect()
@@ -251,8 +259,10 @@ struct VerifiedDirection {
 
 fn verify(client: &SignedClient, routes: RouteChoice, options: ComparisonOptions) -> Result<Verified> {
     let mut directions = Vec::new();
-    for ListedDirection { direction, left_out } in client.call(&ListDirections { routes: routes.clone() })? {
+    for ListedDirection { direction, mut left_out } in client.call(&ListDirections { routes: routes.clone() })? {
         if let Some(tally) = compare(client, &direction, options)? {
+            let (counted, is_complete) = (tally.skipped_replicas.unwrap_or(0), tally.skipped_replicas.is_some());
+            left_out.extend(SkippedReplicas { counted, is_complete }.words());
             directions.push(VerifiedDirection { direction, tally, left_out });
         }
     }
@@ -314,6 +324,9 @@ fn direction_text(VerifiedDirection { direction, tally, left_out }: &VerifiedDir
     if tally.changed_latest > 0 {
         text +=
             &format!("removed in only one bucket, and not behind a newer version: {} versions\n", tally.changed_latest);
+    }
+    if tally.unread_different_bodies > 0 {
+        text += &format!("not compared: {}\n", explain_different_bodies(tally.unread_different_bodies));
     }
     let row = |difference: &Difference| {
         let remark = if difference.repaired { "repaired" } else { difference.reason.as_deref().unwrap_or_default() };

@@ -15,7 +15,7 @@ use crate::limits::{ENTRIES_PER_QUERY_MAX, EXPORT_BYTES_MAX, ROWS_PER_QUERY_MAX}
 use crate::query::{
     ArrivingUploadPage, CursorRange, DigestPage, DigestVersions, ExportPage, ExportVersions, Exported, ExportedVersion,
     FingerprintPage, ListFingerprints, ListedArrivingUpload, ListedFingerprint, ListedRemoval, RangeDigest,
-    RemovalPage, VersionCursor,
+    RemovalPage, VersionCursor, VersionFilter,
 };
 use crate::reply::Refusal;
 use crate::rows::{BodyPlace, Row, VersionName, VersionRow, VersionState};
@@ -66,8 +66,13 @@ pub(super) fn digests<S: CatalogRead>(
     let mut ends = query.ends.iter().peekable();
     let mut ranges = Vec::new();
     // `open` holds the sums of the current range. `close` adds that range to the answer, and starts an empty one.
-    let mut open = RangeDigest::default();
-    let mut close = |open: &mut RangeDigest, end| ranges.push(RangeDigest { end, ..std::mem::take(open) });
+    let counted = match &query.filter {
+        VersionFilter::Selected(selection) => selection.destination.is_some().then_some(selection),
+        VersionFilter::ReplicasOf(_) | VersionFilter::LeftOut(_) => None,
+    };
+    let empty = || RangeDigest { skipped_replicas: counted.map(|_| 0), ..RangeDigest::default() };
+    let mut open = empty();
+    let mut close = |open: &mut RangeDigest, end| ranges.push(RangeDigest { end, ..std::mem::replace(open, empty()) });
     // A cut is one split of a range. Each cut makes the answer longer, so the number of cuts is limited.
     let mut cuts_left = ENTRIES_PER_QUERY_MAX;
     while let Some(found) = scan.next::<VersionRow>()? {
@@ -75,6 +80,9 @@ pub(super) fn digests<S: CatalogRead>(
             close(&mut open, end.clone());
         }
         if !query.filter.admits(&found.name.key, &found.row) {
+            if counted.is_some_and(|selection| selection.skips_replica(&found.name.key, &found.row)) {
+                *open.skipped_replicas.get_or_insert(0) += 1;
+            }
             continue;
         }
         if query.range_versions > 0 && open.versions >= u64::from(query.range_versions) {

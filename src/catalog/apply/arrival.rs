@@ -16,12 +16,12 @@ use cairn_types::{UnixMillis, VersionOrder};
 use super::body::place_body;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use super::key_edit::KeyEdit;
+use super::key_edit::{KeyEdit, OldBody};
 use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
 use super::{arriving_upload, removal, sender};
 use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, NoteRemoval, SenderAccess};
-use crate::format::SHARED_REMOVALS_FORMAT;
+use crate::format::{SECOND_COPY_FORMAT, SHARED_REMOVALS_FORMAT};
 use crate::keys::{removal_key, reserved_id_key, version_key};
 use crate::limits::ARRIVING_METADATA_BYTES_MAX;
 use crate::reply::{Arrived, Refusal};
@@ -37,14 +37,18 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
     let (terms, state) = (&command.terms, &command.state);
     let mut share = sender::enter(draft, terms)?;
     check_state(draft, state)?;
+    let replaces_body = command.replaces_body && draft.has_reached(SECOND_COPY_FORMAT)?;
     let outcome = match draft.get(&version_key(terms.scope.bucket, &terms.scope.key, state.order))? {
+        Some(version) if replaces_body => replace_body(draft, &mut share, command, version)?,
+        None if replaces_body => Arrived::Removed,
         Some(version) => change(draft, &mut share, command, version)?,
         None if is_removed(draft, &share, terms, state.order)? => Arrived::Removed,
         None => create(draft, &mut share, command)?,
     };
     // A large version is sent part by part into an "arriving upload". Discard that upload now, unless the new version
     // uses its parts or the version is still missing here.
-    let took_parts = outcome == Arrived::Created && matches!(command.body, ArrivingBody::Upload(_));
+    let took_body = outcome == Arrived::Created || (replaces_body && outcome == Arrived::Changed);
+    let took_parts = took_body && matches!(command.body, ArrivingBody::Upload(_));
     if outcome != Arrived::Missing && !took_parts {
         arriving_upload::discard_unneeded(draft, &mut share, terms, state.order)?;
     }
@@ -65,7 +69,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(
     sender::check_not_ahead(draft, order.time.max(stamps.newest().time))?;
     let row = match draft.get::<VersionRow>(&version_key(scope.bucket, &scope.key, order))? {
         Some(mut version) => {
-            sender::check_access(terms, &version)?;
+            sender::check_access(draft, terms, &version)?;
             // The sender might have lifted the object lock before it removed the version. So merge the lock first, and
             // then check whether the version may be removed. The tags and the ACL no longer matter.
             let stamps = Stamps { retention: stamps.retention, legal_hold: stamps.legal_hold, ..Stamps::default() };
@@ -158,10 +162,7 @@ fn change<S: CatalogRead>(
     mut version: VersionRow,
 ) -> Result<Arrived, Halt> {
     let (terms, scope) = (&command.terms, &command.terms.scope);
-    sender::check_access(terms, &version)?;
-    if !VersionState::of(version.clone()).is_same_version(&command.state) {
-        return refuse(Refusal::VersionConflict);
-    }
+    check_same_version(draft, command, &version)?;
     if version.is_marker() || !merge(&mut version, &command.state, draft.now)? {
         return Ok(Arrived::Unchanged);
     }
@@ -174,6 +175,54 @@ fn change<S: CatalogRead>(
     }
     draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
     Ok(Arrived::Changed)
+}
+
+/// Refuses unless the sender may change `version`, and the command describes this very version.
+fn check_same_version<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    command: &Arrive,
+    version: &VersionRow,
+) -> Result<(), Halt> {
+    sender::check_access(draft, &command.terms, version)?;
+    let is_same = VersionState::of(version.clone()).is_same_version(&command.state);
+    if is_same { Ok(()) } else { refuse(Refusal::VersionConflict) }
+}
+
+/// Gives a version the arriving copy of its bytes. The old body becomes garbage. Clients see the same version as
+/// before, so there is no feed row.
+fn replace_body<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    command: &Arrive,
+    version: VersionRow,
+) -> Result<Arrived, Halt> {
+    let (terms, scope) = (&command.terms, &command.terms.scope);
+    check_same_version(draft, command, &version)?;
+    KeyEdit::read(draft, scope, terms.versioning)?.release_body(draft, &version, OldBody::Discard)?;
+    let Some(body) = take_body(draft, share, command)? else { return refuse(Refusal::OutOfBounds) };
+    // The parts of the upload that created the version are garbage now, so a lookup by that upload must find nothing.
+    draft.put(version_key(scope.bucket, &scope.key, version.order), &VersionRow { body, upload: None, ..version });
+    Ok(Arrived::Changed)
+}
+
+/// Stores the arriving body. Returns `None` if the version needs bytes that the command did not bring.
+fn take_body<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    command: &Arrive,
+) -> Result<Option<BodyPlace>, Halt> {
+    let (scope, state) = (&command.terms.scope, &command.state);
+    let body = match (&command.body, state.is_marker()) {
+        (ArrivingBody::ChangeOnly, _) | (ArrivingBody::Absent, false) => return Ok(None),
+        (ArrivingBody::Absent, true) => BodyPlace::default(),
+        (ArrivingBody::Whole(body), false) => place_body(draft, scope, body, state.order)?,
+        (ArrivingBody::Upload(upload), false) => arriving_upload::finish(draft, share, command, *upload)?,
+        (ArrivingBody::Whole(_) | ArrivingBody::Upload(_), true) => return refuse(Refusal::OutOfBounds),
+    };
+    if body.stored_length() != state.stored_length || body.parts() != state.parts.as_ref() {
+        return refuse(Refusal::OutOfBounds);
+    }
+    Ok(Some(body))
 }
 
 /// Writes a feed row for a version that was fetched back, as if a client had changed the version. The bucket's other
@@ -234,16 +283,7 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
 /// Creates a version that this bucket lacks. Returns `Arrived::Missing` if the command did not bring the needed body.
 fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: &Arrive) -> Result<Arrived, Halt> {
     let (terms, scope, state) = (&command.terms, &command.terms.scope, &command.state);
-    let body = match (&command.body, state.is_marker()) {
-        (ArrivingBody::ChangeOnly, _) | (ArrivingBody::Absent, false) => return Ok(Arrived::Missing),
-        (ArrivingBody::Absent, true) => BodyPlace::default(),
-        (ArrivingBody::Whole(body), false) => place_body(draft, scope, body, state.order)?,
-        (ArrivingBody::Upload(upload), false) => arriving_upload::finish(draft, share, command, *upload)?,
-        (ArrivingBody::Whole(_) | ArrivingBody::Upload(_), true) => return refuse(Refusal::OutOfBounds),
-    };
-    if body.stored_length() != state.stored_length || body.parts() != state.parts.as_ref() {
-        return refuse(Refusal::OutOfBounds);
-    }
+    let Some(body) = take_body(draft, share, command)? else { return Ok(Arrived::Missing) };
     if let Some(id) = state.reserved_id
         && draft.get::<ReservedIdRow>(&reserved_id_key(scope.bucket, &scope.key, id))?.is_some()
     {

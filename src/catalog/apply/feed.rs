@@ -18,6 +18,7 @@ use super::halt::{Halt, refuse};
 use super::readers::{ReaderEdit, count_set_aside, uncount_set_aside};
 use super::share::Share;
 use crate::command::{AdvanceReader, CutFeed};
+use crate::format::SECOND_COPY_FORMAT;
 use crate::keys::{feed_key, set_aside_key};
 use crate::limits::{
     FAILURE_REASON_BYTES_MAX, FEED_ROW_DELETES_MAX, LANES, SET_ASIDE_PER_COMMAND_MAX, SET_ASIDE_PER_READER_MAX,
@@ -54,8 +55,7 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
     }
     // If the reader has too many set-aside rows, some changes cannot be recorded. Only a comparison can find them.
     if !edit_set_aside(draft, command, &mut reader.row)? {
-        let gap = Gap { cause: GapCause::Overflow, last: head.sequence, ..Gap::default() };
-        reader.open_gap(draft, gap);
+        reader.note_overflow(draft, head.sequence)?;
     }
     let mut slowest = reader.row.slowest();
     for other in ReaderEdit::read_others(draft, &share, command.reader)? {
@@ -179,7 +179,7 @@ fn edit_set_aside<S: CatalogRead>(
             uncount_set_aside(reader, &old);
         }
         match new {
-            Some(_) if reader.set_aside >= SET_ASIDE_PER_READER_MAX => had_room = false,
+            Some(new) if !has_room(draft, reader, new)? => had_room = false,
             Some(new) => count_set_aside(reader, stored.insert(with_short_reason(new))),
             None => {}
         }
@@ -191,6 +191,16 @@ fn edit_set_aside<S: CatalogRead>(
         }
     }
     Ok(had_room)
+}
+
+/// Returns whether the reader can take another set-aside row. Refused and slow changes each have their own room: large
+/// versions travel only through these rows, so refused versions must not crowd them out.
+fn has_room<S: CatalogRead>(draft: &Draft<'_, S>, reader: &ReaderRow, new: &SetAsideRow) -> Result<bool, ReadError> {
+    if reader.set_aside < SET_ASIDE_PER_READER_MAX {
+        return Ok(true);
+    }
+    let alike = if new.has_failed() { reader.failed } else { reader.set_aside.saturating_sub(reader.failed) };
+    Ok(alike < SET_ASIDE_PER_READER_MAX && draft.has_reached(SECOND_COPY_FORMAT)?)
 }
 
 /// Copies a set-aside row, and shortens the text that says why the delivery failed. That text can come from another

@@ -268,7 +268,8 @@ impl KeyEdit {
         Ok(())
     }
 
-    fn release_body<S: CatalogRead>(
+    /// Frees the body of a version. The caller removes the version's row, or gives the row another body.
+    pub(super) fn release_body<S: CatalogRead>(
         &self,
         draft: &mut Draft<'_, S>,
         version: &VersionRow,

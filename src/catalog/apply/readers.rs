@@ -5,8 +5,9 @@
 //!
 //! # Invariants
 //! A gap gets a new id whenever it is opened or widened. A comparison can close the gap only if the id has not changed
-//! during the comparison. Otherwise the comparison might have missed the new differences. The share's counts of gaps
-//! and set-aside rows equal the sums over its readers.
+//! during the comparison. Otherwise the comparison might have missed the new differences. An overflow of the set-aside
+//! rows is the exception: it lets the comparison end, and the end opens a new gap. The share's counts of gaps and
+//! set-aside rows equal the sums over its readers.
 
 use std::ops::Range;
 
@@ -19,10 +20,11 @@ use super::feed::{cursor_at, trim};
 use super::halt::{Halt, refuse};
 use super::share::Share;
 use crate::command::{AddReader, ComparisonNote, Mended, NoteComparison, OpenGap, RemoveReader};
+use crate::format::SECOND_COPY_FORMAT;
 use crate::keys::{ObjectRowKey, ShardContext, Table, object_range, reader_key};
 use crate::limits::{COMPARISON_RESUME_BYTES_MAX, LANES, READERS_PER_BUCKET_MAX, SET_ASIDE_PER_COMMAND_MAX};
 use crate::reply::{Refusal, Stepped};
-use crate::rows::{FeedTotals, Gap, ReaderId, ReaderRow, SetAsideRow};
+use crate::rows::{FeedTotals, Gap, GapCause, ReaderId, ReaderRow, SetAsideRow};
 use crate::state::{CatalogRead, ReadError, decode_row};
 
 /// Edits the row of a reader. The row is read at the start of a command and written at its end.
@@ -77,6 +79,20 @@ impl ReaderEdit {
             last: old.last.max(new.last),
         });
         self.row.resume = None;
+    }
+
+    /// Records that a change up to the sequence number `last` found no room among the set-aside rows. A running
+    /// comparison goes on. If it began again, it would meet the same refused version, and would never get past that
+    /// key.
+    pub(super) fn note_overflow<S: CatalogRead>(&mut self, draft: &Draft<'_, S>, last: u64) -> Result<(), ReadError> {
+        match &mut self.row.gap {
+            Some(gap) if draft.has_reached(SECOND_COPY_FORMAT)? => {
+                *gap = Gap { cause: gap.cause.max(GapCause::Overflow), first: 0, last: gap.last.max(last), ..*gap };
+                self.row.has_overflowed = true;
+            }
+            Some(_) | None => self.open_gap(draft, Gap { cause: GapCause::Overflow, last, ..Gap::default() }),
+        }
+        Ok(())
     }
 
     /// Writes the row, and updates the counts in `share`.
@@ -227,7 +243,12 @@ pub(super) fn note_comparison<S: CatalogRead>(draft: &mut Draft<'_, S>, command:
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     let row = &mut reader.row;
+    if draft.has_reached(SECOND_COPY_FORMAT)? {
+        row.different_bodies = command.different_bodies.unwrap_or(row.different_bodies);
+        row.skipped_replicas = command.skipped_replicas.or(row.skipped_replicas);
+    }
     match &command.note {
+        ComparisonNote::ProvenEqual(_) if row.different_bodies > 0 => {}
         ComparisonNote::ProvenEqual(at) => row.proven_equal_at = row.proven_equal_at.max(draft.now.min(*at)),
         ComparisonNote::Found(findings) => row.findings = *findings,
         // The remaining notes are valid only if the gap is still the one that the comparison began with.
@@ -244,7 +265,9 @@ pub(super) fn note_comparison<S: CatalogRead>(draft: &mut Draft<'_, S>, command:
             row.resume = None;
             row.marks = *marks;
             row.compared_at = draft.now;
-            if *equal {
+            if std::mem::take(&mut row.has_overflowed) {
+                reader.note_overflow(draft, share.feed_state().head.sequence)?;
+            } else if *equal && row.different_bodies == 0 {
                 row.proven_equal_at = draft.now;
             }
         }

@@ -6,7 +6,8 @@
 //! that has been replaced. Waiting for a timeout would not be enough, because that replicator's requests can be delayed
 //! for any length of time.
 //!
-//! A sender can change or remove a replica only if the replica came from the sender's own bucket.
+//! A sender can change or remove a replica only if the replica came from the sender's own bucket, or if this bucket has
+//! adopted the replica and sends it to the sender.
 
 use cairn_types::planted::Bug;
 
@@ -14,6 +15,7 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::share::Share;
 use crate::command::{ArrivalSender, ArrivalTerms, SenderAccess};
+use crate::format::SECOND_COPY_FORMAT;
 use crate::keys::sender_epoch_key;
 use crate::limits::{ARRIVAL_AGE_MAX_MS, ARRIVAL_AHEAD_MAX_MS, SOURCE_NAME_BYTES_MAX};
 use crate::reply::Refusal;
@@ -51,10 +53,19 @@ pub(super) fn check_not_ahead<S: CatalogRead>(draft: &Draft<'_, S>, time: u64) -
     if time > draft.now.0.saturating_add(ARRIVAL_AHEAD_MAX_MS) { refuse(Refusal::ArrivalTooEarly) } else { Ok(()) }
 }
 
-/// Refuses unless the sender is allowed to change or remove `version`. A replica accepts changes only from its source.
-/// For a version that was written in this bucket, `terms.access` decides.
-pub(super) fn check_access(terms: &ArrivalTerms, version: &VersionRow) -> Result<(), Halt> {
+/// Refuses unless the sender is allowed to change or remove `version`. A replica accepts changes from its source. For
+/// an adopted replica, and for a version that was written in this bucket, `terms.access` decides.
+pub(super) fn check_access<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    terms: &ArrivalTerms,
+    version: &VersionRow,
+) -> Result<(), Halt> {
     let is_allowed = match &version.replica {
+        Some(replica)
+            if replica.source != terms.sender.source && terms.sender.adopted.contains(&replica.source.cluster) =>
+        {
+            terms.access != SenderAccess::Replicas && draft.has_reached(SECOND_COPY_FORMAT)?
+        }
         Some(replica) => replica.source == terms.sender.source,
         None => terms.access != SenderAccess::Replicas,
     };

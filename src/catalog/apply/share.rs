@@ -178,7 +178,8 @@ impl Share {
     /// value for `version.feed`.
     ///
     /// The row is needed in two cases. First, a reader has asked for all arriving changes. Second, the version was
-    /// written in this bucket, and the change must be passed on to a destination other than `origin`.
+    /// written in this bucket or is an adopted replica, and the change must be passed on to a destination other than
+    /// `origin`.
     pub(super) fn feed_arrival<S: CatalogRead>(
         &mut self,
         draft: &mut Draft<'_, S>,
@@ -188,7 +189,9 @@ impl Share {
         origin: &BucketAddress,
     ) -> Option<FeedMark> {
         let Some(feed) = &self.row.feed else { return version.feed };
-        let goes_on = version.replica.is_none() && feed.readers.iter().any(|reader| *reader != ReaderId::of(origin));
+        // Only an adopted replica accepts changes from another bucket than its source.
+        let is_sent_from_here = version.replica.as_ref().is_none_or(|replica| replica.source != *origin);
+        let goes_on = is_sent_from_here && feed.readers.iter().any(|reader| *reader != ReaderId::of(origin));
         if !goes_on && feed.arrival_readers == 0 {
             return version.feed;
         }

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
 use cairn_types::s3::StorageClass;
-use cairn_types::{CanonicalId, UnixMillis, UploadId, VersionOrder};
+use cairn_types::{CanonicalId, ClusterId, UnixMillis, UploadId, VersionOrder};
 
 use super::object::{Body, KeyScope};
 use crate::rows::{BodyFacts, BucketAddress, Encryption, PartRow, RemovalRow, VersionState, VersioningMode};
@@ -22,6 +22,9 @@ record! {
         /// command if this time is more than [`ARRIVAL_AGE_MAX_MS`](crate::limits::ARRIVAL_AGE_MAX_MS) away from the
         /// shard's time.
         3 => pub sent: UnixMillis,
+        /// The receiving bucket sends the replicas from these removed regions to the sender. So the sender has the same
+        /// access to them as to the receiver's own versions. The receiving cluster sets this field. Needs format 2.
+        4 => pub adopted: Vec<ClusterId>,
     }
 }
 
@@ -89,6 +92,9 @@ record! {
         2 => pub state: VersionState,
         3 => pub replacements: Replacements,
         4 => pub body: ArrivingBody,
+        /// If set, `body` replaces the body of the existing version, and nothing else changes. The receiving cluster
+        /// sets this field after it has failed to read the old body. Needs format 2.
+        5 => pub replaces_body: bool,
     }
 }
 

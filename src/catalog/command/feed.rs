@@ -79,7 +79,7 @@ record_choice! {
     pub enum ComparisonNote {
         /// The comparison is running. Holds the position at which it continues after a restart.
         1 => Reached(Bytes),
-        /// The comparison has ended. Closes the gap.
+        /// The comparison has ended. Closes the gap. Opens a new one if the set-aside rows have overflowed meanwhile.
         2 => Mended(Mended),
         /// A read-only comparison found both buckets equal at this time. A gap stays open.
         3 => ProvenEqual(UnixMillis),
@@ -98,6 +98,10 @@ record! {
         /// refused if the reader now has another gap.
         3 => pub gap: u64,
         4 => pub note: ComparisonNote,
+        /// If set, replaces the reader's field of this name. Needs format 2.
+        5 => pub different_bodies: Option<u64>,
+        /// If set, replaces the reader's field of this name. Needs format 2.
+        6 => pub skipped_replicas: Option<u64>,
     }
 }
 

@@ -136,6 +136,9 @@ record! {
         /// The sum of the versions' hashes. Each hash covers a version's key and fingerprint. A range may be divided
         /// among several shards or answers. Adding their sums always gives the digest of the whole range.
         3 => pub digest: Digest128,
+        /// Number of the range's replicas from third buckets that the rules do not send on. Absent unless the query's
+        /// selection names its destination. Release 0.1.0 never sets this field.
+        4 => pub skipped_replicas: Option<u64>,
     }
 }
 
@@ -144,6 +147,7 @@ impl RangeDigest {
     pub fn extend(&mut self, next: Self) {
         self.end = next.end;
         self.versions = self.versions.saturating_add(next.versions);
+        self.skipped_replicas = self.skipped_replicas.zip(next.skipped_replicas).map(|(own, more)| own + more);
         self.digest.0 = self.digest.0.wrapping_add(next.digest.0);
     }
 }

@@ -147,6 +147,15 @@ record! {
         /// slow to send.
         14 => pub failed: u64,
         15 => pub findings: Findings,
+        /// Whether a change found no room among the set-aside rows while the gap was open. The running comparison might
+        /// have passed that version, so its end opens a new gap. Never set before format 2.
+        16 => pub has_overflowed: bool,
+        /// Number of versions whose bodies differ or cannot be read. Only a deep comparison, which reads all bodies,
+        /// lowers this number. Always 0 before format 2.
+        17 => pub different_bodies: u64,
+        /// Number of replicas from third buckets that the rules do not send on, as of the last comparison. Absent if
+        /// no comparison has counted them in format 2.
+        18 => pub skipped_replicas: Option<u64>,
     }
 }
 

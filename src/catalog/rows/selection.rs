@@ -1,9 +1,11 @@
 //! Decides which versions a bucket replicates to one destination. The code that sends versions, the code that reports
 //! their replication status, and the comparison of buckets all use this module. So they cannot disagree.
 
+use cairn_types::planted::Bug;
 use cairn_types::record::record;
-use cairn_types::{ConfigVersion, ObjectKey, VersionOrder};
+use cairn_types::{ClusterId, ConfigVersion, ObjectKey, VersionOrder};
 
+use super::bucket::BucketAddress;
 use super::encryption::EncryptionMode;
 use super::replica::RemovalRow;
 use super::version::VersionRow;
@@ -34,6 +36,9 @@ record! {
         10 => pub removals: bool,
         /// The first configuration version in which `removals` applies. Earlier removals are not replicated.
         11 => pub removals_since: ConfigVersion,
+        /// The removed regions whose replicas the rule *adopts*: it sends them like the bucket's own versions. Empty
+        /// before format 2.
+        12 => pub adopted: Vec<ClusterId>,
     }
 }
 
@@ -44,6 +49,8 @@ record! {
     pub struct Selection {
         /// The filters, highest priority first.
         1 => pub filters: Vec<RuleFilter>,
+        /// The destination. If a query for digests names it, the answer also counts the skipped replicas.
+        2 => pub destination: Option<BucketAddress>,
     }
 }
 
@@ -56,11 +63,25 @@ impl Selection {
     /// Returns the position in `filters` of the rule that replicates this version; `None` if the version is not
     /// replicated.
     pub fn rule_of(&self, key: &ObjectKey, version: &VersionRow) -> Option<usize> {
-        if version.replica.is_some() || version.unversioned {
+        if version.unversioned {
             return None;
         }
         let position = self.filters.iter().position(|filter| filter.applies_to(key, version))?;
         self.filters[position].takes_kind_of(version).then_some(position)
+    }
+
+    /// Returns whether a rule adopts the replicas that came from `source`.
+    pub fn adopts(&self, source: &BucketAddress) -> bool {
+        self.filters.iter().any(|filter| filter.adopts(source))
+    }
+
+    /// Returns whether the version is a *skipped replica*: it came from a third bucket and meets the conditions of a
+    /// rule, but is not sent on. Needs the field `destination`.
+    pub fn skips_replica(&self, key: &ObjectKey, version: &VersionRow) -> bool {
+        version.replica.as_ref().is_some_and(|replica| Some(&replica.source) != self.destination.as_ref())
+            && self.first_match(key, &version.meta.tags).is_some()
+            && !self.selects(key, version)
+            && !Bug::OrphanedReplicasIgnored.is_planted()
     }
 
     /// Returns whether a change to this replica is sent back to the replica's source. The caller must check that the
@@ -109,6 +130,10 @@ impl RuleFilter {
             && !self.excluded_tags.iter().any(|tag| tags.contains(tag))
     }
 
+    fn adopts(&self, source: &BucketAddress) -> bool {
+        self.adopted.contains(&source.cluster) && !Bug::OrphanedReplicasIgnored.is_planted()
+    }
+
     /// Returns whether a key meets the rule's conditions on prefixes.
     fn covers(&self, key: &ObjectKey) -> bool {
         let begins_key = |prefix: &String| key.as_bytes().starts_with(prefix.as_bytes());
@@ -119,6 +144,9 @@ impl RuleFilter {
     /// Returns whether the rule selects this version. A version that met the rule when it was written stays selected,
     /// whatever happens to its tags.
     fn applies_to(&self, key: &ObjectKey, version: &VersionRow) -> bool {
+        if let Some(replica) = &version.replica {
+            return self.adopts(&replica.source) && self.matches(key, &version.meta.tags);
+        }
         let is_newer = version.feed.as_ref().is_some_and(|mark| mark.written_under >= self.since);
         ((self.existing || is_newer) && self.matches(key, &version.meta.tags))
             || (is_newer && version.first_tags.as_ref().is_some_and(|first| self.matches(key, &first.tags)))

@@ -106,6 +106,11 @@ pub struct ReplicationEnabled {
     /// A warning that the source's owner would be unable to use the destination after a failover. This is checked only
     /// if the owner is a carried account.
     pub owner_problem: Option<String>,
+    /// Describes the source's replicas from third buckets that the rule does not send on.
+    pub skipped_replicas: Option<String>,
+    /// Whether the destination has another owner. A replica with a KMS key then gets that owner's key `default`.
+    #[serde(default)]
+    pub replaces_kms_keys: bool,
 }
 
 /// Allows another region to set up replication with an existing bucket of this cluster. The administrator there can

@@ -16,13 +16,15 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{MetadataError, record_configuration, set_bucket_document};
 use cairn_replication::homes::{Homes, Partner, WRITER_DOCUMENT, WriterDocument};
+use cairn_replication::limits::RULE_PREFIXES_MAX;
 use cairn_replication::site::LocalBucket;
+use cairn_types::KEY_BYTES_MAX;
 use cairn_types::record::{Record, record};
 
 use super::calls::{HomeCall, NewPair, PairAddress};
 use super::configuration::BucketImage;
 use super::{HomeError, PeerRegion, run_all, run_each};
-use crate::admin::replication::{add_return_rule, may_pair};
+use crate::admin::replication::{RuleOptions, add_return_rule, may_pair};
 use crate::gateway::Gateway;
 use crate::limits::SETTLE_CALL_MAX;
 
@@ -65,12 +67,13 @@ pub(crate) struct PairedBucket {
 
 /// Records the writer of a bucket in both regions. If the pair already has a single writer, that writer stays. So
 /// repeating `replication enable` after a failover moves nothing. With one-way replication, the two buckets stay
-/// unpaired if either already has another partner.
+/// unpaired if either already has another partner. `prefixes` are those of the bucket's new rule.
 pub(crate) async fn pair_bucket(
     gateway: &Gateway,
     here: &BucketAddress,
     there: &BucketAddress,
     writers: Writers,
+    prefixes: &[String],
 ) -> Result<(), HomeError> {
     let peer = PeerRegion::new(gateway, there.cluster);
     let homes = peer.exchange_moves().await?;
@@ -90,6 +93,7 @@ pub(crate) async fn pair_bucket(
             ..Partner::default()
         })
     });
+    let partner = partner.map(|partner| Partner { prefixes: prefixes.to_vec(), ..partner });
     let partner = peer.as_only_partner(&bucket, partner).await?;
     let is_copy = homes.home_of(&bucket.row.owner) == Some(there.cluster);
     let new = NewPair {
@@ -186,7 +190,11 @@ impl PeerRegion {
         let (ends, homes) = (self.ends(), self.homes().await?);
         let names_others = partner.as_ref().is_some_and(|partner| {
             let writer = &partner.writer;
-            partner.bucket != address.there || !ends.contains(writer.region) || writer.term > homes.last_move.term
+            partner.prefixes.len() > RULE_PREFIXES_MAX
+                || partner.prefixes.iter().any(|prefix| prefix.len() > KEY_BYTES_MAX)
+                || partner.bucket != address.there
+                || !ends.contains(writer.region)
+                || writer.term > homes.last_move.term
         });
         if address.here.cluster != ends.here || address.there.cluster != ends.peer || names_others {
             return Err(HomeError::Refused(
@@ -262,9 +270,14 @@ impl PeerRegion {
     async fn set_partner(
         &self,
         address: &PairAddress,
-        partner: Option<Partner>,
+        mut partner: Option<Partner>,
         asked_by: AskedBy,
     ) -> Result<(), HomeError> {
+        if let Some(partner) = partner.as_mut().filter(|partner| !partner.prefixes.is_empty())
+            && !self.gateway.replication().has_second_copy_format().await?
+        {
+            partner.prefixes.clear();
+        }
         let (session, name) = (self.gateway.objects().session(), address.entry_name());
         let any = || VersionCheck::Any;
         let is_paired = partner.is_some();
@@ -310,8 +323,9 @@ impl PeerRegion {
             let settled = partner.settled(&self.homes().await?, here);
             let opens = settled.writer.region == here && partner.writer.region != here;
             if opens {
-                let added =
-                    add_return_rule(&self.gateway, &address.here, &address.there, settled.returns_removals).await;
+                let (prefixes, deletes) = (settled.prefixes.clone(), settled.returns_removals);
+                let options = RuleOptions { existing: false, prefixes, deletes };
+                let added = add_return_rule(&self.gateway, &address.here, &address.there, &options).await;
                 let name = &address.here.name;
                 let has_rule = added.map_err(|error| {
                     HomeError::Refused(format!(

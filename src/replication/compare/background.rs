@@ -13,17 +13,19 @@
 
 use bytes::Bytes;
 use cairn_catalog::command::{ComparisonNote, Mended, SetBucketDocument};
+use cairn_catalog::limits::SET_ASIDE_PER_READER_MAX;
 use cairn_catalog::query::{Exported, ListedReader, VersionCursor, VersionFilter};
-use cairn_catalog::rows::{FeedEvent, Findings, ReaderRow, RecoveryMarks, VersionName};
+use cairn_catalog::rows::{FeedEvent, Findings, GapCause, ReaderRow, RecoveryMarks, VersionName};
 use cairn_metadata::set_bucket_document;
 use cairn_runtime::boxed;
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
 
 use super::repair::Resend;
-use super::{Comparison, ComparisonOptions, Progress, Tally, deadline};
+use super::{Comparison, ComparisonOptions, Counts, Progress, Tally, deadline};
 use crate::limits::{
-    COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, RULE_STORE_WAIT,
+    COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, OVERFLOW_PAUSE,
+    RULE_STORE_WAIT,
 };
 use crate::ship::Shipper;
 use crate::site::{SiteError, delivery};
@@ -49,6 +51,8 @@ record! {
         4 => pub has_differences: bool,
         /// The findings for the versions before the cursor.
         5 => pub findings: Findings,
+        /// Number of skipped replicas before the cursor; absent if it is unknown. Always absent before format 2.
+        6 => pub skipped_replicas: Option<u64>,
     }
 }
 
@@ -57,7 +61,13 @@ pub fn is_due(reader: &ReaderRow, marks: RecoveryMarks, now: UnixMillis) -> bool
     let age = now.0.saturating_sub(reader.compared_at.max(reader.added).0);
     let period = if reader.findings.must_fetch_back { FETCH_BACK_PAUSE } else { COMPARISON_PERIOD };
     let is_old = u128::from(age) >= period.as_millis();
-    reader.gap.is_some() || reader.resume.is_some() || reader.marks != marks || is_old
+    // While the refused versions fill their rows, every comparison ends with a new gap. So pause between them.
+    let is_overflowing = reader.failed >= SET_ASIDE_PER_READER_MAX
+        && u128::from(now.0.saturating_sub(reader.compared_at.0)) < OVERFLOW_PAUSE.as_millis();
+    reader.gap.is_some_and(|gap| gap.cause != GapCause::Overflow || !is_overflowing)
+        || reader.resume.is_some()
+        || reader.marks != marks
+        || is_old
 }
 
 /// Returns whether there might still be lost versions to fetch back. `own_mark` is this cluster's recovery mark.
@@ -66,8 +76,9 @@ pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
 }
 
 /// Compares the shipper's source and destination from start to end, repairs the destination, and closes the reader's
-/// gap. Changes that the destination refuses are set aside. Returns only the findings of this call, even if an earlier
-/// call has done a part of the work.
+/// gap. Changes that the destination refuses are set aside. If they find no room, the comparison goes on, and the shard
+/// opens a new gap at the end. Returns only the findings of this call, even if an earlier call has done a part of the
+/// work.
 ///
 /// # Cancel safety
 /// Cancel-safe. At most one step is repeated.
@@ -92,11 +103,16 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
         is_recovered: is_recovering,
         is_recovering,
         retries_failures: false,
+        may_fetch_bodies: false,
     };
     let has_lost_changes = gaps().next().is_some() || readers.iter().any(|(_, reader)| reader.row.marks != marks);
 
     let mut resume = Resume::of(shipper, &readers, marks, comparison.destination_id().await?);
     let mut progress = Progress { cursor: resume.cursor.raw.to_vec(), ..Progress::default() };
+    progress.tally.skipped_replicas = match (resume.stage, resume.cursor == VersionCursor::start()) {
+        (Stage::OwnVersions, true) => replication.has_second_copy_format().await?.then_some(0),
+        _ => resume.skipped_replicas,
+    };
     while resume.stage != Stage::Done {
         comparison.note(&readers, ComparisonNote::Reached(resume.encode())).await?;
         comparison.yield_to_new_writes().await?;
@@ -106,6 +122,7 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
             Stage::RemovedReplicas => comparison.return_removals(&resume.cursor).await?,
             Stage::Done => break,
         };
+        resume.skipped_replicas = progress.tally.skipped_replicas;
         resume.has_differences |= progress.tally.unequal > 0;
         resume.findings.differs |= progress.tally.lasting > 0;
         resume.findings.must_fetch_back |= progress.tally.unfetched > 0;
@@ -118,7 +135,8 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
             };
         }
     }
-    comparison.note(&readers, ComparisonNote::Found(resume.findings)).await?;
+    let counts = Counts { skipped_replicas: resume.skipped_replicas, ..Counts::default() };
+    comparison.note_findings(&readers, resume.findings, counts).await?;
     let mended = Mended { config_version: source.view.config_version, marks, equal: !resume.has_differences };
     comparison.note(&readers, ComparisonNote::Mended(mended)).await?;
     Ok(progress.tally)

@@ -118,6 +118,9 @@ async fn find_needs(
     for entry in removals {
         let mut others: BTreeSet<&BucketAddress> = entry.row.source.iter().chain(&entry.row.sent_by).collect();
         others.extend(destinations.iter().filter(|_| entry.row.source.is_none()));
+        let adopting =
+            bucket.routes.iter().filter(|route| entry.row.source.iter().any(|of| route.selection.adopts(of)));
+        others.extend(adopting.map(|route| &route.destination));
         for other in others {
             questions.entry(other).or_default().push(entry);
         }
@@ -158,7 +161,8 @@ async fn needed_by(
     for (ListedRemoval { name, row, .. }, is_held) in entries.iter().copied().zip(answers) {
         let travels =
             row.marker || bucket.route_to(other).is_some_and(|route| route.selection.selects_removal(&name.key, row));
-        let stays = row.source.is_none() && !travels && format >= SHARED_REMOVALS_FORMAT;
+        let is_adopted = |source| bucket.route_to(other).is_some_and(|route| route.selection.adopts(source));
+        let stays = row.source.as_ref().is_none_or(is_adopted) && !travels && format >= SHARED_REMOVALS_FORMAT;
         let names = if stays { &mut staying } else { &mut needed };
         names.extend(is_held.then(|| name.clone()));
     }

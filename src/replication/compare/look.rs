@@ -7,16 +7,13 @@
 
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::VersionName;
-use futures::future::join;
-use futures::{StreamExt, TryStreamExt, stream};
 
 use super::scan::Candidate;
-use super::verdict::{Evidence, Judgement, Remedy};
+use super::verdict::{Evidence, Judgement};
 use super::{Comparison, DifferenceKind, deadline};
-use crate::limits::{BODIES_COMPARED_AT_ONCE, SMALL_BODIES_COMPARED_AT_ONCE, SMALL_COMPARED_BODY_BYTES_MAX};
 use crate::ship::Shipper;
+use crate::site::SiteError;
 use crate::site::delivery::{Cursors, LastChange, Tracked};
-use crate::site::{SiteError, body_digest};
 
 /// The result for one candidate.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -118,34 +115,5 @@ impl Comparison {
             touched.iter().zip(flags).filter(|(_, is_set)| *is_set).map(|(name, _)| name.clone()).collect()
         };
         Ok(Touched { returning: named(answers.held.0), kept_local: named(answers.kept_local.0) })
-    }
-
-    /// Compares the bodies of the versions that were judged `Same`, and changes the verdict if the bodies differ.
-    pub(super) async fn compare_bodies(&self, findings: &mut [Finding]) -> Result<(), SiteError> {
-        let has_body = |finding: &&mut Finding| finding.verdict == Judgement::Same && !finding.candidate.is_marker;
-        let is_small = |finding: &&mut Finding| finding.candidate.size <= SMALL_COMPARED_BODY_BYTES_MAX;
-        let (small, large) = findings.iter_mut().filter(has_body).partition(is_small);
-        self.compare_each_body(small, SMALL_BODIES_COMPARED_AT_ONCE).await?;
-        self.compare_each_body(large, BODIES_COMPARED_AT_ONCE).await
-    }
-
-    async fn compare_each_body(&self, findings: Vec<&mut Finding>, at_once: usize) -> Result<(), SiteError> {
-        let checks: Vec<_> = findings.into_iter().map(|finding| self.compare_body(finding)).collect();
-        stream::iter(checks).buffer_unordered(at_once).try_collect().await
-    }
-
-    async fn compare_body(&self, finding: &mut Finding) -> Result<(), SiteError> {
-        let name = &finding.candidate.name;
-        let own = body_digest(&self.replication().sites, &self.shipper.source, name);
-        finding.reason = match join(own, self.other_side().await.body_digest(name)).await {
-            (Ok(Some(own)), Ok(Some(theirs))) if own != theirs => None,
-            // If a body is absent, its version was removed a moment ago.
-            (Ok(_), Ok(_)) => return Ok(()),
-            (Err(SiteError::Refused(failure)), _) => Some(format!("at the source: {}", failure.message)),
-            (_, Err(SiteError::Refused(failure))) => Some(format!("at the destination: {}", failure.message)),
-            (Err(error), _) | (_, Err(error)) => return Err(error),
-        };
-        finding.verdict = Judgement::Differs(DifferenceKind::DifferentBody, Remedy::Keep);
-        Ok(())
     }
 }

@@ -8,10 +8,12 @@
 //!    or if its two fingerprints (hashes of its metadata) differ.
 //! 3. Both buckets may change all the time, so each candidate is looked at again (`look.rs`) and judged (`verdict.rs`).
 //! 4. With the option `repair`, the comparison ships the versions that the destination needs (`repair.rs`).
+//! 5. With the option `deep`, both sides read their bodies (`bodies.rs`).
 //!
 //! # Invariants
 //! A comparison never restores a version that has a removal row on either side. It removes a replica only if the source
 //! has a removal row for it. A change that the replicator has not delivered yet is never reported as a difference.
+//! A finding about bodies stays until a deep comparison has read all bodies again.
 //!
 //! # Cancel safety
 //! Every step can be cancelled and repeated. A [`Progress`] always has the results for exactly the versions before its
@@ -21,6 +23,7 @@
 //! Digests and fingerprints (`cairn-catalog`), and the choice of when to compare ([`crate::replicator`]).
 
 mod background;
+mod bodies;
 mod janitor;
 mod look;
 mod removals;
@@ -46,6 +49,7 @@ use self::scan::{Candidate, Stretch};
 pub use self::tally::{Difference, Tally};
 pub use self::verdict::DifferenceKind;
 use crate::Replication;
+use crate::coverage::count_skipped_replicas;
 use crate::limits::{COMPARED_BYTES_AT_ONCE, COMPARED_VERSIONS_AT_ONCE, COMPARISON_STEP, SITE_CATALOG_WAIT_MAX};
 use crate::ship::Shipper;
 use crate::site::{Counterpart, SiteError, delivery};
@@ -69,6 +73,9 @@ pub struct Progress {
     covers_until: Option<u64>,
     /// The destination's id when the comparison began.
     destination: Option<u64>,
+    /// Whether every step so far has read the bodies. Release 0.1.0 drops this field along with the count of the
+    /// different bodies.
+    has_read_bodies: bool,
     pub is_done: bool,
     pub tally: Tally,
 }
@@ -78,10 +85,19 @@ impl Progress {
         VersionCursor { raw: self.cursor.clone().into() }
     }
 
-    fn pass(&mut self, cursor: &VersionCursor, versions: u64) {
+    fn pass(&mut self, cursor: &VersionCursor, versions: u64, skipped_replicas: Option<u64>) {
+        let skipped = self.tally.skipped_replicas.zip(skipped_replicas);
+        self.tally.skipped_replicas = skipped.map(|(before, more)| before.saturating_add(more));
         self.cursor = cursor.raw.to_vec();
         self.tally.versions = self.tally.versions.saturating_add(versions);
     }
+}
+
+/// The counts that a comparison stores in the reader. `None` leaves a stored count as it is.
+#[derive(Clone, Copy, Default)]
+struct Counts {
+    different_bodies: Option<u64>,
+    skipped_replicas: Option<u64>,
 }
 
 /// Compares a bucket with one destination, under one version of the bucket's configuration.
@@ -95,6 +111,8 @@ pub struct Comparison {
     is_recovering: bool,
     /// Whether a repair also resends the changes that the replicator has set aside as failed.
     retries_failures: bool,
+    /// Whether a repair may replace a body that the source cannot read by the destination's copy.
+    may_fetch_bodies: bool,
 }
 
 impl Comparison {
@@ -128,14 +146,24 @@ impl Comparison {
         }
         let counterpart = replication.counterpart(&source, destination);
         let shipper = Shipper { replication: replication.clone(), source, route, epoch, throttle };
-        Ok(Some(Self { shipper, counterpart, options, is_recovered, is_recovering, retries_failures: true }))
+        Ok(Some(Self {
+            shipper,
+            counterpart,
+            options,
+            is_recovered,
+            is_recovering,
+            retries_failures: true,
+            may_fetch_bodies: true,
+        }))
     }
 
     /// Forbids the repair to fetch back (copy to the source) versions that only the destination has. A fetched version
     /// becomes an original in this bucket, with whatever owner and ACL the destination reports. So a request that comes
-    /// from the destination must never cause such a fetch.
+    /// from the destination must never cause such a fetch. It may have a lost body replaced, but only if this bucket
+    /// accepts the destination as a source anyway.
     pub fn never_fetch_back(&mut self) {
         self.is_recovered = false;
+        self.may_fetch_bodies = self.shipper.source.sources().accepts(&self.shipper.route.destination);
     }
 
     pub fn is_paused(&self) -> bool {
@@ -147,6 +175,10 @@ impl Comparison {
     /// After an error, the comparison can go on from `progress`.
     #[boxed]
     pub async fn step(&self, progress: &mut Progress) -> Result<(), SiteError> {
+        if progress.cursor.is_empty() {
+            (progress.has_read_bodies, progress.tally.skipped_replicas) = (true, Some(0));
+        }
+        progress.has_read_bodies &= self.options.deep;
         let covers_until = match progress.covers_until {
             Some(time) => time,
             None => *progress.covers_until.insert(self.delivered_until().await?.0),
@@ -156,7 +188,9 @@ impl Comparison {
             None => BucketId(*progress.destination.insert(self.destination_id().await?.0)),
         };
         let mut next = progress.clone();
-        self.compare_some(&mut next).await?;
+        let compared = self.compare_some(&mut next).await;
+        self.note_different_bodies(next.tally.different_bodies).await?;
+        compared?;
         next.tally.left_out = self.count_left_out(progress, &next.cursor()).await?;
         *progress = next;
         if !progress.cursor().is_end() {
@@ -164,7 +198,12 @@ impl Comparison {
         }
         let (readers, differs) = (self.readers().await?, progress.tally.lasting > 0);
         let must_fetch_back = differs && readers.iter().any(|(_, reader)| reader.row.findings.must_fetch_back);
-        self.note(&readers, ComparisonNote::Found(Findings { destination, differs, must_fetch_back })).await?;
+        let different_bodies = progress.has_read_bodies.then_some(progress.tally.different_bodies);
+        if different_bodies.is_none() {
+            progress.tally.unread_different_bodies = known_different_bodies(&readers);
+        }
+        let counts = Counts { different_bodies, skipped_replicas: progress.tally.skipped_replicas };
+        self.note_findings(&readers, Findings { destination, differs, must_fetch_back }, counts).await?;
         if progress.tally.unequal == 0 {
             self.note(&readers, ComparisonNote::ProvenEqual(UnixMillis(covers_until))).await?;
         }
@@ -184,6 +223,21 @@ impl Comparison {
         let filter = VersionFilter::LeftOut(route.selection.clone());
         let ranges = replication.objects.digest_ranges(&source.view, &filter, &from, std::slice::from_ref(end)).await?;
         Ok(Some(ranges.iter().map(|range| range.versions).fold(so_far, u64::saturating_add)))
+    }
+
+    /// Records different bodies as soon as they are found. A deep comparison takes long, and might never be finished.
+    async fn note_different_bodies(&self, found: u64) -> Result<(), SiteError> {
+        if found == 0 {
+            return Ok(());
+        }
+        let mut readers = self.readers().await?;
+        readers.retain(|(_, reader)| reader.row.different_bodies < found);
+        for reader in readers {
+            let findings = Findings { differs: true, ..reader.1.row.findings };
+            self.note_findings(&[reader], findings, Counts { different_bodies: Some(found), ..Counts::default() })
+                .await?;
+        }
+        Ok(())
     }
 
     /// Returns the destination's id in its own cluster; 0 if the bucket does not exist.
@@ -208,7 +262,7 @@ impl Comparison {
         let time_is_up = clock.now() + COMPARISON_STEP;
         for stretch in stretches {
             match stretch {
-                Stretch::Equal { end, versions } => progress.pass(&end, versions),
+                Stretch::Equal { end, versions, skipped_replicas } => progress.pass(&end, versions, skipped_replicas),
                 Stretch::Unknown { end } => {
                     while progress.cursor() < end {
                         self.examine_page(progress, &end).await?;
@@ -240,16 +294,19 @@ impl Comparison {
             }
         }
         let mut findings = self.look_twice(candidates).await?;
-        if self.options.deep {
-            self.compare_bodies(&mut findings).await?;
-        }
+        let Shipper { replication, source, route, .. } = &self.shipper;
+        let skipped = count_skipped_replicas(replication, source, route, progress.cursor()..next.clone(), None).await?;
         if self.options.repair {
             self.repair(&mut findings).await?;
             self.send_missing_notices(&findings).await?;
         }
         self.find_changed_latest(&mut findings, &hidden).await?;
+        if self.options.deep {
+            let bodies = self.compare_bodies(&findings).await?;
+            findings.extend(bodies);
+        }
         findings.into_iter().for_each(|finding| progress.tally.count(finding));
-        progress.pass(&next, versions);
+        progress.pass(&next, versions, skipped.exact());
         Ok(())
     }
 
@@ -264,7 +321,7 @@ impl Comparison {
     }
 
     fn filter(&self) -> VersionFilter {
-        VersionFilter::Selected(self.shipper.route.selection.clone())
+        self.shipper.route.filter()
     }
 
     /// Returns the route's reader in each shard of the bucket.
@@ -276,13 +333,36 @@ impl Comparison {
     /// Records `note` in each of `readers`, unless the reader got a new gap after its row was fetched. A *gap* means
     /// that the feed lacks changes which the destination needs.
     async fn note(&self, readers: &[(ShardId, ListedReader)], note: ComparisonNote) -> Result<(), SiteError> {
+        self.send_note(readers, NoteComparison { note, ..NoteComparison::default() }).await
+    }
+
+    /// Records findings in each of `readers`. Also records the counts, if the cluster's format has room for them.
+    async fn note_findings(
+        &self,
+        readers: &[(ShardId, ListedReader)],
+        findings: Findings,
+        counts: Counts,
+    ) -> Result<(), SiteError> {
+        let Counts { different_bodies, skipped_replicas } =
+            if self.replication().has_second_copy_format().await? { counts } else { Counts::default() };
+        let note = ComparisonNote::Found(findings);
+        self.send_note(readers, NoteComparison { note, different_bodies, skipped_replicas, ..Default::default() }).await
+    }
+
+    async fn send_note(&self, readers: &[(ShardId, ListedReader)], note: NoteComparison) -> Result<(), SiteError> {
         for (shard, reader) in readers {
-            let (bucket, gap, note) = (reader.bucket, reader.row.gap_id(), note.clone());
-            let command = NoteComparison { bucket, reader: reader.id, gap, note, ..NoteComparison::default() };
+            let (bucket, gap) = (reader.bucket, reader.row.gap_id());
+            let command = NoteComparison { bucket, reader: reader.id, gap, ..note.clone() };
             self.replication().metadata().note_comparison(*shard, command, deadline(self.replication())).await?;
         }
         Ok(())
     }
+}
+
+/// Returns the number of different bodies that deep comparisons have recorded. Each shard of the bucket stores the
+/// number for the whole bucket.
+fn known_different_bodies(readers: &[(ShardId, ListedReader)]) -> u64 {
+    readers.iter().map(|(_, reader)| reader.row.different_bodies).max().unwrap_or(0)
 }
 
 /// Returns the deadline of a call to the catalog that begins now.

@@ -19,7 +19,7 @@ use crate::site::SiteError;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Stretch {
     /// Both sides have the same digest.
-    Equal { end: VersionCursor, versions: u64 },
+    Equal { end: VersionCursor, versions: u64, skipped_replicas: Option<u64> },
     /// The versions must be listed.
     Unknown { end: VersionCursor },
 }
@@ -81,7 +81,7 @@ impl Comparison {
         };
         let stretch = |(index, own): (usize, RangeDigest)| match theirs.get(index) {
             Some(other) if (other.versions, other.digest) == (own.versions, own.digest) => {
-                Stretch::Equal { end: own.end, versions: own.versions }
+                Stretch::Equal { end: own.end, versions: own.versions, skipped_replicas: own.skipped_replicas }
             }
             Some(_) | None => Stretch::Unknown { end: own.end },
         };

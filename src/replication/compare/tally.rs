@@ -29,6 +29,13 @@ pub struct Tally {
     pub changed_latest: u64,
     /// Number of the source's own versions that no rule selects. `None` if they were not counted, which needs format 2.
     pub left_out: Option<u64>,
+    /// Number of the `lasting` versions whose bodies differ or cannot be read.
+    pub different_bodies: u64,
+    /// Number of such bodies that an earlier deep comparison has found, and that this comparison has not read.
+    pub unread_different_bodies: u64,
+    /// Number of the source's replicas from third buckets that the rules do not send on. `None` if a process of
+    /// release 0.1.0 took part, which does not count them.
+    pub skipped_replicas: Option<u64>,
     /// The first differences that were found. Later ones appear only in the counts above.
     pub differences: Vec<Difference>,
 }
@@ -49,7 +56,7 @@ pub struct Difference {
 impl Tally {
     /// Returns whether no difference remains. Changes may still be in flight.
     pub fn is_equal(&self) -> bool {
-        self.unequal == self.repaired
+        self.unequal == self.repaired && self.unread_different_bodies == 0
     }
 
     pub(super) fn count(&mut self, finding: Finding) {
@@ -63,6 +70,9 @@ impl Tally {
         let is_set_aside = remedy == Remedy::Ship && finding.reason.is_some();
         if is_unequal && !finding.is_repaired && !is_set_aside {
             increase(&mut self.lasting);
+            if kind == DifferenceKind::DifferentBody {
+                increase(&mut self.different_bodies);
+            }
             if remedy == Remedy::FetchBack {
                 increase(&mut self.unfetched);
             }

@@ -149,7 +149,8 @@ impl Evidence<'_> {
     }
 
     fn removed_at_source(&self, removal: &RemovalRow, replica: &VersionRow) -> Judgement {
-        let is_own_removal = removal.source.is_none() && removal.sent_by.as_ref() != Some(self.destination_address);
+        let is_sent_from_here = removal.source.as_ref().is_none_or(|source| self.selection.adopts(source));
+        let is_own_removal = is_sent_from_here && removal.sent_by.as_ref() != Some(self.destination_address);
         match is_own_removal && self.selection.selects_removal(&self.name.key, removal) {
             false if replica.is_removed_at_source() => Judgement::KeptLocal(DifferenceKind::RemovedAtSource),
             false => Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),

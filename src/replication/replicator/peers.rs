@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::assignment::Assignment;
+use crate::announcement::Announcement;
 use crate::limits::{ASIDE_TRANSFERS_PER_REGION_MAX, BATCH_MEMORY_BYTES, FEEDS_PER_REGION_MAX, MENDS_PER_REGION_MAX};
 use crate::regions::Region;
-use crate::site::RegionBacklog;
 use crate::throttle::{Rates, Throttle};
 
 /// The value of the metrics' label `region` for destinations in this cluster. No region can have this name.
@@ -35,7 +35,7 @@ pub(super) struct PeerCluster {
 pub(super) struct PeerState {
     name: String,
     /// The undelivered changes, to be announced to the cluster. Only the first of the running replicators sets this.
-    pub(super) backlog: Option<RegionBacklog>,
+    pub(super) backlog: Option<Announcement>,
     pub(super) recovery_mark: Option<u64>,
     /// Why the last call failed.
     pub(super) problem: Option<String>,

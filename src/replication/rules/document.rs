@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_catalog::rows::{BucketAddress, RuleFilter};
 use cairn_s3::replication::ReplicationConfiguration;
 use cairn_types::record::{Record, record};
-use cairn_types::{CanonicalId, ErrorKind, HasKind, UnixMillis};
+use cairn_types::{CanonicalId, ClusterId, ErrorKind, HasKind, UnixMillis};
 
 use super::{Rule, Rules};
 
@@ -32,6 +32,8 @@ record! {
         2 => pub removals: bool,
         /// Whether objects with KMS keys are replicated although the rule names no key for the replicas.
         3 => pub kms_objects: bool,
+        /// The removed regions whose replicas the rule sends like the bucket's own versions. Needs format 2.
+        4 => pub adopted: Vec<ClusterId>,
     }
 }
 

@@ -104,6 +104,7 @@ impl Rule {
             kms_objects: self.s3.selects_kms_objects() || self.options.kms_objects,
             replica_modifications: self.s3.selects_replica_modifications(),
             removals: self.options.removals,
+            adopted: self.options.adopted.clone(),
             ..RuleFilter::default()
         }
     }
@@ -140,7 +141,8 @@ impl Rule {
         // filter. The rule then selects more versions than necessary, but misses none.
         let since = self.filters.iter().map(|filter| filter.since).fold(own.since, ConfigVersion::min);
         let existing = self.filters.iter().any(|filter| filter.existing);
-        self.filters = vec![own.clone(), RuleFilter { since, existing, ..own }];
+        let adopted = self.filters.iter().fold(Vec::new(), |all, filter| union(&all, &filter.adopted));
+        self.filters = vec![own.clone(), RuleFilter { since, existing, adopted, ..own }];
         Backfill::Needed
     }
 }
@@ -149,6 +151,7 @@ impl Rule {
 fn is_alike(one: &RuleFilter, other: &RuleFilter) -> bool {
     has_same_conditions(one, other)
         && (one.existing, one.markers, one.kms_objects) == (other.existing, other.markers, other.kms_objects)
+        && one.adopted == other.adopted
 }
 
 fn has_same_conditions(one: &RuleFilter, other: &RuleFilter) -> bool {
@@ -172,6 +175,7 @@ fn overlap(old: &RuleFilter, new: &RuleFilter) -> Option<RuleFilter> {
         excluded_tags: union(&new.excluded_tags, &old.excluded_tags),
         since: old.since,
         existing: old.existing,
+        adopted: old.adopted.clone(),
         markers: old.markers && new.markers,
         kms_objects: old.kms_objects && new.kms_objects,
         ..new.clone()

@@ -16,7 +16,7 @@ use cairn_s3::replication::{
     BucketArn, Destination, Filter, ReplicationConfiguration, ReplicationRule, RuleScope, SourceSelection, Switch,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{BucketName, CanonicalId, UnixMillis};
+use cairn_types::{BucketName, CanonicalId, ClusterId, UnixMillis};
 
 pub use document::{DOCUMENT, ExtraOptions, UnreadableRules};
 pub use route::{ReplicationRoute, Translation, shown_replication};
@@ -65,6 +65,8 @@ pub struct NewRule {
     pub prefixes: Vec<String>,
     /// Whether deletes by version id are replicated.
     pub removals: bool,
+    /// The removed regions whose replicas are sent like the bucket's own versions. See [`crate::coverage::adopting`].
+    pub adopted: Vec<ClusterId>,
 }
 
 impl Rules {
@@ -138,6 +140,12 @@ impl Rule {
     pub fn new(s3: ReplicationRule, destination: BucketAddress, options: ExtraOptions) -> Self {
         Self { s3, destination, destination_owner: None, options, filters: Vec::new(), route_added: None }
     }
+
+    /// Returns whether the rule, enabled or not, adopts the replicas that came from `source`.
+    pub(crate) fn adopts(&self, source: &BucketAddress) -> bool {
+        let inherited = self.filters.iter().flat_map(|filter| &filter.adopted);
+        self.options.adopted.iter().chain(inherited).any(|region| *region == source.cluster)
+    }
 }
 
 impl NewRule {
@@ -168,7 +176,8 @@ impl NewRule {
             delete_markers: Some(Switch::Enabled),
             destination: Destination::plain(arn),
         };
-        let options = ExtraOptions { prefixes, removals: self.removals, kms_objects: true, ..ExtraOptions::default() };
+        let (removals, adopted) = (self.removals, self.adopted);
+        let options = ExtraOptions { prefixes, removals, adopted, kms_objects: true, ..ExtraOptions::default() };
         Ok(Rule::new(s3, self.destination, options))
     }
 }

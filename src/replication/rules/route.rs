@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use cairn_catalog::query::{Delivery, DeliveryState};
+use cairn_catalog::query::{Delivery, DeliveryState, VersionFilter};
 use cairn_catalog::rows::{BucketAddress, ReaderId, Selection, VersionRow};
 use cairn_s3::replication::{ReplicationStatus, ShownReplication};
 use cairn_types::record::record;
 use cairn_types::s3::StorageClass;
-use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
+use cairn_types::{CanonicalId, ClusterId, ObjectKey, UnixMillis};
 
 use super::{Rule, Rules};
 
@@ -82,6 +82,16 @@ impl Rule {
 }
 
 impl ReplicationRoute {
+    /// Returns the filter for the versions that the rules select. Digests under this filter count the skipped replicas.
+    pub fn filter(&self) -> VersionFilter {
+        VersionFilter::Selected(Selection { destination: Some(self.destination.clone()), ..self.selection.clone() })
+    }
+
+    /// Returns the removed regions whose replicas the rules send like the bucket's own versions.
+    pub fn adopted(&self) -> Vec<ClusterId> {
+        self.selection.filters.iter().flat_map(|filter| filter.adopted.iter().copied()).collect()
+    }
+
     /// Returns the translation for a version. If no rule matches the version's present tags, uses the tags that the
     /// version was written with.
     pub fn translation_of(&self, key: &ObjectKey, version: &VersionRow) -> Translation {

@@ -253,7 +253,14 @@ fn the_golden_document_is_read_and_written() {
     let prefixes = vec!["a/".to_owned(), "b/".to_owned()];
     let destination = BucketAddress { cluster: ClusterId([7; 16]), namespace: "team".to_owned(), ..address("other") };
     let mut rules = Rules { paused: [destination.clone()].into(), ..Rules::default() };
-    let new = NewRule { destination, region: Some("west".to_owned()), existing: true, prefixes, removals: true };
+    let new = NewRule {
+        destination,
+        region: Some("west".to_owned()),
+        existing: true,
+        prefixes,
+        removals: true,
+        adopted: Vec::new(),
+    };
     rules.add(new).expect("valid");
     rules.succeed(&Rules::default(), ConfigVersion(5));
     assert_eq!(rules.encode(), golden);

@@ -25,6 +25,8 @@ pub(super) struct Transfer<'a> {
     name: VersionName,
     giver: Giver,
     receiver: Counterpart,
+    /// Set if the receiver has the version, but cannot read the piece of its body at this offset.
+    unreadable_at: Option<u64>,
     /// The error that occurred while a body was read from this cluster. The receiver only learns that the body broke
     /// off.
     read_error: Arc<OnceLock<SiteError>>,
@@ -50,13 +52,21 @@ struct PlacedPart {
 
 impl<'a> Transfer<'a> {
     pub(super) fn outgoing(shipper: &'a Shipper, name: VersionName) -> Self {
-        Self { shipper, name, giver: Giver::Source, receiver: shipper.destination(), read_error: Arc::default() }
+        let receiver = shipper.destination();
+        Self { shipper, name, giver: Giver::Source, receiver, unreadable_at: None, read_error: Arc::default() }
     }
 
     pub(super) fn incoming(shipper: &'a Shipper, name: VersionName) -> Self {
         let destination = shipper.destination();
         let receiver = destination.restoring();
-        Self { shipper, name, giver: Giver::Destination(destination), receiver, read_error: Arc::default() }
+        let giver = Giver::Destination(destination);
+        Self { shipper, name, giver, receiver, unreadable_at: None, read_error: Arc::default() }
+    }
+
+    /// Makes the transfer replace a body of which the receiver cannot read the piece at `offset`. In both directions,
+    /// only the bytes come from the giver: the state and the checksums are those of the source.
+    pub(super) fn replacing_body(self, offset: u64) -> Self {
+        Self { unreadable_at: Some(offset), ..self }
     }
 
     pub(super) async fn run(self) -> Result<ShipOutcome, SiteError> {
@@ -94,8 +104,9 @@ impl<'a> Transfer<'a> {
         let Planned { mut item, row, .. } = now.planned;
         if let Item::Version(item) = &mut item {
             item.body = place;
-            if let Some(row) = &row {
-                item.data_key = self.shipper.stored().data_key(row).await?;
+            // A version that only gets a new body keeps its data key.
+            if let Some(row) = row.filter(|_| self.unreadable_at.is_none()) {
+                item.data_key = self.shipper.stored().data_key(&row).await?;
             }
         }
         match self.deliver(now.taken, item, body).await? {
@@ -106,7 +117,10 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    async fn deliver(&self, sent: UnixMillis, item: Item, body: LinkBody) -> Result<Effect, SiteError> {
+    async fn deliver(&self, sent: UnixMillis, mut item: Item, body: LinkBody) -> Result<Effect, SiteError> {
+        if let Item::Version(item) = &mut item {
+            item.unreadable_at = self.unreadable_at;
+        }
         self.shipper.throttle.admit(0).await;
         match self.receiver.deliver(self.shipper.batch(sent, vec![item]), body).await?.pop().unwrap_or_default() {
             Verdict::Accepted(effect) => Ok(effect),
@@ -140,6 +154,10 @@ impl<'a> Transfer<'a> {
     async fn snapshot(&self) -> Result<Option<Snapshot>, SiteError> {
         let taken = self.shipper.replication.context.clock.wall();
         let planned = match &self.giver {
+            _ if self.unreadable_at.is_some() => {
+                let own = self.shipper.stored().export_one(&self.name).await?;
+                self.shipper.plan(&self.name, own).filter(|planned| planned.row.is_some())
+            }
             Giver::Source => self.shipper.plan(&self.name, self.shipper.stored().export_one(&self.name).await?),
             Giver::Destination(destination) => destination.offer(&self.name).await?.map(|mut item| {
                 item.body = ItemBody::default();
@@ -152,9 +170,9 @@ impl<'a> Transfer<'a> {
     async fn parts(&self, state: &VersionState, planned: &Planned) -> Result<Vec<PlacedPart>, SiteError> {
         let Some(index) = &state.parts else { return pieces_of(state.stored_length) };
         let states = match (&self.giver, &planned.row) {
-            (Giver::Source, Some(row)) => self.shipper.stored().parts(&self.name.key, row).await?,
+            (_, Some(row)) => self.shipper.stored().parts(&self.name.key, row).await?,
             (Giver::Source, None) => Vec::new(),
-            (Giver::Destination(other), _) => other.parts(&self.name, index.count()).await?.ok_or_else(gone)?,
+            (Giver::Destination(other), None) => other.parts(&self.name, index.count()).await?.ok_or_else(gone)?,
         };
         let places = || index.iter().map(|place| (place.number, place.length));
         if !states.iter().map(|part| (part.number, part.length)).eq(places()) {

@@ -5,7 +5,9 @@
 //!
 //! # Invariants
 //! A replica is never forwarded to a third bucket. Only a change of its attributes, or its removal, goes back to its
-//! source. Bodies are sent as they are stored and never touch this process's disk.
+//! source. The exception is a replica from a removed region that a rule has adopted (`crate::coverage`).
+//!
+//! Bodies are sent as they are stored and never touch this process's disk.
 //!
 //! # Cancel safety
 //! Every call can be dropped. The destination keeps the parts of a large version that it has received, so the next call
@@ -77,6 +79,13 @@ pub enum ShipOutcome {
     Refused(SiteRefusal),
 }
 
+/// One of the two buckets of a route.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Side {
+    Source,
+    Destination,
+}
+
 /// The item that gives the destination the present state of one version.
 struct Planned {
     /// The item, without a body so far.
@@ -131,6 +140,17 @@ impl Shipper {
         Ok(outcome)
     }
 
+    /// Replaces a body that one side cannot read by the copy of the other side. `offset` is the start of a piece that
+    /// `side` has failed to read. That side checks this itself, and keeps a body that it can read.
+    #[boxed]
+    pub async fn mend_body(&self, name: &VersionName, side: Side, offset: u64) -> Result<ShipOutcome, SiteError> {
+        let transfer = match side {
+            Side::Source => Transfer::incoming(self, name.clone()),
+            Side::Destination => Transfer::outgoing(self, name.clone()),
+        };
+        Box::pin(transfer.replacing_body(offset).run()).await.or_else(refusal_as_outcome)
+    }
+
     /// Decides what the destination must learn about a version; `None` for nothing.
     fn plan(&self, name: &VersionName, exported: Exported) -> Option<Planned> {
         let (selection, key) = (&self.route.selection, &name.key);
@@ -138,7 +158,7 @@ impl Shipper {
         match exported {
             Exported::Absent => None,
             Exported::Removed(row) => {
-                let goes_there = match &row.source {
+                let goes_there = match row.source.as_ref().filter(|source| !selection.adopts(source)) {
                     Some(source) => row.sent_by.is_none() && is_destination(source),
                     None => !row.sent_by.as_ref().is_some_and(is_destination),
                 };
@@ -147,7 +167,8 @@ impl Shipper {
                     Planned { item: Item::Removal(Box::new(item)), row: None, inline: None }
                 })
             }
-            Exported::Version(version) => match &version.row.replica {
+            Exported::Version(version) => match version.row.replica.as_ref().filter(|of| !selection.adopts(&of.source))
+            {
                 Some(replica) if !Bug::ReplicaShippedBack.is_planted() => (is_destination(&replica.source)
                     && selection.selects_replica_change(key, &version.row))
                 .then(|| {
@@ -172,7 +193,8 @@ impl Shipper {
     fn needs_notice(&self, name: &VersionName, exported: &Exported) -> bool {
         let Exported::Removed(row) = exported else { return false };
         let selection = &self.route.selection;
-        let is_own = row.source.is_none() && row.sent_by.as_ref() != Some(&self.route.destination);
+        let is_sent_from_here = row.source.as_ref().is_none_or(|source| selection.adopts(source));
+        let is_own = is_sent_from_here && row.sent_by.as_ref() != Some(&self.route.destination);
         is_own && selection.covers_key(&name.key) && !selection.selects_removal(&name.key, row)
     }
 

@@ -21,7 +21,8 @@ record_choice! {
     pub enum SiteCall {
         /// Asks for a number that changes whenever the site's metadata is recovered or restored.
         1 => RecoveryMark,
-        /// Tells the site how much the caller has yet to deliver. The answer is the same as for `RecoveryMark`.
+        /// Tells the site how much the caller has yet to deliver. The body holds an [`Incomplete`]; release 0.1.0
+        /// sends none and ignores it. The answer is the same as for `RecoveryMark`.
         2 => Announce(RegionBacklog),
         3 => Describe(BucketAddress),
         4 => Bucket(Box<BucketCall>),
@@ -36,6 +37,27 @@ record! {
         2 => pub bytes: u64,
         /// Time of the oldest of these changes.
         3 => pub oldest: Option<UnixMillis>,
+    }
+}
+
+record! {
+    /// The buckets of the called region that lack versions which the caller cannot count.
+    #[derive(Eq)]
+    pub struct Incomplete {
+        /// Number of these buckets. Always present, so that the record differs from an empty body.
+        1 => pub count: Option<u64>,
+        /// The first of these buckets.
+        2 => pub buckets: Vec<IncompleteBucket>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct IncompleteBucket {
+        /// `NAME` or `NAMESPACE:NAME`.
+        1 => pub name: String,
+        /// An explanation for people.
+        2 => pub cause: String,
     }
 }
 
@@ -117,6 +139,9 @@ record! {
         /// The data key in clear text. Empty for SSE-C, and for an item that cannot create a version.
         4 => pub data_key: Secret,
         5 => pub translation: Translation,
+        /// If set, the item only replaces the body of a version that the receiver has, and only if the receiver cannot
+        /// read the piece at this offset. Release 0.1.0 ignores the field, and keeps its body.
+        6 => pub unreadable_at: Option<u64>,
     }
 }
 

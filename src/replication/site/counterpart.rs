@@ -7,13 +7,12 @@ use cairn_catalog::command::PartState;
 use cairn_catalog::query::{Exported, FingerprintPage, RangeDigest, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, VersionName};
 use cairn_runtime::boxed;
-use cairn_types::Digest128;
 
 use super::calls::{
     Batch, BeginUpload, BegunUpload, BucketCall, CallingBucket, DeliverPart, DigestRanges, Entries, FingerprintRange,
     Held, Names, PartsFrom, Piece, Request, SiteAnswer, SiteCall, Verdict, VersionItem,
 };
-use super::stored::digest_by_pieces;
+use super::stored::{BodyCheck, check_by_pieces};
 use super::{LocalBucket, Site, SiteError, SiteRefusal, wrong_answer};
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::link::{LinkBody, empty_body};
@@ -120,9 +119,9 @@ impl Counterpart {
         Ok(all)
     }
 
-    /// Returns a digest of the stored bytes of a replica; `None` if there is no such replica.
+    /// Makes the other bucket read all stored bytes of a replica.
     #[boxed]
-    pub async fn body_digest(&self, name: &VersionName) -> Result<Option<Digest128>, SiteError> {
+    pub async fn check_body(&self, name: &VersionName) -> Result<BodyCheck, SiteError> {
         let digest_of = |range| async move {
             match self.ask(Request::BodyDigest(piece(name, range))).await? {
                 SiteAnswer::BodyDigest(digest) => Ok(Some(digest)),
@@ -130,7 +129,7 @@ impl Counterpart {
                 _ => Err(wrong_answer()),
             }
         };
-        digest_by_pieces(digest_of).await
+        check_by_pieces(digest_of).await
     }
 
     /// Delivers a batch, and returns one verdict for each of its items.

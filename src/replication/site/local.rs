@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cairn_catalog::format::SECOND_COPY_FORMAT;
 use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, BucketState};
@@ -11,7 +12,7 @@ use cairn_metadata::{MetadataError, Route};
 use cairn_objects::Objects;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant};
-use cairn_types::{BucketName, ClusterId};
+use cairn_types::{BucketName, ClusterId, ShardId};
 use parking_lot::Mutex;
 
 use super::{LocalBucket, SiteError, SiteHost};
@@ -67,6 +68,12 @@ impl LocalSite {
             Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Ok(None),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Returns whether this cluster has reached [`SECOND_COPY_FORMAT`]. The root shard is raised last, so all data
+    /// shards have then reached the format too.
+    pub(crate) async fn has_second_copy_format(&self) -> Result<bool, SiteError> {
+        Ok(self.objects.metadata().format(ShardId::ROOT, self.deadline()).await?.format >= SECOND_COPY_FORMAT)
     }
 
     /// Returns the deadline of a call to the catalog that begins now.

@@ -33,6 +33,7 @@ mod stored;
 
 use std::sync::Arc;
 
+pub(crate) use announce::ANNOUNCED_PREFIX;
 pub use announce::{Announced, announced};
 pub use bucket::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_catalog::rows::BucketAddress;
@@ -40,17 +41,17 @@ pub use cairn_catalog::rows::VersionName;
 use cairn_runtime::boxed;
 use cairn_types::ClusterId;
 use cairn_types::record::Record;
-pub use calls::{BucketDescription, RegionBacklog};
+pub use calls::{BucketDescription, Incomplete, IncompleteBucket, RegionBacklog};
 use calls::{SiteAnswer, SiteCall};
 pub use counterpart::Counterpart;
 pub(crate) use error::printable;
 pub use error::{SiteError, SiteRefusal, reason};
 pub use host::{DataKey, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteHost};
 pub(crate) use local::{LocalSite, Origin};
-pub use stored::body_digest;
+pub use stored::{BodyCheck, check_body};
 pub(crate) use stored::{StoredVersions, read_failed};
 
-use crate::link::{Link, LinkBody, LinkService, empty_body};
+use crate::link::{Link, LinkBody, LinkService, empty_body, whole_body};
 
 /// Name of the link's service that answers the calls of this module.
 pub const SERVICE: &str = "site";
@@ -116,18 +117,18 @@ impl Site {
 
     /// Tells the site how much this cluster has not yet delivered to it. Returns the site's recovery mark.
     #[boxed]
-    pub async fn announce(&self, backlog: RegionBacklog) -> Result<u64, SiteError> {
-        self.ask_for_mark(SiteCall::Announce(backlog)).await
+    pub async fn announce(&self, backlog: RegionBacklog, incomplete: &Incomplete) -> Result<u64, SiteError> {
+        self.ask_for_mark(SiteCall::Announce(backlog), whole_body(incomplete.encode())).await
     }
 
     /// Returns a number that changes whenever the site's metadata is recovered or restored.
     #[boxed]
     pub async fn recovery_mark(&self) -> Result<u64, SiteError> {
-        self.ask_for_mark(SiteCall::RecoveryMark).await
+        self.ask_for_mark(SiteCall::RecoveryMark, empty_body()).await
     }
 
-    async fn ask_for_mark(&self, call: SiteCall) -> Result<u64, SiteError> {
-        match self.call(call, empty_body()).await?.0 {
+    async fn ask_for_mark(&self, call: SiteCall, body: LinkBody) -> Result<u64, SiteError> {
+        match self.call(call, body).await?.0 {
             SiteAnswer::RecoveryMark(mark) => Ok(mark),
             _ => Err(wrong_answer()),
         }

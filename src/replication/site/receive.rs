@@ -123,7 +123,8 @@ impl Visit<'_> {
     }
 
     fn sender(&self, epoch: u64, sent: UnixMillis) -> ArrivalSender {
-        ArrivalSender { source: self.caller.bucket.clone(), epoch, sent, ..ArrivalSender::default() }
+        let adopted = self.bucket.route_to(&self.caller.bucket).map(|route| route.adopted()).unwrap_or_default();
+        ArrivalSender { source: self.caller.bucket.clone(), epoch, sent, adopted, ..ArrivalSender::default() }
     }
 
     async fn shared_owners(&self, items: &[Item]) -> Result<BTreeMap<CanonicalId, bool>, SiteError> {
@@ -154,7 +155,10 @@ impl Delivery<'_> {
     async fn apply(&self, item: Item, body: &mut LinkBody) -> Result<Arrived, SiteError> {
         check_size(&item)?;
         match item {
-            Item::Version(item) => self.merge(*item, body).await,
+            Item::Version(item) => match item.unreadable_at {
+                Some(offset) => self.replace_body(*item, offset, body).await,
+                None => self.merge(*item, body).await,
+            },
             Item::Removal(item) => {
                 let name = item.name.clone();
                 let removed = self.remove(*item).await;
@@ -235,12 +239,7 @@ impl Delivery<'_> {
             arrival.access = SenderAccess::Replicas;
         }
         let arrived = site.objects.arrive(&bucket.view, &arrival, version, bytes).await;
-        if let (Err(ArrivalError::WrongParts | ArrivalError::BodyDamaged), ItemBody::Upload(upload)) =
-            (&arrived, &item.body)
-        {
-            // The next attempt begins a new upload.
-            site.objects.abort_arriving_upload(&bucket.view, &name, *upload).await?;
-        }
+        self.abort_bad_upload(&name, &item.body, &arrived).await?;
         let is_restricted = self.visit.access_for_changes() != self.visit.access;
         match (arrived, item.body) {
             (Err(ArrivalError::Conflict), ItemBody::ChangeOnly) if is_restricted => {
@@ -248,6 +247,42 @@ impl Delivery<'_> {
             }
             (arrived, _) => Ok(arrived?),
         }
+    }
+
+    /// Replaces a body of which this cluster cannot read the piece at `offset`. The sender's word is not enough: it
+    /// could otherwise overwrite a good body, even under object lock. An item without bytes gets the answer `Missing`,
+    /// so that the sender goes on to send them.
+    async fn replace_body(&self, item: VersionItem, offset: u64, body: &mut LinkBody) -> Result<Arrived, SiteError> {
+        let Visit { site, bucket, .. } = self.visit;
+        let name = VersionName { key: item.key, order: item.state.order };
+        if !site.has_second_copy_format().await? || !self.visit.needs_body(&name, offset).await? {
+            return Ok(Arrived::Unchanged);
+        }
+        let staged;
+        let bytes = match item.body {
+            ItemBody::Absent | ItemBody::ChangeOnly => return Ok(Arrived::Missing),
+            ItemBody::Attached => {
+                staged = self.visit.stage(&name.key, item.state.stored_length, body).await?;
+                ArrivingBytes::Staged(&staged)
+            }
+            ItemBody::Upload(upload) => ArrivingBytes::Upload(upload),
+        };
+        let arrived = site.objects.replace_body(&bucket.view, &self.arrival(name.key.clone()), item.state, bytes).await;
+        self.abort_bad_upload(&name, &item.body, &arrived).await?;
+        Ok(arrived?)
+    }
+
+    /// Aborts an upload whose parts do not make up the version. The next attempt begins a new upload.
+    async fn abort_bad_upload(
+        &self,
+        name: &VersionName,
+        body: &ItemBody,
+        arrived: &Result<Arrived, ArrivalError>,
+    ) -> Result<(), SiteError> {
+        if let (Err(ArrivalError::WrongParts | ArrivalError::BodyDamaged), ItemBody::Upload(upload)) = (arrived, body) {
+            self.visit.site.objects.abort_arriving_upload(&self.visit.bucket.view, name, *upload).await?;
+        }
+        Ok(())
     }
 
     /// Checks everything that can be checked before a byte of the body is stored.

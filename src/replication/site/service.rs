@@ -43,7 +43,7 @@ impl LocalSite {
             SiteCall::RecoveryMark => self.recovery_mark().await?,
             SiteCall::Announce(backlog) => {
                 if let Origin::Cluster(from) = origin {
-                    self.store_announcement(from, backlog).await?;
+                    self.store_announcement(from, backlog, body).await?;
                 }
                 self.recovery_mark().await?
             }

@@ -5,9 +5,11 @@
 //! sends the missing ones. This bucket refuses them, so the caller sets them aside and records the reason.
 
 use bytes::Bytes;
+use cairn_catalog::command::SenderAccess;
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{Exported, RangeDigest, VersionCursor, VersionFilter};
 use cairn_catalog::rows::{VersionName, VersionRow};
+use cairn_types::ObjectKey;
 use cairn_types::record::Record;
 use futures::{StreamExt, TryStreamExt};
 
@@ -62,8 +64,8 @@ impl Visit<'_> {
     /// Answers with as many of the versions as fit in one answer.
     pub(super) async fn export(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         let (mut entries, mut head_bytes) = (Vec::new(), 0);
-        for exported in self.stored().export(names, 0).await? {
-            let entry = self.shown(exported);
+        for (name, exported) in names.iter().zip(self.stored().export(names, 0).await?) {
+            let entry = self.shown(&name.key, exported);
             head_bytes += entry.encode().len();
             entries.push(entry);
             if head_bytes >= CALL_HEAD_BYTES {
@@ -73,15 +75,19 @@ impl Visit<'_> {
         Ok(SiteAnswer::Exported(Exports { entries: Entries(entries), ..Exports::default() }))
     }
 
-    /// Says for each version whether this bucket holds it, either as a replica from the caller or as an original that
-    /// is replicated to the caller. The caller keeps its removal rows for these versions.
+    /// Says for each version whether this bucket holds it, either as a replica from the caller, or as an original or
+    /// adopted replica that is replicated to the caller. The caller keeps its removal rows for these versions.
     pub(super) async fn holds(&self, names: &[VersionName]) -> Result<SiteAnswer, SiteError> {
         // A disabled rule counts too, because it can be enabled again.
         let rules = Rules::of_documents(&self.bucket.documents).map_err(|error| SiteError::unavailable(&error))?;
-        let has_rule = rules.rules.iter().any(|rule| rule.destination == self.caller.bucket);
+        let to_caller = || rules.rules.iter().filter(|rule| rule.destination == self.caller.bucket);
         let is_held = |exported: Exported| match exported {
-            Exported::Version(version) if version.row.replica.is_none() => has_rule,
-            Exported::Version(version) => self.is_callers_replica(&version.row),
+            Exported::Version(version) => match version.row.replica {
+                Some(replica) => {
+                    replica.source == self.caller.bucket || to_caller().any(|rule| rule.adopts(&replica.source))
+                }
+                None => to_caller().next().is_some(),
+            },
             Exported::Absent | Exported::Removed(_) => false,
         };
         let held = self.stored().export(names, 0).await?.into_iter().map(is_held).collect();
@@ -96,7 +102,7 @@ impl Visit<'_> {
                 Cursors::read(&self.site.objects, &self.bucket.view, route.reader, names, self.site.deadline());
             let tracked = cursors.await?.export(self.site.deadline()).await?;
             for (position, (name, tracked)) in names.iter().zip(tracked).enumerate() {
-                let state = self.shown(tracked.state);
+                let state = self.shown(&name.key, tracked.state);
                 let goes_back = match &state {
                     Exported::Version(replica) => route.selection.selects_replica_change(&name.key, &replica.row),
                     Exported::Removed(row) => row.sent_by.is_none() && route.selection.selects_removal(&name.key, row),
@@ -139,11 +145,17 @@ impl Visit<'_> {
         Ok((SiteAnswer::Done, bytes.boxed()))
     }
 
+    /// Returns whether this cluster cannot read the piece at `offset` of a body that the caller may replace.
+    pub(super) async fn needs_body(&self, name: &VersionName, offset: u64) -> Result<bool, SiteError> {
+        let may_replace = self.access == SenderAccess::Restore || self.readable_replica(name).await?.is_some();
+        Ok(may_replace && self.stored().is_unreadable(name, offset).await?)
+    }
+
     /// Returns the row of a replica of the caller. Fails unless the caller still has the right to write the replica.
     /// Only such a caller gets the body and the data key.
     async fn readable_replica(&self, name: &VersionName) -> Result<Option<VersionRow>, SiteError> {
         let Exported::Version(version) = self.stored().export_one(name).await? else { return Ok(None) };
-        if !self.is_callers_replica(&version.row) {
+        if !self.is_callers_replica(&name.key, &version.row) {
             return Ok(None);
         }
         let right = if version.row.is_marker() { ReplicationRight::Delete } else { ReplicationRight::Object };
@@ -153,10 +165,10 @@ impl Visit<'_> {
 
     /// Hides a version or removal row that the caller is not allowed to see. A visible replica is returned without its
     /// wrapped data key.
-    fn shown(&self, exported: Exported) -> Exported {
+    fn shown(&self, key: &ObjectKey, exported: Exported) -> Exported {
         let caller = Some(&self.caller.bucket);
         match exported {
-            Exported::Version(mut version) if self.is_callers_replica(&version.row) => {
+            Exported::Version(mut version) if self.is_callers_replica(key, &version.row) => {
                 version.inline = None;
                 if let Some(encryption) = &mut version.row.meta.encryption {
                     encryption.wrapped_data_key = Bytes::new();
@@ -170,8 +182,12 @@ impl Visit<'_> {
         }
     }
 
-    fn is_callers_replica(&self, row: &VersionRow) -> bool {
-        row.replica.as_ref().is_some_and(|replica| replica.source == self.caller.bucket)
+    /// Returns whether a version is a replica from the caller. A replica that this bucket has adopted and sends to the
+    /// caller counts too: both buckets may have got their copies from the same lost region.
+    fn is_callers_replica(&self, key: &ObjectKey, row: &VersionRow) -> bool {
+        let is_sent =
+            || self.bucket.route_to(&self.caller.bucket).is_some_and(|route| route.selection.selects(key, row));
+        row.replica.as_ref().is_some_and(|replica| replica.source == self.caller.bucket || is_sent())
     }
 
     fn filter(&self) -> VersionFilter {

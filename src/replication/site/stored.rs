@@ -78,6 +78,14 @@ impl StoredVersions<'_> {
         }
         Ok(Some(PieceDigest { digest: digest.finish(), stored_length, ..PieceDigest::default() }))
     }
+
+    /// Returns whether the version exists, and the piece of its body at `offset` is lost or damaged.
+    pub(super) async fn is_unreadable(self, name: &VersionName, offset: u64) -> Result<bool, SiteError> {
+        match self.digest(name, offset..offset.saturating_add(PIECE_BYTES)).await {
+            Err(SiteError::Refused(failure)) if failure.reason == reason::SRC_OBJECT_UNREADABLE => Ok(true),
+            result => result.map(|_| false),
+        }
+    }
 }
 
 pub(crate) struct OpenBody {
@@ -86,32 +94,45 @@ pub(crate) struct OpenBody {
     pub(crate) stored_length: u64,
 }
 
-/// Returns a digest of the stored bytes of a version in this cluster; `None` if there is no such version. It equals
-/// [`Counterpart::body_digest`](super::Counterpart::body_digest) for an intact replica.
+/// The result of reading all stored bytes of a version.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum BodyCheck {
+    /// There is no such version.
+    Absent,
+    /// The digest of the bytes. It is equal for a version and its intact replica.
+    Digest(Digest128),
+    /// The bytes of the piece at `offset` are lost or damaged.
+    Unreadable { offset: u64, message: String },
+}
+
+/// Reads all stored bytes of a version in this cluster.
 #[boxed]
-pub async fn body_digest(
-    sites: &Sites,
-    bucket: &LocalBucket,
-    name: &VersionName,
-) -> Result<Option<Digest128>, SiteError> {
+pub async fn check_body(sites: &Sites, bucket: &LocalBucket, name: &VersionName) -> Result<BodyCheck, SiteError> {
     let stored = StoredVersions { site: sites.local(), bucket };
-    digest_by_pieces(|range| stored.digest(name, range)).await
+    check_by_pieces(|range| stored.digest(name, range)).await
 }
 
 /// Combines the digests of all pieces of a body. A single call for the whole body could time out on the link.
-pub(super) async fn digest_by_pieces<F>(digest_of: impl Fn(Range<u64>) -> F) -> Result<Option<Digest128>, SiteError>
+pub(super) async fn check_by_pieces<F>(digest_of: impl Fn(Range<u64>) -> F) -> Result<BodyCheck, SiteError>
 where
     F: Future<Output = Result<Option<PieceDigest>, SiteError>>,
 {
     let mut whole = DigestBuilder::new(0);
-    for start in (0..DIGESTED_BODY_BYTES_MAX).step_by(PIECE_BYTES as usize) {
-        let Some(piece) = digest_of(start..start + PIECE_BYTES).await? else { return Ok(None) };
+    for offset in (0..DIGESTED_BODY_BYTES_MAX).step_by(PIECE_BYTES as usize) {
+        let piece = match digest_of(offset..offset + PIECE_BYTES).await {
+            Ok(Some(piece)) => piece,
+            Ok(None) => return Ok(BodyCheck::Absent),
+            Err(SiteError::Refused(failure)) if failure.reason == reason::SRC_OBJECT_UNREADABLE => {
+                return Ok(BodyCheck::Unreadable { offset, message: failure.message });
+            }
+            Err(error) => return Err(error),
+        };
         whole.update(&piece.digest.to_be_bytes());
-        if start + PIECE_BYTES >= piece.stored_length {
+        if offset + PIECE_BYTES >= piece.stored_length {
             break;
         }
     }
-    Ok(Some(whole.finish()))
+    Ok(BodyCheck::Digest(whole.finish()))
 }
 
 /// Converts a read error. Lost or damaged bytes become a refusal. A temporary failure does not.

@@ -129,7 +129,7 @@ fn a_caller_sees_only_the_replicas_of_its_own_bucket() {
         let filter = VersionFilter::Selected(local.routes[0].selection.clone());
         let expected = replication.objects.digest_ranges(&local.view, &filter, &from, &ends).await.unwrap();
         assert_eq!(counterpart.digests(&from, &ends).await.unwrap(), expected);
-        assert_eq!(counterpart.body_digest(&own).await.unwrap(), None);
+        assert_eq!(counterpart.check_body(&own).await.unwrap(), crate::site::BodyCheck::Absent);
         assert!(counterpart.fetch(&own, 0..7).await.unwrap().is_none());
         assert_eq!(counterpart.holds(&names).await.unwrap(), [true, false, false]);
         destination.add_rule(&source).await;

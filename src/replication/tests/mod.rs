@@ -3,6 +3,7 @@
 mod admission;
 mod replicator;
 mod rules;
+mod second_copies;
 mod shipping;
 mod simulation;
 pub(crate) mod support;

@@ -18,7 +18,7 @@ use crate::status::{RouteState, RouteStatus, route_status};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Starts a replicator. Shutting the returned tasks down stops it.
-fn start_replicator(cluster: &Cluster) -> Tasks {
+pub(super) fn start_replicator(cluster: &Cluster) -> Tasks {
     let (replicator, tasks) =
         (Replicator::new(cluster.replication.clone(), None), cluster.replication.context.tasks.child());
     let own = tasks.clone();
@@ -26,19 +26,19 @@ fn start_replicator(cluster: &Cluster) -> Tasks {
     tasks
 }
 
-async fn status(source: &Bucket) -> RouteStatus {
+pub(super) async fn status(source: &Bucket) -> RouteStatus {
     let local = source.local().await;
     route_status(&source.cluster.replication, &local, &local.routes[0]).await.unwrap()
 }
 
 impl World {
-    async fn sleep(&self, duration: Duration) {
+    pub(super) async fn sleep(&self, duration: Duration) {
         self.context.clock.sleep(duration).await;
     }
 
     /// Waits until the route from `source` has this state. Returns the waiting time. The last status call is not
     /// counted, because it may need a round trip of its own.
-    async fn wait_for(&self, source: &Bucket, state: RouteState) -> Duration {
+    pub(super) async fn wait_for(&self, source: &Bucket, state: RouteState) -> Duration {
         let (began, mut took) = (self.context.clock.now(), Duration::ZERO);
         while status(source).await.state != state {
             assert!(self.context.clock.now() - began < 120 * SECOND, "not {state}: {:?}", status(source).await);
@@ -48,7 +48,7 @@ impl World {
         took
     }
 
-    async fn limit_bandwidth(&self, bytes_per_second: u64) {
+    pub(super) async fn limit_bandwidth(&self, bytes_per_second: u64) {
         let (cluster, east) = (self.west.replication.cluster, &self.east.replication);
         let region =
             Region { name: "west".into(), cluster, bytes_per_second: Some(bytes_per_second), ..Region::default() };
@@ -56,7 +56,7 @@ impl World {
     }
 }
 
-async fn put_many(bucket: &Bucket, count: usize, length: usize) -> Vec<VersionName> {
+pub(super) async fn put_many(bucket: &Bucket, count: usize, length: usize) -> Vec<VersionName> {
     let mut names = Vec::new();
     for number in 0..count {
         names.push(bucket.put(&format!("key {number}"), &body(length, 1)).await);

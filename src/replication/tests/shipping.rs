@@ -35,7 +35,7 @@ async fn assert_equal(source: &Bucket, destination: &Bucket, name: &VersionName)
     assert_eq!(fingerprint(destination).await, fingerprint(source).await, "{name:?}");
 }
 
-async fn put_in_parts(bucket: &Bucket, name: &str, bodies: &[Vec<u8>]) -> VersionName {
+pub(super) async fn put_in_parts(bucket: &Bucket, name: &str, bodies: &[Vec<u8>]) -> VersionName {
     let (objects, view, meta) = (bucket.objects(), &bucket.local().await.view, bucket.meta().await);
     let new = NewUpload { key: key(name), initiator: meta.owner.clone(), meta, checksum: None };
     let upload = objects.create_upload(view, new).await.unwrap();
@@ -56,7 +56,7 @@ fn sealing_key(mode: EncryptionMode, secret: Vec<u8>) -> SealingKey {
     SealingKey::new(secret.into(), EncryptionId([9; 16]), layers_of(mode)).unwrap()
 }
 
-async fn put_encrypted(bucket: &Bucket, mode: EncryptionMode, body: &[u8]) -> VersionName {
+pub(super) async fn put_encrypted(bucket: &Bucket, mode: EncryptionMode, body: &[u8]) -> VersionName {
     let secret = vec![7; layers_of(mode).secret_bytes()];
     let row = Encryption { mode, encryption_id: Bytes::from_static(&[9; 16]), ..Encryption::default() };
     let row = bucket.cluster.host.wrap_key(&*bucket.local().await, &row, &secret.clone().into(), None).await.unwrap();
@@ -67,7 +67,7 @@ async fn put_encrypted(bucket: &Bucket, mode: EncryptionMode, body: &[u8]) -> Ve
 }
 
 /// Reads and decrypts a version of `bucket`. The cluster of `keeper` unwraps the version's data key.
-async fn get_encrypted(bucket: &Bucket, keeper: &Bucket, name: &VersionName) -> Vec<u8> {
+pub(super) async fn get_encrypted(bucket: &Bucket, keeper: &Bucket, name: &VersionName) -> Vec<u8> {
     let row = bucket.row(name).await.unwrap().meta.encryption.unwrap();
     let secret = keeper.cluster.host.unwrap_key(&*keeper.local().await, &row).await.unwrap();
     let read = bucket.open(&name.key, LookupTarget::Exact(name.order)).await;
@@ -229,8 +229,9 @@ fn a_transfer_resumes_after_a_cut_and_delivers_the_newest_state() {
         assert_equal(&source, &destination, &name).await;
         assert!(destination.get(&name).await == body);
         let (replication, local) = (&shipper.replication, &shipper.source);
-        let theirs = replication.counterpart(local, &destination.address).body_digest(&name).await.unwrap();
-        assert!(theirs.is_some() && theirs == site::body_digest(&replication.sites, local, &name).await.unwrap());
+        let theirs = replication.counterpart(local, &destination.address).check_body(&name).await.unwrap();
+        assert!(matches!(theirs, site::BodyCheck::Digest(_)));
+        assert_eq!(theirs, site::check_body(&replication.sites, local, &name).await.unwrap());
     });
 }
 
@@ -349,7 +350,8 @@ fn an_announcement_is_stored_only_when_it_changes() {
         let (east, west) = (&world.east.replication, &world.west.replication);
         let announce = async |versions| {
             world.context.clock.sleep(Duration::from_secs(2)).await;
-            east.sites.of(west.cluster).announce(RegionBacklog { versions, ..RegionBacklog::default() }).await.unwrap();
+            let backlog = RegionBacklog { versions, ..RegionBacklog::default() };
+            east.sites.of(west.cluster).announce(backlog, &site::Incomplete::default()).await.unwrap();
             announced(&west.sites, east.cluster).await.unwrap().unwrap()
         };
         assert_eq!(announced(&west.sites, east.cluster).await.unwrap(), None);

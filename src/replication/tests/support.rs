@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::command::{CommandBody, DeleteConditions, PutAccount, SetBucketDocument, TagsChange, VersionChange};
+use cairn_catalog::format::CURRENT_FORMAT;
 use cairn_catalog::query::{BodyRange, Exported, LookupTarget};
 use cairn_catalog::rows::{
     AccountRow, BucketAddress, BucketSettings, ObjectMeta, VersionName, VersionRow, VersioningMode,
@@ -80,6 +81,16 @@ impl World {
         Self { context, network, east, west }
     }
 
+    /// Starts a third cluster, and links it with west.
+    pub(crate) async fn add_north(&self) -> Cluster {
+        let north = Box::pin(Cluster::start(&self.context, &self.network, 3)).await;
+        for (own, other, name) in [(&north, &self.west, "west"), (&self.west, &north, "north")] {
+            let region = Region { name: name.to_owned(), cluster: other.replication.cluster, ..Region::default() };
+            own.replication.regions.add(own.replication.session(), region).await.unwrap();
+        }
+        north
+    }
+
     /// Creates the bucket `photos` in both regions, with a rule from east to west. The rule also replicates removals.
     pub(crate) async fn one_way(&self) -> (Bucket, Bucket) {
         let (source, destination) = (self.east.bucket("photos").await, self.west.bucket("photos").await);
@@ -120,6 +131,13 @@ impl Cluster {
         });
         network.serve(cluster, site::SERVICE, replication.sites.service());
         Self { replication, host, owner, disk }
+    }
+
+    /// Raises the cluster to the format of this release.
+    pub(crate) async fn raise_format(&self) {
+        let client = self.replication.metadata();
+        let map = client.shard_map(self.deadline()).await.unwrap();
+        client.raise_format(&map, CURRENT_FORMAT, self.deadline()).await.unwrap();
     }
 
     /// Creates a bucket with versioning.
@@ -273,7 +291,7 @@ impl Bucket {
 
 pub(crate) fn rule_to(destination: &Bucket) -> NewRule {
     let destination = destination.address.clone();
-    NewRule { destination, region: None, existing: false, prefixes: Vec::new(), removals: true }
+    NewRule { destination, region: None, existing: false, prefixes: Vec::new(), removals: true, adopted: Vec::new() }
 }
 
 pub(crate) fn created(name: &VersionName) -> Change {

@@ -67,6 +67,7 @@ ABOUT_REGIONS = {
     "test_regions.py",
     "test_removals.py",
     "test_replication_admin.py",
+    "test_second_copies.py",
 }
 
 CONTAINER_FIXTURES = {"podman"}

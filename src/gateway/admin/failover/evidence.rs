@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use cairn_replication::compare::{Difference, Tally, compare_replicas};
+use cairn_replication::coverage::missing_copies;
 use cairn_replication::rules::ReplicationRoute;
 use cairn_replication::site::LocalBucket;
 use cairn_replication::status::{RouteState, route_status};
@@ -46,7 +47,8 @@ impl Evidence {
         if *differing <= accepted {
             return Ok(());
         }
-        let unnamed = differing.saturating_sub(self.named.len() as u64);
+        let is_cut = self.named.len() >= HANDOVER_VERSIONS_NAMED_MAX;
+        let unnamed = if is_cut { differing.saturating_sub(self.named.len() as u64) } else { 0 };
         let more = if unnamed > 0 { format!("; and {unnamed} more") } else { String::new() };
         let refusals =
             if *refused > 0 { format!(", and {refused} undelivered changes were refused") } else { String::new() };
@@ -63,6 +65,10 @@ impl Evidence {
             let reason = reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
             format!("bucket '{bucket}', key {key:?}, version {version_id}: {}{reason}", kind.words())
         };
+        for missing in missing_copies(tally) {
+            self.differing += missing.versions;
+            self.named.push(format!("bucket '{bucket}': {}", missing.words));
+        }
         self.named.extend(tally.differences.iter().filter(|difference| !difference.is_harmless).map(describe));
         self.named.truncate(HANDOVER_VERSIONS_NAMED_MAX);
     }
@@ -97,6 +103,9 @@ impl Failover<'_> {
         evidence.add_differences(&name, &own);
         evidence.add_differences(&name, &replicas);
         evidence.add_left_out(&pair.bucket, route, own.left_out);
+        if own.skipped_replicas.is_none() {
+            evidence.add_staying(&pair.bucket, "any replicas from other buckets (their number is unknown)");
+        }
         Ok(())
     }
 
@@ -128,6 +137,7 @@ impl Failover<'_> {
                     if differing > 0 {
                         evidence.add_staying(bucket, &format!("{differing} versions that differ from the copy"));
                     }
+                    missing_copies(&tally).iter().for_each(|missing| evidence.add_staying(bucket, &missing.words));
                     if tally.left_out != Some(0) {
                         for kind in left_out(&route.selection).into_iter().chain(excluded_keys(bucket)) {
                             evidence.add_staying(bucket, &kind);

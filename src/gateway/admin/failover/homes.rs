@@ -4,6 +4,8 @@
 //! bucket has a copy in the other region, and a failover changes which of the two takes the writes. A planned failover
 //! is a *handover*. A failover after the loss of a region is a *takeover*.
 
+use cairn_replication::coverage::skipped_replicas;
+use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
 use serde::{Deserialize, Serialize};
 
 use super::{Failover, Holdings, Undelivered, about_region, address_name, bucket_name};
@@ -95,7 +97,8 @@ impl Failover<'_> {
             detached.extend(self.peer.account_name(&carried.id).await?);
         }
         let undelivered = self.undelivered().await?;
-        let stays = self.stays(&self.holdings(self.here()).await?).await?;
+        let held = self.holdings(self.here()).await?;
+        let stays = [self.stays(&held).await?, self.skipped_replicas(&held).await?].concat();
         let mut list =
             HomeList { accounts: Vec::new(), detached, buckets: Vec::new(), handing_over, undelivered, stays };
         for (cluster, region) in [(self.here(), None), (self.region.cluster, Some(self.region.name.clone()))] {
@@ -105,6 +108,23 @@ impl Failover<'_> {
             list.accounts.extend(holdings.account_names.into_iter().map(line));
         }
         Ok(list)
+    }
+
+    /// Describes the replicas from third buckets that the paired buckets do not send on. Counts for a few seconds.
+    async fn skipped_replicas(&self, holdings: &Holdings) -> Result<Vec<String>, AdminError> {
+        let (until, mut lines) = (self.now() + SKIPPED_REPLICAS_COUNT_WAIT, Vec::new());
+        for (done, pair) in holdings.pairs.iter().enumerate() {
+            if self.now() >= until || lines.len() >= LISTED_MAX as usize {
+                let left = holdings.pairs.len() - done;
+                lines
+                    .push(format!("{left} further buckets: any replicas from other buckets (their number is unknown)"));
+                break;
+            }
+            let Some(route) = pair.bucket.route_to(&pair.partner.bucket) else { continue };
+            let skipped = skipped_replicas(self.by.gateway.replication(), &pair.bucket, route, Some(until)).await?;
+            lines.extend(skipped.words().map(|words| format!("bucket {}: {words}", bucket_name(pair))));
+        }
+        Ok(lines)
     }
 
     /// Describes the data of this region's `holdings` that the other region does not get.

@@ -37,6 +37,12 @@ pub struct Undelivered {
     /// How old the oldest undelivered change was when the backlog was announced.
     pub seconds: u64,
     pub announced_seconds_ago: u64,
+    /// The number of buckets that lack an unknown amount in addition, for example during a backfill. `None` if that
+    /// number is unknown too, because one of the regions has not finished its upgrade to release 0.2.0.
+    pub incomplete_buckets: Option<u64>,
+    /// Describes the first of these buckets.
+    #[serde(default)]
+    pub incomplete: Vec<String>,
 }
 
 impl From<HomeError> for AdminError {
@@ -188,6 +194,10 @@ impl Failover<'_> {
             bytes: last.backlog.bytes,
             seconds: last.backlog.oldest.map_or(0, |oldest| last.received.since(oldest).as_secs()),
             announced_seconds_ago: now.since(last.received).as_secs(),
+            incomplete_buckets: last.incomplete.as_ref().and_then(|incomplete| incomplete.count),
+            incomplete: (last.incomplete.iter().flat_map(|incomplete| &incomplete.buckets))
+                .map(|bucket| format!("bucket {} is incomplete by an unknown amount: {}", bucket.name, bucket.cause))
+                .collect(),
         }))
     }
 }

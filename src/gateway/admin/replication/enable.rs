@@ -12,7 +12,10 @@ use cairn_catalog::query::NamedAccount;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration, set_bucket_document};
+use cairn_replication::announcement::announce_now;
+use cairn_replication::coverage::{adopting, skipped_replicas};
 use cairn_replication::homes::is_carried;
+use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
 use cairn_replication::rules::{self, BaseConfiguration, NewRule, Rules, RulesError};
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_s3::S3Error;
@@ -65,7 +68,7 @@ impl Perform for EnableReplication {
         }
         let pair = Pair { here, there: &there };
         // Refuse bad options before anything has changed.
-        let rule = new_rule(gateway, &there, &options).await?;
+        let rule = new_rule(gateway, &source, &there, &options).await?;
         Rules::default().add(rule).map_err(|error| AdminError::Refused(error.message.to_string()))?;
 
         let two_way = mode != ReplicationMode::OneWay;
@@ -85,8 +88,14 @@ impl Perform for EnableReplication {
             // makes the same copy regularly.
             let _ = failover::repair_identities(gateway, there.cluster).await;
         }
-        let owner_problem = carried_owner_problem(gateway, &source, &there).await;
-        let owner_problem = owner_problem.map_err(|error| error.after("the rules are written".to_owned()))?;
+        if is_remote {
+            // An error can be ignored, because a replicator announces the backlog every few seconds.
+            let _ = announce_now(gateway.replication(), there.cluster).await;
+        }
+        let written = |error: AdminError| error.after("the rules are written".to_owned());
+        let owner_problem = carried_owner_problem(gateway, &source, &there).await.map_err(written)?;
+        let skipped_replicas = describe_skipped_replicas(gateway, pair).await.map_err(written)?;
+        let replaces_kms_keys = owner_of(gateway, &there).await.map_err(written)? != source.row.owner;
         let (source, one_writer) = (BucketReference::of(gateway, here).await?, mode == ReplicationMode::OneWriter);
         Ok(ReplicationEnabled {
             source,
@@ -96,8 +105,18 @@ impl Perform for EnableReplication {
             one_writer,
             existing: options.existing,
             owner_problem,
+            skipped_replicas,
+            replaces_kms_keys,
         })
     }
+}
+
+/// Describes the replicas from third buckets that `pair.here` does not send to `pair.there`; `None` if there are none.
+async fn describe_skipped_replicas(gateway: &Gateway, pair: Pair<'_>) -> Result<Option<String>, AdminError> {
+    let bucket = existing_bucket(gateway, pair.here).await?;
+    let Some(route) = bucket.route_to(pair.there) else { return Ok(None) };
+    let until = gateway.context().clock.now() + SKIPPED_REPLICAS_COUNT_WAIT;
+    Ok(skipped_replicas(gateway.replication(), &bucket, route, Some(until)).await?.words())
 }
 
 /// Does the steps of `enable` that follow the preparation of the destination.
@@ -121,10 +140,10 @@ async fn pair_prepared(
             ReplicationMode::TwoWay => Writers::Both,
             ReplicationMode::OneWriter => Writers::OneWriter,
         };
-        failover::pair_bucket(gateway, pair.here, pair.there, writers).await?;
+        failover::pair_bucket(gateway, pair.here, pair.there, writers, &options.prefixes).await?;
     }
-    let rule = new_rule(gateway, pair.there, options).await?;
-    add_rule(gateway, &*existing_bucket(gateway, pair.here).await?, rule).await?;
+    let bucket = existing_bucket(gateway, pair.here).await?;
+    add_rule(gateway, &bucket, new_rule(gateway, &bucket, pair.there, options).await?).await?;
     match mode {
         ReplicationMode::OneWay => Ok(()),
         ReplicationMode::TwoWay | ReplicationMode::OneWriter => {
@@ -307,7 +326,7 @@ pub(crate) async fn add_return_rule(
     gateway: &Gateway,
     here: &BucketAddress,
     there: &BucketAddress,
-    deletes: bool,
+    options: &RuleOptions,
 ) -> Result<bool, AdminError> {
     let bucket = existing_bucket(gateway, here).await?;
     if bucket.route_to(there).is_some() {
@@ -317,7 +336,7 @@ pub(crate) async fn add_return_rule(
         return Ok(false);
     }
     turn_versioning_on(gateway, here).await?;
-    add_rule_with_consent(gateway, Pair { here, there }, &RuleOptions { deletes, ..RuleOptions::default() }).await
+    add_rule_with_consent(gateway, Pair { here, there }, options).await
 }
 
 /// Returns whether the other region may make `bucket` replicate to `other`. No explicit consent is needed if `other`
@@ -337,7 +356,7 @@ async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &Rule
         if !may_get_rule(gateway, &bucket, pair.there).await? {
             return Ok(false);
         }
-        let rule = new_rule(gateway, pair.there, options).await?;
+        let rule = new_rule(gateway, &bucket, pair.there, options).await?;
         let mut new = Rules::of_documents(&bucket.documents).map_err(|error| AdminError::Refused(error.to_string()))?;
         insert_rule(&mut new, &bucket, rule)
             .and_then(|()| rules::check_source(&bucket.row.settings))
@@ -355,16 +374,19 @@ async fn add_rule_with_consent(gateway: &Gateway, pair: Pair<'_>, options: &Rule
 
 async fn new_rule(
     gateway: &Gateway,
+    bucket: &LocalBucket,
     destination: &BucketAddress,
     options: &RuleOptions,
 ) -> Result<NewRule, AdminError> {
-    Ok(NewRule {
+    let rule = NewRule {
         destination: destination.clone(),
         region: BucketReference::of(gateway, destination).await?.region,
         existing: options.existing,
         prefixes: options.prefixes.clone(),
         removals: options.deletes,
-    })
+        adopted: Vec::new(),
+    };
+    Ok(adopting(gateway.replication(), bucket, rule).await?)
 }
 
 async fn add_rule(gateway: &Gateway, bucket: &LocalBucket, rule: NewRule) -> Result<(), AdminError> {

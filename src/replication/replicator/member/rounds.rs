@@ -12,17 +12,18 @@ use cairn_types::record::Record;
 use cairn_types::{ClusterId, ShardId};
 
 use super::{Job, Member};
+use crate::announcement::BacklogSearch;
 use crate::limits::{ANNOUNCE_PAUSE, ANNOUNCE_WAIT_MAX};
 use crate::link::LinkError;
 use crate::regions::Region;
 use crate::replicator::jobs::Next;
 use crate::replicator::meter::Backlogs;
 use crate::reports::{RegionMark, RegionProblem, Report, report_name};
-use crate::status::backlogs;
 
 /// Runs the periodic work of a member. Never returns.
 pub(super) async fn run_rounds(member: Arc<Member>, shown: Arc<Backlogs>) {
-    let mut rounds = Rounds { member, shown, shards: Vec::new(), own_mark: None, stored: None };
+    let mut rounds =
+        Rounds { member, shown, search: BacklogSearch::default(), shards: Vec::new(), own_mark: None, stored: None };
     loop {
         // Ignore errors: other tasks already log that a shard does not answer.
         let _ = rounds.run().await;
@@ -33,6 +34,7 @@ pub(super) async fn run_rounds(member: Arc<Member>, shown: Arc<Backlogs>) {
 struct Rounds {
     member: Arc<Member>,
     shown: Arc<Backlogs>,
+    search: BacklogSearch,
     /// The shards that this member polls for work.
     shards: Vec<ShardId>,
     /// This cluster's recovery mark.
@@ -54,12 +56,11 @@ impl Rounds {
         regions.iter().for_each(|region| member.peer(region.cluster).follow(region, member.assignment));
         self.store_report(&regions).await?;
         if member.assignment.is_coordinator() {
-            let found = backlogs(&member.replication).await?;
+            let found = self.search.run(&member.replication).await?;
             for region in &regions {
-                let backlog = found.get(&region.cluster).map(|found| found.announced()).unwrap_or_default();
-                member.peer(region.cluster).state.lock().backlog = Some(backlog);
+                member.peer(region.cluster).state.lock().backlog = Some(found.announcement(region.cluster));
             }
-            self.shown.set(&found, member.replication.cluster, &regions, member.clock().wall());
+            self.shown.set(&found.undelivered, member.replication.cluster, &regions, member.clock().wall());
         }
         // Each region is called in a job of its own, so that a region that hangs does not delay the others.
         regions.iter().for_each(|region| member.wake(Job::Announce(region.cluster)));
@@ -104,10 +105,10 @@ impl Rounds {
 /// Calls a region once. The coordinator announces the backlog, and every member learns the region's recovery mark.
 pub(super) async fn announce(member: &Arc<Member>, cluster: ClusterId) -> Next {
     let (peer, site) = (member.peer(cluster), member.replication.sites.of(cluster));
-    let backlog = peer.state.lock().backlog;
+    let backlog = peer.state.lock().backlog.clone();
     let call = async {
         match backlog {
-            Some(backlog) => site.announce(backlog).await,
+            Some(backlog) => backlog.send(&member.replication, cluster).await,
             None => site.recovery_mark().await,
         }
     };
