@@ -186,7 +186,7 @@ impl StatusSource for ClusterStatus {
         let disks = lines::disks(&members, &responses);
         // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
         let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
-        let degraded_blobs = degraded_blobs.filter(|blobs| *blobs > 0 || is_map_trusted);
+        let degraded_blobs = summary.as_ref().and_then(endangered_blobs).filter(|blobs| *blobs > 0 || is_map_trusted);
         StatusPage {
             cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
             unfinished_restore: cluster
@@ -198,7 +198,7 @@ impl StatusSource for ClusterStatus {
             disks,
             shards: lines::shards(&responses),
             degraded_versions,
-            degraded_blobs: summary.as_ref().and_then(endangered_blobs),
+            degraded_blobs,
             obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
             garbage_rows: garbage,
             diverged_shards: lines::diverged_shards(&responses),

@@ -115,7 +115,7 @@ impl Entries {
         let mut bytes = 0;
         let fits = |entry: &&Entry| {
             let is_first = bytes == 0;
-            bytes += self.place_if_dropped(entry).map_or(bytes_of(entry), |at| ENTRY_BYTES + u64::from(at.payload_len));
+            bytes += bytes_of(entry) + self.place_if_dropped(entry).map_or(0, |place| u64::from(place.payload_len));
             is_first || bytes <= APPEND_BYTES_MAX as u64
         };
         self.range(start..end).take_while(fits).map(|entry| self.found(entry)).collect()
