@@ -178,6 +178,7 @@ impl Search<'_> {
             blobs.extend(run.blobs.into_iter().map(|place| RunBlob { label: run.label.clone(), place }));
         }
         self.result.blobs += blobs.len() as u64;
+        let blobs = self.keep_mapped(blobs).await?;
         let mut present = self.find_in_places(&blobs).await?;
         self.find_elsewhere(&blobs, &mut present).await?;
         for blob in blobs {
@@ -193,12 +194,26 @@ impl Search<'_> {
         Ok(page.next)
     }
 
-    async fn find_in_places(&self, blobs: &[RunBlob]) -> Result<BTreeSet<FragmentId>, CollectError> {
+    /// Returns the blobs whose groups are on the map, and counts the others as unreadable. After a recovery, an upload
+    /// that was open can publish a blob in a group that only the lost members knew. The rescue then finds that blob on
+    /// the disks, and stores it again.
+    async fn keep_mapped(&mut self, blobs: Vec<RunBlob>) -> Result<Vec<RunBlob>, CollectError> {
         let Round { places, core, .. } = self.round;
+        let mut mapped = Vec::with_capacity(blobs.len());
+        for blob in blobs {
+            match places.ensure_known(core, BlobGroup::from(&blob.place), self.round.call_deadline()).await {
+                Ok(()) => mapped.push(blob),
+                Err(CollectError::UnknownGroup { .. }) => self.unreadable.push(blob),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(mapped)
+    }
+
+    async fn find_in_places(&self, blobs: &[RunBlob]) -> Result<BTreeSet<FragmentId>, CollectError> {
         let mut wanted: BTreeMap<DiskId, Vec<FragmentId>> = BTreeMap::new();
         for RunBlob { place, .. } in blobs {
-            places.ensure_known(core, BlobGroup::from(place), self.round.call_deadline()).await?;
-            for (disk, index) in places.holders(BlobGroup::from(place)) {
+            for (disk, index) in self.round.places.holders(BlobGroup::from(place)) {
                 wanted.entry(disk).or_default().push(FragmentId::new(place.blob, index));
             }
         }

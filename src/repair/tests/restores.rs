@@ -10,24 +10,33 @@ use cairn_placement::ClusterMap;
 use cairn_runtime::kv::KvWrite;
 use cairn_storage::FragmentService;
 use cairn_test_cluster::{cluster_id, key};
-use cairn_types::{DiskId, Epoch, FragmentId, Label};
+use cairn_types::{Digest128, DiskId, Epoch, FragmentId, GroupId, Label};
 
 use super::healing::{MINUTE, node_of};
 use super::rounds::{abort_an_upload, rename};
-use super::support::{Cluster, on_cluster, three_copies};
+use super::support::{Cluster, body_of, on_cluster, three_copies};
 use crate::{BlobStore, CheckPosition, RestoreCheck, change_map};
 
 /// The group's disks at the time of the backup. Later, the disks 1 to 3 replaced them.
 const OLD_DISKS: [DiskId; 3] = [DiskId(5), DiskId(6), DiskId(7)];
 
-/// A store that panics when it is used. `check_restore` uses the store only for blobs that were encoded again after the
-/// backup. No test here has such a blob.
+/// A store that panics when it is used. `check_restore` uses the store only for blobs that the map cannot locate.
 struct NoStore;
 
 #[async_trait]
 impl BlobStore for NoStore {
     async fn store_again(&self, label: &Label, _: &BlobPlace, _: &[u8]) -> Result<(), String> {
         panic!("{label:?} has no successor")
+    }
+}
+
+/// A store that accepts every blob, and keeps none.
+struct WillingStore;
+
+#[async_trait]
+impl BlobStore for WillingStore {
+    async fn store_again(&self, _: &Label, _: &BlobPlace, _: &[u8]) -> Result<(), String> {
+        Ok(())
     }
 }
 
@@ -179,6 +188,19 @@ fn the_check_keeps_the_removed_disks_of_a_broken_group_once_the_restore_is_finis
         cluster.check_restore(60 * MINUTE).await;
         let former: Vec<_> = cluster.group().await.filling.into_iter().flat_map(|filling| filling.former).collect();
         assert!(OLD_DISKS.iter().all(|disk| former.contains(disk)), "{former:?}");
+    });
+}
+
+#[test]
+fn the_check_stores_a_blob_again_whose_group_the_recovered_map_lacks() {
+    on_cluster(71, |cluster| async move {
+        let mut staged = cluster.stage(&cluster.session, "open", 1).await;
+        let place = &mut staged.run.blobs[0];
+        (place.group, place.digest) = (GroupId(9), Digest128::of(place.blob.digest_seed(), &body_of(place.blob)));
+        cluster.publish("open", &staged.run).await;
+        let check = cluster.collector.check_restore(CheckPosition::default(), &WillingStore, cluster.deadline(600));
+        let check = check.await.unwrap();
+        assert_eq!((check.reencoded_blobs, check.lost.len()), (1, 0));
     });
 }
 
