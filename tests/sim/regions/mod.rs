@@ -1,6 +1,8 @@
 //! Two linked regions with a paired bucket. While clients write, an operator hands the bucket over, loses a region,
 //! takes over and links a new region. An oracle checks each claim that Cairn makes meanwhile.
 
+#![allow(clippy::unwrap_used, reason = "a failed step fails the run, and the panic names its line")]
+
 mod clients;
 mod operator;
 mod oracle;
