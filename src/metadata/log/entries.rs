@@ -171,9 +171,9 @@ impl Entries {
         self.bytes + self.folded.bytes()
     }
 
-    /// Returns the bytes that the folded entries take in memory.
-    pub(super) fn folded_bytes(&self) -> u64 {
-        self.folded.bytes()
+    /// Returns the bytes that the folded entries after `index` take in memory.
+    pub(super) fn folded_bytes_after(&self, index: u64) -> u64 {
+        self.folded.bytes_after(index)
     }
 }
 

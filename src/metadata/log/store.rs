@@ -433,9 +433,9 @@ impl ShardLog {
         }
     }
 
-    /// Returns the bytes that the folded entries take in memory. These entries cannot be made any smaller.
-    pub(crate) fn folded_bytes(&self) -> u64 {
-        self.tail.lock().folded_bytes()
+    /// Returns the bytes that the folded entries after `index` take in memory. They cannot be made any smaller.
+    pub(crate) fn folded_bytes_after(&self, index: u64) -> u64 {
+        self.tail.lock().folded_bytes_after(index)
     }
 
     pub(crate) fn purged(&self) -> Option<LogId> {

@@ -147,4 +147,10 @@ impl Stretches {
     pub(super) fn bytes(&self) -> u64 {
         self.list.len() as u64 * STRETCH_BYTES
     }
+
+    /// Returns the bytes of the stretches that have entries after `index`.
+    pub(super) fn bytes_after(&self, index: u64) -> u64 {
+        let before = self.list.partition_point(|stretch| stretch.last.index() <= index);
+        (self.list.len() - before) as u64 * STRETCH_BYTES
+    }
 }

@@ -164,9 +164,9 @@ impl Tail {
         self.entries.bytes()
     }
 
-    /// Returns the bytes that the folded entries take in memory.
-    pub(crate) fn folded_bytes(&self) -> u64 {
-        self.entries.folded_bytes()
+    /// Returns the bytes that the folded entries after `index` take in memory.
+    pub(crate) fn folded_bytes_after(&self, index: u64) -> u64 {
+        self.entries.folded_bytes_after(index)
     }
 
     /// Returns the oldest file that holds an entry.

@@ -148,7 +148,7 @@ impl Shard {
     /// Returns the memory that the copies of the rows keep in use. Only the index of folded entries counts, because
     /// all other entries can still be folded.
     fn bytes_kept_for_copies(&self) -> u64 {
-        self.copies.oldest(self.clock().now()).map_or(0, |_| self.log.folded_bytes())
+        self.copies.oldest(self.clock().now()).map_or(0, |rows| self.log.folded_bytes_after(rows.index()))
     }
 
     /// Purges the log entries that were applied before the last flush. Then flushes the rows that have changed in the

@@ -21,7 +21,7 @@ use super::support::{CLUSTER, TestCluster, id, new_cluster, publish, scope, seco
 use crate::limits::{CATCH_UP_BURST_ENTRIES, LOG_RESERVE_BYTES, REPLACE_AFTER};
 use crate::log::STRETCH_BYTES;
 use crate::raft::LogIdRecord;
-use crate::service::HostCall;
+use crate::service::{HostCall, ServiceError};
 use crate::{
     ChangeMembersCall, MemberChange, MemberError, MetadataError, NodeSettings, NodeStatus, RecoverError, Route,
     ShardStatus, VoterChange, WriterSession, add_member, create_cluster, examine_member, recover, remove_member,
@@ -381,13 +381,9 @@ async fn fill_memory_during_copy(world: &SimWorld) -> (TestCluster, Load, Writer
     for _ in 0..=2 * STRETCHES_IN_BUDGET {
         cluster.node(leader).fold_log();
         let body = publish(load.bucket, "more", &stretch_body(), Precondition::default());
-        match session.submit(Route::Shard(shard), body, cluster.deadline(1)).await {
-            // The client retries a refused command. If the deadline passes during a retry, the result is `Unknown`.
-            Ok(_) | Err(MetadataError::Unknown { .. }) => {}
-            Err(error) => {
-                assert_eq!(error, MetadataError::Busy { shard });
-                return (cluster, load, session);
-            }
+        if let Err(error) = submit_at(&cluster, leader, shard, body.into_body()).await {
+            assert_eq!(error, ServiceError::Busy);
+            return (cluster, load, session);
         }
     }
     panic!("the log has outgrown its memory, and writers go on");
