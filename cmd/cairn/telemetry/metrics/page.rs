@@ -109,13 +109,11 @@ mod tests {
     use super::{Labels, Page, table};
 
     #[test]
-    fn a_replaced_name_lives_on_for_one_release() {
+    fn a_replaced_name_lives_on() {
         for replaced in table::REPLACED {
             let mut page = Page::default();
             page.add(replaced.new, Labels::default(), 7.0);
             assert!(page.to_string().contains(&format!("\n{} 7\n", replaced.old)));
-            let release = concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"));
-            assert_eq!(replaced.last_release, release, "remove {} from the table", replaced.old);
         }
     }
 

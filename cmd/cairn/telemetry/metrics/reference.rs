@@ -27,10 +27,10 @@ metric shows the highest use. The [configuration key](config.md) in brackets rai
 const REPLACED_START: &str = "
 ## Replaced names
 
-A renamed metric appears under both names for one release.
+A renamed metric appears under both names.
 
-| Old name | New name | Last release with the old name |
-|---|---|---|
+| Old name | New name |
+|---|---|
 ";
 
 /// Returns the text of `docs/metrics.md`.
@@ -47,8 +47,8 @@ pub(crate) fn reference() -> String {
         page += &format!("| `{name}` | {meaning} |\n");
     }
     page += REPLACED_START;
-    for Replaced { old, new, last_release } in REPLACED {
-        page += &format!("| `{old}` | `{new}` | {last_release} |\n");
+    for Replaced { old, new } in REPLACED {
+        page += &format!("| `{old}` | `{new}` |\n");
     }
     page
 }

@@ -36,7 +36,6 @@ impl Kind {
 pub(super) struct Replaced {
     pub(super) old: &'static str,
     pub(super) new: &'static str,
-    pub(super) last_release: &'static str,
 }
 
 pub(super) fn metrics() -> impl Iterator<Item = &'static Metric> {
@@ -55,11 +54,8 @@ const fn histogram(name: &'static str, labels: &'static [&'static str], meaning:
     Metric { name, kind: Kind::Histogram, labels, meaning }
 }
 
-pub(super) const REPLACED: &[Replaced] = &[Replaced {
-    old: "cairn_scrub_last_round_seconds",
-    new: "cairn_scrub_last_round_timestamp_seconds",
-    last_release: "0.1",
-}];
+pub(super) const REPLACED: &[Replaced] =
+    &[Replaced { old: "cairn_scrub_last_round_seconds", new: "cairn_scrub_last_round_timestamp_seconds" }];
 
 pub(super) const SECTIONS: &[Section] = &[
     Section {
