@@ -88,11 +88,27 @@ impl<'a> Cover<'a> {
     /// such groups, takes the one that needs the fewest moves.
     fn move_to(&mut self, wanted: &BTreeSet<u64>, disks: &mut Disks) -> Vec<PlaceMove> {
         let is_shared = |domains: &BTreeSet<u64>| self.groups_on.get(domains).is_some_and(|count| *count > 1);
-        let candidates = self.movable.iter().enumerate().map(|(index, group)| (index, domains_of(group, disks)));
-        let candidates = candidates.filter(|(_, domains)| is_shared(domains));
-        let nearest = candidates.min_by_key(|(_, domains)| domains.difference(wanted).count());
-        let Some((index, domains)) = nearest else { return Vec::new() };
-        let group = self.movable[index];
+        let mut candidates = self.movable.iter().map(|group| (*group, domains_of(group, disks)));
+        let spares = candidates.clone().filter(|(_, domains)| is_shared(domains));
+        let nearest = spares.min_by_key(|(_, domains)| domains.difference(wanted).count());
+        let Some((spare, domains)) = nearest else { return Vec::new() };
+        let is_near = |from: &BTreeSet<u64>, to: &BTreeSet<u64>| from.difference(to).count() <= spare.filling_max();
+        if is_near(&domains, wanted) {
+            return self.shift(spare, wanted, disks);
+        }
+        // A 1 + 2 group cannot fill all three places at once. So the spare group relieves a nearer one, which moves on.
+        let relay = candidates.find(|(_, between)| is_near(&domains, between) && is_near(between, wanted));
+        let Some((relay, between)) = relay else { return Vec::new() };
+        let mut moves = self.shift(spare, &between, disks);
+        if !moves.is_empty() {
+            moves.extend(self.shift(relay, wanted, disks));
+        }
+        moves
+    }
+
+    /// Moves `group` to the `wanted` domains. Moves nothing if one of them has no disk with room.
+    fn shift(&mut self, group: &PlacementGroup, wanted: &BTreeSet<u64>, disks: &mut Disks) -> Vec<PlaceMove> {
+        let domains = domains_of(group, disks);
         // The places outside the `wanted` domains must leave. Each goes to a wanted domain that the group does not use
         // yet. In that domain, the emptiest disk with room gets the place.
         let left = group.geometry.indexes().zip(&group.disks).filter(|(_, disk)| {
@@ -105,15 +121,13 @@ impl<'a> Cover<'a> {
             let to = ready.min_by(|a, b| a.level().total_cmp(&b.level()))?.id;
             Some(PlaceMove { group: group.id, index, to })
         });
-        let Some(mut moves) = moves.collect::<Option<Vec<_>>>() else { return Vec::new() };
-        // A 1 + 2 group cannot fill all three places at once. A later plan moves the last one.
-        moves.truncate(group.filling_max());
+        let Some(moves) = moves.collect::<Option<Vec<_>>>() else { return Vec::new() };
         for planned in &moves {
             disks.note(group.disks[usize::from(planned.index.get())], *planned);
         }
-        self.movable.remove(index);
+        self.movable.retain(|movable| movable.id != group.id);
         *self.groups_on.entry(domains).or_default() -= 1;
-        self.groups_on.insert(wanted.clone(), 1);
+        *self.groups_on.entry(wanted.clone()).or_default() += 1;
         moves
     }
 }
