@@ -32,11 +32,12 @@ pub(super) fn cover_domains(
         let mut cover = Cover::new(map, disks, geometry);
         cover.movable.retain(|group| !pinned.contains(&group.id));
         for wanted in cover.missing_sets() {
-            let planned = cover.move_to(&wanted, disks);
-            if moves.len() + planned.len() > most {
+            moves.extend(cover.move_to(&wanted, disks));
+            if moves.len() >= most {
+                // A group that stops halfway leaves no combination without a group. A later plan goes on.
+                moves.truncate(most);
                 return moves;
             }
-            moves.extend(planned);
         }
     }
     moves
