@@ -9,10 +9,12 @@ mod oracle;
 mod region;
 
 use std::ops::Range;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use cairn_runtime::select::select;
+use cairn_runtime::select::{Either, select};
 use cairn_runtime::sim::{Outcome, SimWorld, seeds};
+use futures::FutureExt;
 use futures::future::join;
 use parking_lot::Mutex;
 
@@ -46,7 +48,13 @@ impl Stage {
 }
 
 pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
-    let outcome = SimWorld::run(seed, |world| async move { Box::pin(scenario(&world)).await });
+    let outcome = SimWorld::run(seed, |world| async move {
+        let ended = AssertUnwindSafe(Box::pin(scenario(&world))).catch_unwind().await;
+        if let Err(panic) = ended {
+            world.events().iter().for_each(|event| println!("seed {seed}: {event}"));
+            std::panic::resume_unwind(panic);
+        }
+    });
     watch.no_unexpected_errors(seed);
     outcome
 }
@@ -70,7 +78,7 @@ async fn scenario(world: &SimWorld) {
         operator
     };
     let load = join(Box::pin(one.work_for_ever()), Box::pin(other.work_for_ever()));
-    let cairn_runtime::select::Either::Left(operator) = select(Box::pin(operator), load).await else {
+    let Either::Left(operator) = select(Box::pin(operator), load).await else {
         unreachable!("the clients work for ever")
     };
     Box::pin(operator.finish()).await;

@@ -143,6 +143,7 @@ impl<'a> Operator<'a> {
     async fn hand_over(&mut self, accept: Option<u64>) -> Result<(), String> {
         let writer = self.stage.writer();
         let handed_over = writer.administer(HandOver { region: self.standby.name(), wait_seconds: 10, accept }).await?;
+        log(format!("handed over, with these versions accepted: {:?}", handed_over.accepted_versions));
         if handed_over.accepted == 0 && !handed_over.leaves_data {
             self.check_delivered("nothing was lost", now()).await;
             let (here, there) = (Listing::of(&writer).await, Listing::of(&self.standby).await);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use cairn_replication::compare::{Difference, Tally, compare_replicas};
+use cairn_replication::compare::{Difference, DifferenceKind, Tally, compare_replicas};
 use cairn_replication::coverage::missing_copies;
 use cairn_replication::rules::ReplicationRoute;
 use cairn_replication::site::LocalBucket;
@@ -13,7 +13,7 @@ use super::{Failover, Holdings, address_name, bucket_name};
 use crate::admin::LISTED_MAX;
 use crate::admin::error::AdminError;
 use crate::admin::names::AccountReference;
-use crate::admin::replication::coverage::{buckets_of, excluded_keys, left_out};
+use crate::admin::replication::coverage::{buckets_of, excluded_keys, lacks_return_rule, left_out};
 use crate::admin::replication::verify_direction;
 use crate::failover::PairedBucket;
 use crate::limits::HANDOVER_VERSIONS_NAMED_MAX;
@@ -102,11 +102,25 @@ impl Failover<'_> {
         evidence.versions += own.versions;
         evidence.add_differences(&name, &own);
         evidence.add_differences(&name, &replicas);
+        evidence.add_differences(&name, &self.removals_by_partner(pair, &replicas).await?);
         evidence.add_left_out(&pair.bucket, route, own.left_out);
         if own.skipped_replicas.is_none() {
             evidence.add_staying(&pair.bucket, "any replicas from other buckets (their number is unknown)");
         }
         Ok(())
+    }
+
+    /// Finds the replicas that are current here, although the other region has removed them by their ids. `counted` has
+    /// the removals of replicas by this region, which the other region's comparison finds too.
+    async fn removals_by_partner(&self, pair: &PairedBucket, counted: &Tally) -> Result<Tally, AdminError> {
+        let (gateway, here, there) = (&self.by.gateway, &pair.bucket.address, &pair.partner.bucket);
+        if lacks_return_rule(gateway, here, there).await {
+            return Ok(Tally::default());
+        }
+        let Tally { changed_latest, mut differences, .. } = verify_direction(gateway, there, here).await?;
+        differences.retain(|difference| difference.kind == DifferenceKind::RemovedAtSource);
+        let changed_latest = changed_latest.saturating_sub(counted.changed_latest).max(differences.len() as u64);
+        Ok(Tally { changed_latest, differences, ..Tally::default() })
     }
 
     /// Compares the unpaired buckets of the moved accounts, and returns their routes. This runs before the freeze. Such
