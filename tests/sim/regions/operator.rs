@@ -83,10 +83,11 @@ impl<'a> Operator<'a> {
     /// Checks that the regions come into step once the load has ended, and that nothing blocks a handover for ever.
     pub(super) async fn finish(mut self) {
         let give_up = now() + CATCH_UP_MAX;
-        while let Err(refusal) = self.hand_over(Some(u64::MAX)).await {
-            assert!(now() < give_up, "liveness is broken: the handover is still refused: {refusal}");
-            self.watch_for_a_while().await;
+        while !self.is_in_step().await {
+            assert!(now() < give_up, "liveness is broken: the regions do not come into step");
+            Context::current().clock.sleep(LOOK_PAUSE).await;
         }
+        self.hand_over(Some(u64::MAX)).await.expect("an operator can accept every difference");
         let bodies = self.stage.ledger.lock().bodies();
         check_bodies(&self.stage.writer(), bodies).await;
     }
@@ -116,13 +117,20 @@ impl<'a> Operator<'a> {
     async fn watch_for_a_while(&mut self) {
         let until = now() + Duration::from_millis(self.random.below(PAUSE_MAX_MS));
         while now() < until {
-            let (asked, show) = (now(), ShowReplication { bucket: Some(BUCKET.to_owned()), after: None });
-            let routes = self.stage.writer().administer(show).await.unwrap().routes;
-            if routes.iter().any(|route| route.status.state == RouteState::InStep) {
-                self.check_delivered("in step", asked).await;
-            }
+            self.is_in_step().await;
             Context::current().clock.sleep(LOOK_PAUSE).await;
         }
+    }
+
+    /// Returns whether the status says "in step". If so, checks that claim.
+    async fn is_in_step(&self) -> bool {
+        let (asked, show) = (now(), ShowReplication { bucket: Some(BUCKET.to_owned()), after: None });
+        let routes = self.stage.writer().administer(show).await.unwrap().routes;
+        let is_claimed = routes.iter().any(|route| route.status.state == RouteState::InStep);
+        if is_claimed {
+            self.check_delivered("in step", asked).await;
+        }
+        is_claimed
     }
 
     async fn verify(&self) {
