@@ -38,7 +38,9 @@ pub fn rebalance(
     let mut pinned: BTreeSet<GroupId> = counts.iter().filter(is_lost).map(|count| count.group).collect();
     let mut moves = cover_domains(map, &mut disks, &pinned, most);
     pinned.extend(moves.iter().map(|planned| planned.group));
-    let may_move = |group: &&PlacementGroup| !pinned.contains(&group.id) && !map.is_retired(group);
+    // `cover_domains` moves the nearly empty groups of smaller geometries. A return to a former disk would undo that.
+    let covers = |group: &PlacementGroup| group.geometry != map.target.geometry && disks.is_light(group.id);
+    let may_move = |group: &&PlacementGroup| !pinned.contains(&group.id) && !map.is_retired(group) && !covers(group);
     let mut waiting: Vec<&PlacementGroup> = map.groups.iter().filter(may_move).collect();
     let largest = disks.iter().max_by(|a, b| a.capacity.total_cmp(&b.capacity)).map(|disk| disk.id);
     let mut plan = Plan { disks, emptiest: Vec::new(), largest: largest.unwrap_or_default() };
