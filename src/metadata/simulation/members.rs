@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject, TypedCommand};
+use cairn_catalog::command::{BucketScope, CommandBody, DeleteObject, PutRegionDocument, TypedCommand};
 use cairn_catalog::format::Release;
 use cairn_runtime::select::select;
 use cairn_runtime::sim::{SimWorld, seeds};
@@ -418,7 +418,8 @@ fn a_copy_starts_again_if_deletes_alone_would_fill_the_memory_of_the_leader() {
         // Large entries of another shard lie between the deletes, so at least every second delete begins a stretch.
         let other = (1..3).map(ShardId).find(|other| *other != shard).unwrap();
         for _ in 0..3 * STRETCHES_IN_BUDGET {
-            let large = publish(load.bucket, "refused", &stretch_body(), Precondition::default());
+            // That shard is being copied too, so the command must be one that the brakes let pass.
+            let large = PutRegionDocument { document: Some(stretch_body().into()), ..PutRegionDocument::default() };
             submit_at(&cluster, cluster.leader(other).await, other, large.into_body()).await.unwrap();
             delete(&cluster, &session, load.bucket).await;
         }
