@@ -60,7 +60,7 @@ def check_slow_syncs(store, pids):
         return event()
 
     def names_slow_devices():
-        text = store.admin.command("status", check=False).stdout
+        text = store.admin.command("status", check=False).stdout.decode()
         lines = [line for line in text.splitlines() if " is slow: " in line]
         return sum("disk" in line for line in lines) >= 4 and sum("metadata member" in line for line in lines) == 3
 
