@@ -1,14 +1,18 @@
 """An operator drains, replaces and moves disks. What Cairn then calls safe must be safe."""
 
+import json
 import os
+from pathlib import Path
 
 import pytest
 
 from harness import raw_http
-from harness.load import body_of
+from harness.deployment import configure
+from harness.load import assert_all_read, body_of, put_all
 from harness.waiting import wait_until
 from test_disk_commands import disk_lines
-from test_faults import create_bucket
+from test_faults import create_bucket, create_filled_bucket, unmount
+from test_healing import disks_without_metadata, endangered_blobs, wait_until_healed
 
 pytestmark = [
     pytest.mark.faults,
@@ -53,3 +57,44 @@ def test_a_put_that_outlasts_a_drain_and_a_removal_reads_back(own_server):
         connection.sendall(body[sent:])
         assert raw_http.read_response(connection, "PUT").status == 200
     assert server.s3().get_object(Bucket=bucket, Key="slow")["Body"].read() == body
+
+
+def test_a_disk_that_is_put_into_another_node_is_noticed_and_healed(own_cluster):
+    own_cluster.storage_count, own_cluster.gateway_count = 7, 1
+    cluster = own_cluster.start()
+    bucket, expected = create_filled_bucket(cluster)
+    spare, host, dead = cluster.processes("storage")[4:]
+    # A node takes the identity that most of its disks carry, so the host needs two of its own.
+    own = [*host["data"], host["data"][0] + "-second"]
+    configure(host, "data", json.dumps(own))
+    cluster.restart(host["name"])
+    wait_until(lambda: len(disk_lines(cluster)) == 8, "the host has two disks")
+    spare, host, dead = cluster.processes("storage")[4:]
+    cluster.kill_processes([spare, host, dead])
+    configure(host, "data", json.dumps(own + dead["data"]))
+    cluster.start_processes([host], ready=False)
+    moved = next(line for line in disk_lines(cluster).values() if line["directory"] == dead["data"][0])["disk"]
+
+    def is_noticed():
+        return any("share a node" in wait for wait in cluster.admin.heal_status().get("waits", []))
+
+    wait_until(lambda: disk_lines(cluster)[moved]["node_name"] == host["name"], "the disk has moved")
+    wait_until(is_noticed, "the status names the disks that share a node")
+    assert endangered_blobs(cluster)
+    cluster.start_processes([spare], ready=False)
+    wait_until_healed(cluster)
+    cluster.kill_processes([cluster.process(host["name"]), cluster.processes("storage")[0]])
+    assert_all_read(cluster, bucket, expected)
+
+
+def test_no_group_keeps_a_replaced_disk(own_server):
+    server = own_server.start()
+    bucket, expected = create_filled_bucket(server)
+    directory = disks_without_metadata(server)[0]
+    number = next(line["disk"] for line in disk_lines(server).values() if Path(line["directory"]) == directory)
+    unmount([directory])
+    server.admin.show("disk", "replace", str(number))
+    wait_until_healed(server)
+    assert server.admin.status()["groups"]["impaired"] == 0
+    expected |= put_all(server, bucket, [("later", 300_000)])
+    assert_all_read(server, bucket, expected)
