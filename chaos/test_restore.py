@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -17,7 +18,7 @@ from harness.signing import plain, sha256_hex
 from harness.steady_load import COUNTS_PREFIX, MIB, SteadyLoad
 from harness.waiting import wait_until
 from test_faults import mount, unmount
-from test_healing import wait_until_healed
+from test_healing import endangered_blobs, wait_until_healed
 from test_metadata_nodes import wait_for_three_voters
 
 pytestmark = [
@@ -252,6 +253,41 @@ def test_fragments_that_moved_to_disks_unknown_to_the_backup_are_found(own_clust
     cluster.admin.show("metadata", "finish-restore")
     wait_until_healed(cluster)
     assert_all_read(cluster, BUCKET, expected | fill(cluster, "new"))
+
+
+def test_a_recovery_from_a_member_that_missed_a_move_and_some_writes_deletes_nothing_until_it_is_checked(own_cluster):
+    own_cluster.storage_count, own_cluster.gateway_count = 4, 1
+    cluster = own_cluster.start()
+    cluster.s3().create_bucket(Bucket=BUCKET)
+    expected = fill(cluster, "kept")
+    wait_until_healed(cluster)
+    survivor, *lost = cluster.processes("metadata")
+    cluster.stop_processes([survivor])
+    fill(cluster, "later")
+    drained = cluster.admin.status()["disks"][0]
+    (added := cluster.directory / "added").mkdir()
+    cluster.admin.show("disk", "add", str(drained["node"]), added)
+    drain = ("disk", "drain", str(drained["disk"]))
+    wait_until(lambda: not cluster.admin.command(*drain, check=False).returncode, "the new disk counts")
+    wait_until(lambda: cluster.admin.show("collect") and not fragments_on(cluster)[drained["disk"]], "all has moved")
+    before = sum(fragments_on(cluster).values())
+
+    cluster.kill_processes([*lost, *cluster.processes("storage"), *cluster.processes("gateway")])
+    done = run([cairn_binary(), "admin", "metadata", "recover", "--data", survivor["data"][0]])
+    cluster.start_processes([survivor, *cluster.processes("storage"), *cluster.processes("gateway")])
+    assert "finish-restore" in cluster.admin.refusal("collect")
+    assert re.search(r"the last kept change is \d+ min old", done.stdout.decode())
+    assert "finish-restore" in cluster.admin.refusal("status", "--check")
+    wait_until(lambda: cluster.admin.heal_status()["fewest_voters"], "the healer has made a summary")
+    assert endangered_blobs(cluster) != 0 and cluster.admin.status()["degraded_blobs"] != 0
+    assert sum(fragments_on(cluster).values()) >= before
+
+    report = cluster.admin.show("metadata", "check-restore")
+    assert report["lost"] == [] and report["moved_fragments"] > 0
+    cluster.admin.show("metadata", "finish-restore")
+    wait_until_healed(cluster)
+    collect_all(cluster)
+    assert_all_read(cluster, BUCKET, expected)
 
 
 def test_a_storage_node_that_replaced_another_after_the_backup_returns_under_its_name(own_cluster):
