@@ -14,7 +14,7 @@ use crate::service::ServiceError;
 #[derive(Default)]
 pub(super) struct Leaders(Mutex<BTreeMap<ShardId, LeaderState>>);
 
-#[derive(Clone, Copy, PartialEq, Eq, Default)]
+#[derive(PartialEq, Eq, Default)]
 struct LeaderState {
     leader: Option<NodeId>,
     /// Whether a leader of this shard has ever answered. Until then the cluster may still be starting, so callers keep
@@ -24,11 +24,9 @@ struct LeaderState {
     /// Start of the first failed attempt after the last answer from a leader. Unlike `lost`, this field is not reset by
     /// a long pause between calls.
     failing_since: Option<Instant>,
-    /// The member that was asked in the last failed attempt. It might be hanging, so it is not asked twice in a row.
-    failed: Option<NodeId>,
-    /// Number of failed attempts since a leader last answered. It selects the member to ask next. So a new call
-    /// continues where the last one stopped, and one hanging member does not use up the time of every call.
-    asked: usize,
+    /// The nodes that have failed since a leader last answered, each once, in the order of their last failures. So a
+    /// new call continues where the last one stopped, and one hanging member does not use up the time of every call.
+    failed: Vec<NodeId>,
     /// When a member last said that an election waits for its disk.
     electing: Option<Instant>,
 }
@@ -51,16 +49,14 @@ impl LeaderState {
 }
 
 impl Leaders {
-    /// Returns the node to ask next: the known leader, or else the candidates one after the other.
+    /// Returns the node to ask next: the known leader, or else the candidate whose last failure is the oldest.
     pub(super) fn next(&self, shard: ShardId, candidates: impl FnOnce() -> Vec<NodeId>) -> Option<NodeId> {
-        let state = self.0.lock().get(&shard).copied().unwrap_or_default();
-        if state.leader.is_some() {
-            return state.leader;
-        }
-        let candidates = candidates();
-        let in_turn = candidates.iter().cycle().skip(state.asked % candidates.len().max(1)).take(candidates.len());
-        let other = in_turn.clone().find(|node| Some(**node) != state.failed);
-        other.or_else(|| candidates.first()).copied()
+        let failed = match self.0.lock().get(&shard) {
+            Some(LeaderState { leader: Some(leader), .. }) => return Some(*leader),
+            Some(state) => state.failed.clone(),
+            None => Vec::new(),
+        };
+        candidates().into_iter().min_by_key(|node| failed.iter().position(|failed| failed == node))
     }
 
     /// Notes that `node` answered as the leader.
@@ -84,8 +80,8 @@ impl Leaders {
         let first = leaders.values().filter_map(|state| state.lost_since(asked)).min();
         let state = leaders.entry(shard).or_default();
         state.lost = Some(LeaderLoss { first: first.map_or(asked, |first| first.min(asked)), last: asked });
-        state.asked = state.asked.wrapping_add(1);
-        state.failed = node;
+        state.failed.retain(|failed| Some(*failed) != node);
+        state.failed.extend(node);
         state.failing_since.get_or_insert(asked);
         if *error == ServiceError::Electing {
             state.electing = state.electing.max(Some(asked));
@@ -99,8 +95,8 @@ impl Leaders {
 
     /// Returns whether the attempts to reach the leader have kept failing for longer than an election takes.
     pub(super) fn is_leaderless(&self, shard: ShardId) -> bool {
-        let state = self.0.lock().get(&shard).copied().unwrap_or_default();
-        state.failing_since.zip(state.lost).is_some_and(|(since, lost)| lost.last >= since + LEADERLESS_MAX)
+        let failures = self.0.lock().get(&shard).and_then(|state| state.failing_since.zip(state.lost));
+        failures.is_some_and(|(since, lost)| lost.last >= since + LEADERLESS_MAX)
     }
 
     /// Returns the time at which a call stops looking for a lost leader. Returns `None` if no attempt has failed after
@@ -177,5 +173,17 @@ mod tests {
         assert_eq!(asked, [NodeId(1), NodeId(2), NodeId(3), NodeId(1)]);
         leaders.failed(SHARD, Some(NodeId(1)), &ServiceError::NotLeader { hint: Some(NodeId(3)) }, now);
         assert_eq!(leaders.next(SHARD, members), Some(NodeId(3)));
+    }
+
+    #[test]
+    fn calls_that_wait_for_the_same_dead_member_do_not_skip_the_next_member() {
+        let (leaders, now) = (Leaders::default(), Instant::now());
+        let members = || (1..=4).map(NodeId).collect();
+        for expected in (1..=4).map(NodeId) {
+            assert_eq!(leaders.next(SHARD, members), Some(expected));
+            for _call in 0..2 {
+                leaders.failed(SHARD, Some(expected), &ServiceError::Unknown, now);
+            }
+        }
     }
 }
