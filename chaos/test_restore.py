@@ -267,8 +267,7 @@ def test_a_recovery_from_a_member_that_missed_a_move_and_some_writes_deletes_not
     drained = cluster.admin.status()["disks"][0]
     (added := cluster.directory / "added").mkdir()
     cluster.admin.show("disk", "add", str(drained["node"]), added)
-    drain = ("disk", "drain", str(drained["disk"]))
-    wait_until(lambda: not cluster.admin.command(*drain, check=False).returncode, "the new disk counts")
+    cluster.admin.show("disk", "drain", str(drained["disk"]))
     wait_until(lambda: cluster.admin.show("collect") and not fragments_on(cluster)[drained["disk"]], "all has moved")
     before = sum(fragments_on(cluster).values())
 
@@ -281,6 +280,7 @@ def test_a_recovery_from_a_member_that_missed_a_move_and_some_writes_deletes_not
     wait_until(lambda: cluster.admin.heal_status()["fewest_voters"], "the healer has made a summary")
     assert endangered_blobs(cluster) != 0 and cluster.admin.status()["degraded_blobs"] != 0
     assert sum(fragments_on(cluster).values()) >= before
+    assert "finish-restore" in cluster.admin.refusal("disk", "remove", str(drained["disk"]))
 
     report = cluster.admin.show("metadata", "check-restore")
     assert report["lost"] == [] and report["moved_fragments"] > 0

@@ -63,6 +63,7 @@ fn state(disk: &DiskSummary) -> String {
     match (disk.missing_minutes, disk.state.as_str()) {
         (Some(minutes), _) => format!("missing for {minutes} min"),
         (None, "draining") if is_empty && disk.holds_metadata => "draining: it still holds metadata".to_owned(),
+        (None, "draining") if is_empty && disk.awaits_restore => "draining: it waits for finish-restore".to_owned(),
         (None, "draining") if is_empty => "drained: it can be removed".to_owned(),
         (None, "draining") => "draining".to_owned(),
         (None, "fenced") => "fenced".to_owned(),
@@ -133,6 +134,7 @@ mod tests {
             successors: 0,
             unchecked: false,
             holds_metadata: false,
+            awaits_restore: false,
         }
     }
 
@@ -142,6 +144,7 @@ mod tests {
         assert_eq!(state(&DiskSummary { successors: 1, ..disk("draining", 0) }), "draining");
         assert_eq!(state(&disk("draining", 0)), "drained: it can be removed");
         assert!(state(&DiskSummary { holds_metadata: true, ..disk("draining", 0) }).starts_with("draining"));
+        assert!(state(&DiskSummary { awaits_restore: true, ..disk("draining", 0) }).starts_with("draining"));
         assert_eq!(state(&DiskSummary { missing_minutes: Some(5), ..disk("active", 3) }), "missing for 5 min");
         assert_eq!(state(&disk("active", 3)), "active");
         assert_eq!(state(&DiskSummary { places_not_whole: 1, ..disk("fenced", 3) }), "fenced");

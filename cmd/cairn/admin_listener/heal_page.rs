@@ -70,6 +70,9 @@ pub(crate) struct DiskSummary {
     /// Whether the disk is being drained, and a metadata member still keeps its files there.
     #[serde(default)]
     pub(crate) holds_metadata: bool,
+    /// Whether a restore or recovery is unfinished. The disk may then hold fragments beyond its places.
+    #[serde(default)]
+    pub(crate) awaits_restore: bool,
 }
 
 /// A node, as the healer sees it.
@@ -142,6 +145,7 @@ impl HealPage {
         if self.unreadable == Some(0) && self.can_lose.as_ref().is_some_and(|counts| counts.values().all(|n| *n == 0)) {
             (self.unreadable, self.can_lose) = (None, None);
         }
+        self.disks.iter_mut().for_each(|disk| disk.awaits_restore = true);
         self.notices.push(
             "the metadata was restored or recovered, so more blobs may lack fragments: run `cairn admin metadata \
              check-restore`, then `finish-restore`"
@@ -177,6 +181,7 @@ fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
         successors: disk.successors,
         unchecked: disk.is_unchecked,
         holds_metadata: disk.holds_metadata,
+        awaits_restore: false,
     }
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use cairn_catalog::command::SetDiskState;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::DiskState;
-use cairn_metadata::{DiskHealth, Health};
+use cairn_metadata::DiskHealth;
 use cairn_types::{DiskId, NodeState};
 use serde::{Deserialize, Serialize};
 
@@ -170,9 +170,12 @@ impl Perform for RemoveDisk {
         if disk.row.state == DiskState::Removed {
             return Ok(Done {});
         }
-        let (_, line) = health_of(by, disk).await?;
+        let line = health_of(by, disk).await?;
         // A disk whose device has only just begun to hang is reported as missing, but still counts as present here.
         let is_there = line.missing_since.is_none() || line.hangs_briefly;
+        if is_there {
+            by.refuse_during_restore(&entity(self.disk)).await?;
+        }
         if is_there && (is_in_use(&line) || by.needs_any_of(&BTreeSet::from([disk.disk])).await?) {
             let advice = match disk.row.state {
                 DiskState::Draining => "wait until it is drained. `cairn admin heal status` shows the progress",
@@ -210,8 +213,8 @@ impl Perform for DrainDisk {
             }
             DiskState::Removed | DiskState::Draining => {}
             DiskState::Active | DiskState::Fenced => {
-                let (health, line) = health_of(by, disk).await?;
-                by.check_drain(&entity(self.disk), &[&line], &health, self.narrower).await?;
+                let line = health_of(by, disk).await?;
+                by.check_drain(&entity(self.disk), &[&line], self.narrower).await?;
                 set_state(by, disk.disk, DiskState::Draining, "drained").await?;
             }
         }
@@ -308,12 +311,12 @@ fn find(members: &Members, id: u64) -> Result<&MemberDisk, AdminError> {
     members.disks.iter().find(|disk| disk.disk.0 == id).ok_or_else(|| AdminError::NotFound(entity(id)))
 }
 
-/// Returns the cluster's health summary, and the summary's entry for `disk`.
-async fn health_of(by: &Administrator, disk: &MemberDisk) -> Result<(Health, DiskHealth), AdminError> {
+/// Returns the entry for `disk` in the cluster's health summary.
+async fn health_of(by: &Administrator, disk: &MemberDisk) -> Result<DiskHealth, AdminError> {
     let health = by.health(&BTreeSet::from([disk.row.node])).await?;
     let line = health.disks.iter().find(|line| line.disk == disk.disk).cloned();
     let too_new = || AdminError::Refused(format!("disk {} was just added: try again in a few seconds", disk.disk.0));
-    Ok((health, line.ok_or_else(too_new)?))
+    line.ok_or_else(too_new)
 }
 
 async fn set_state(by: &Administrator, disk: DiskId, state: DiskState, verb: &str) -> Result<(), AdminError> {

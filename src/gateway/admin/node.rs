@@ -108,7 +108,7 @@ impl Perform for DrainNode {
             NodeState::Active => {
                 let disks = disks_of(&health, member.node);
                 if !disks.is_empty() {
-                    by.check_drain(&entity(self.node), &disks, &health, self.narrower).await?;
+                    by.check_drain(&entity(self.node), &disks, self.narrower).await?;
                 }
                 set_state(by, member.node, NodeState::Draining).await?;
             }
@@ -159,6 +159,9 @@ impl Perform for RemoveNode {
             return Err(AdminError::Refused(refusal));
         }
         lines.retain(|line| line.missing_since.is_none() || line.hangs_briefly);
+        if !lines.is_empty() {
+            by.refuse_during_restore(&entity(self.node)).await?;
+        }
         let present = lines.iter().map(|line| line.disk).collect();
         if lines.iter().any(|line| is_in_use(line)) || by.needs_any_of(&present).await? {
             return Err(AdminError::Refused(format!("disks of node {} are in use: drain it first", self.node)));

@@ -28,6 +28,10 @@ const SUMMARY_PAUSE: Duration = Duration::from_millis(500);
 /// Longest wait for the healer to plan the rebuilding of a replaced disk. Planning usually takes 4 s at most.
 const PLAN_WAIT_MAX: Duration = Duration::from_secs(8);
 
+/// Longest wait until the summary knows a disk that has just been added, or has just returned. It needs a report of the
+/// disk's node, and then a round of the healer.
+const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(8);
+
 /// The blobs that would be lost if some disks were removed.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub(super) struct Loss {
@@ -59,6 +63,21 @@ impl Administrator {
                 }
                 Ok(_) | Err(_) => clock.sleep(SUMMARY_PAUSE).await,
             }
+        }
+    }
+
+    /// Returns a summary that lists each working disk as present, or the newest summary after `CATCH_UP_WAIT_MAX`.
+    async fn health_of_working_disks(&self) -> Result<Health, AdminError> {
+        let (working, clock) = (self.disks.working_disks().await, &self.gateway.context().clock);
+        let deadline = clock.now() + CATCH_UP_WAIT_MAX;
+        loop {
+            let health = self.health(&BTreeSet::new()).await?;
+            let present =
+                health.disks.iter().filter(|disk| disk.missing_since.is_none() || disk.state == DiskState::Removed);
+            if working.is_subset(&present.map(|disk| disk.disk).collect()) || clock.now() >= deadline {
+                return Ok(health);
+            }
+            clock.sleep(SUMMARY_PAUSE).await;
         }
     }
 
@@ -106,6 +125,18 @@ impl Administrator {
         Ok(is_any_needed(&map, disks, &counts))
     }
 
+    /// Refuses to remove working disks while a restore or recovery is unfinished. Its map may not know yet that
+    /// fragments have moved to these disks.
+    pub(super) async fn refuse_during_restore(&self, owner: &Entity) -> Result<(), AdminError> {
+        if self.gateway.metadata().has_unfinished_restore(self.deadline()).await.map_err(AdminError::Catalog)? {
+            return Err(AdminError::Refused(format!(
+                "{owner} may hold data that the restored metadata does not know yet: run `cairn admin metadata \
+                 finish-restore` first"
+            )));
+        }
+        Ok(())
+    }
+
     /// Refuses to drain the disks in `leaving` if the other working disks have too little free space or too few failure
     /// domains. Missing and fenced disks do not count as working. With `narrower`, it is enough if the remaining
     /// failure domains allow a geometry with fewer fragments. `owner` names the disk or node in the error message.
@@ -113,9 +144,9 @@ impl Administrator {
         &self,
         owner: &Entity,
         leaving: &[&DiskHealth],
-        health: &Health,
         narrower: bool,
     ) -> Result<(), AdminError> {
+        let health = self.health_of_working_disks().await?;
         let mut map = self.present_map().await?;
         for disk in map.disks.iter_mut().filter(|disk| leaving.iter().any(|line| line.disk == disk.id)) {
             disk.state = MappedDiskState::Draining;

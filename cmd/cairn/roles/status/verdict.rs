@@ -54,12 +54,14 @@ impl ClusterStatus {
         let stored = async {
             let counts = if leaving.is_some() { self.client.all_group_counts(deadline).await? } else { Vec::new() };
             let (_, map) = self.client.cluster_map(deadline).await?.unwrap_or_default();
-            Ok::<_, MetadataError>((counts, map, self.client.shard_map(deadline).await?))
+            let is_restoring = leaving.is_some() && self.client.has_unfinished_restore(deadline).await?;
+            Ok::<_, MetadataError>((counts, map, self.client.shard_map(deadline).await?, is_restoring))
         };
         let (stored, (_, responses)) = futures::join!(stored, self.members(deadline));
-        let (counts, map, shard_map) = stored?;
+        let (counts, map, shard_map, is_restoring) = stored?;
         let shards = shard_map.shards.iter().map(|shard| shard.id).chain([ShardId::ROOT]).collect();
-        Ok(Survey { responses, shards, table: PlacementTable::new(Arc::new(map)), counts }.verdict(leaving))
+        let table = PlacementTable::new(Arc::new(map));
+        Ok(Survey { responses, shards, table, counts, is_restoring }.verdict(leaving))
     }
 }
 
@@ -69,6 +71,8 @@ struct Survey {
     table: PlacementTable,
     /// Numbers of blobs. Blobs share an entry if they are in the same placement group and lack the same fragments.
     counts: Vec<GroupCount>,
+    /// Whether a restore or recovery is unfinished, so that the map and the counts may be outdated.
+    is_restoring: bool,
 }
 
 impl Survey {
@@ -79,6 +83,11 @@ impl Survey {
         let Some(node) = leaving else { return ClusterVerdict::Fine };
         if let Some(reason) = self.why_writes_fail(leaving) {
             return ClusterVerdict::NodeNeeded(format!("without this node, {reason}"));
+        }
+        if self.is_restoring && self.responses.storage.contains_key(&node) {
+            return ClusterVerdict::NodeNeeded(
+                "it is unknown which blobs need this node: run `cairn admin metadata finish-restore`".to_owned(),
+            );
         }
         match self.blobs_that_need(node) {
             0 => ClusterVerdict::Fine,
@@ -177,7 +186,8 @@ mod tests {
         map.put_group(PlacementGroup { geometry, disks: vec![DiskId(1)], ..PlacementGroup::default() });
         let counts = vec![GroupCount { blobs: 5, ..GroupCount::default() }];
         let table = PlacementTable::new(Arc::new(map));
-        let mut survey = Survey { responses: Responses::default(), shards: [].into(), table, counts };
+        let mut survey =
+            Survey { responses: Responses::default(), shards: [].into(), table, counts, is_restoring: false };
         assert_eq!(survey.blobs_that_need(NodeId(1)), 5);
         survey.responses.storage.insert(NodeId(1), Vec::new());
         assert_eq!(survey.blobs_that_need(NodeId(1)), 0, "the node says that its disk is gone");
