@@ -150,7 +150,11 @@ impl<'a> Batch<'a> {
         }
         for blob in &blobs {
             let deadline = self.round.call_deadline();
-            self.round.places.ensure_known(&self.round.core, BlobGroup::from(blob), deadline).await?;
+            match self.round.places.ensure_known(&self.round.core, BlobGroup::from(blob), deadline).await {
+                // Only the members that were lost before a recovery knew this group. The sweep finds its fragments.
+                Err(CollectError::UnknownGroup { epoch, .. }) if epoch < self.round.places.restored_epoch() => {}
+                known => known?,
+            }
         }
         self.add(entry.id, &blobs);
         Ok(())

@@ -117,6 +117,23 @@ fn a_run_whose_group_is_not_on_the_map_stays() {
 }
 
 #[test]
+fn a_run_whose_group_was_lost_in_a_recovery_is_collected() {
+    on_cluster(16, |cluster| async move {
+        let mut staged = cluster.stage(&cluster.session, "odd", 1).await;
+        staged.run.blobs[0].group = GroupId(9);
+        cluster.publish("odd", &staged.run).await;
+        cluster.delete("odd").await;
+        let recover = |map: &mut cairn_placement::ClusterMap| {
+            map.restored_epoch = Epoch(1_000);
+            Ok::<_, cairn_metadata::MetadataError>(())
+        };
+        crate::change_map(&cluster.client, cluster.deadline(60), recover).await.unwrap();
+        let collected = cluster.collect().await;
+        assert_eq!((collected.runs, collected.runs_kept, collected.failed), (1, 0, vec![]));
+    });
+}
+
+#[test]
 fn without_maps_nothing_is_done() {
     on_cluster(17, |cluster| async move {
         let nobody = MetadataClient::new(cluster.context.clone(), Directory::new());

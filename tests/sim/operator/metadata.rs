@@ -59,9 +59,7 @@ impl Operator<'_> {
         self.cluster.crash_metadata(survivor).await;
         let drained = self.chance(1, 2).then(|| self.any_disk());
         match &drained {
-            // No `--narrower`, which makes new groups. An open PUT could publish a blob in a group that the survivor
-            // does not know. The check stores such a blob again, but its old copy can then not be collected.
-            Some(site) => self.drain(site, false).await,
+            Some(site) => self.drain(site, self.wants_narrower()).await,
             None => self.clock.sleep(self.seconds(0, 10)).await,
         }
         let recovery = async {
