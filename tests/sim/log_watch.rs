@@ -15,7 +15,10 @@ use tracing::subscriber::DefaultGuard;
 use tracing::{Event, Level, Metadata, Subscriber};
 
 /// Errors that do not fail a run. Each is a pair of (prefix of the log target, substring of the log line).
-const EXPECTED: &[(&str, &str)] = &[];
+const EXPECTED: &[(&str, &str)] = &[
+    // The operator pulls drives out of running nodes, also in the middle of a write.
+    ("cairn_journal::writer", "the simulated disk lost power"),
+];
 
 /// Collects what this thread logs, until dropped.
 pub(crate) struct LogWatch {

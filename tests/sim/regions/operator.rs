@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_gateway::admin::{
-    ChangeReplication, EnableReplication, HandOver, InviteRegion, JoinRegion, ListDirections, RemoveRegion,
+    ChangeReplication, Direction, EnableReplication, HandOver, InviteRegion, JoinRegion, ListDirections, RemoveRegion,
     ReplicationMode, RouteAction, RouteChoice, RuleOptions, SetRegion, ShowReplication, TakeOver, VerifyReplication,
 };
-use cairn_replication::compare::{ComparisonOptions, Progress};
+use cairn_replication::compare::{ComparisonOptions, Progress, Tally};
 use cairn_replication::limits::ANNOUNCE_WAIT_MAX;
 use cairn_replication::status::RouteState;
 use cairn_runtime::sim::{Random, SimWorld, log};
@@ -133,19 +133,21 @@ impl<'a> Operator<'a> {
         is_claimed
     }
 
+    /// Compares both directions, as `cairn admin replication verify` does.
     async fn verify(&self) {
         let (writer, asked) = (self.stage.writer(), now());
-        let mut directions = writer.administer(ListDirections { routes: self.route() }).await.unwrap();
-        directions.retain(|listed| listed.direction.source.region.is_none());
-        let (listed, mut progress) = (directions.pop().expect("the bucket has a rule"), Progress::default());
-        while !progress.is_done {
-            let (direction, options) = (listed.direction.clone(), ComparisonOptions::default());
-            let Ok(next) = writer.administer(VerifyReplication { direction, options, progress }).await else { return };
-            progress = next.expect("the bucket has a rule");
+        let mut compared = 0;
+        for listed in writer.administer(ListDirections { routes: self.route() }).await.unwrap() {
+            match compare(&writer, &listed.direction).await {
+                Ok(None) => {}
+                Ok(Some(tally)) if tally.is_equal() && tally.in_flight == 0 && listed.left_out.is_empty() => {
+                    compared += 1
+                }
+                Ok(Some(_)) | Err(_) => return,
+            }
         }
-        if progress.tally.is_equal() && progress.tally.in_flight == 0 && listed.left_out.is_empty() {
-            self.check_delivered("equal", asked).await;
-        }
+        assert!(compared > 0, "the bucket has a rule");
+        self.check_delivered("equal", asked).await;
     }
 
     async fn hand_over(&mut self, accept: Option<u64>) -> Result<(), String> {
@@ -212,6 +214,18 @@ impl<'a> Operator<'a> {
     fn route(&self) -> RouteChoice {
         RouteChoice { bucket: BUCKET.to_owned(), region: Some(self.standby.name()), other_bucket: None }
     }
+}
+
+/// Compares one direction. Returns `None` if no rule replicates in that direction.
+async fn compare(region: &Region, direction: &Direction) -> Result<Option<Tally>, String> {
+    let mut progress = Progress::default();
+    while !progress.is_done {
+        let verify =
+            VerifyReplication { direction: direction.clone(), options: ComparisonOptions::default(), progress };
+        let Some(next) = region.administer(verify).await? else { return Ok(None) };
+        progress = next;
+    }
+    Ok(Some(progress.tally))
 }
 
 fn now() -> Instant {
