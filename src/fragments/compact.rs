@@ -142,7 +142,7 @@ impl Compaction<'_> {
     /// segment fails.
     async fn move_one_by_one(&mut self) -> Result<(), CompactError> {
         let places = self.store.index.places_in(self.segment).await.map_err(CompactError::Index)?;
-        let mut failed_reads = 0;
+        let mut failed = Vec::new();
         for place in places {
             match self.store.journal.read_record(place, ReadMode::Direct).await {
                 Ok((Head { kind, head }, payload)) => {
@@ -151,12 +151,18 @@ impl Compaction<'_> {
                 Err(ReadJournalError::Corrupt(position)) => self.damage.push(Damage::Payload(position)),
                 Err(error) => {
                     self.unreadable = Some(error);
-                    failed_reads += 1;
-                    if failed_reads == COMPACTION_FAILED_READS_MAX {
+                    failed.push(place.position.offset);
+                    if failed.len() == COMPACTION_FAILED_READS_MAX {
                         break;
                     }
                 }
             }
+        }
+        // The next sweep records the marked fragments in the metadata.
+        if !failed.is_empty()
+            && let Err(error) = self.store.mark_unreadable_in(self.segment, &failed).await
+        {
+            tracing::warn!(segment = %self.segment, %error, "cannot mark the unreadable fragments of a segment");
         }
         Ok(())
     }

@@ -40,7 +40,7 @@ pub const COMPACTION_BYTES_IN_FLIGHT: u64 = MIB;
 
 /// A compaction gives up on a segment after this many unreadable records. A failing device may need seconds for each
 /// failed read.
-pub const COMPACTION_FAILED_READS_MAX: u32 = 16;
+pub const COMPACTION_FAILED_READS_MAX: usize = 16;
 
 /// A segment is worth compacting if at most this percentage of its record bytes is live (still needed).
 pub const COMPACTION_LIVE_PERCENT: u64 = 50;

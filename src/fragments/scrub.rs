@@ -131,6 +131,16 @@ impl FragmentStore {
         Ok(())
     }
 
+    /// Reads the fragments again whose records begin at `offsets` of `segment`, and marks those that fail again.
+    pub(crate) async fn mark_unreadable_in(&self, segment: FileId, offsets: &[u64]) -> Result<(), GetError> {
+        for (id, row) in self.fragments_in(segment, 0..u64::MAX).await? {
+            if offsets.contains(&row.place.offset) {
+                self.read_again(id).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Reads one fragment. Returns `None` if it is good.
     async fn examine(&self, id: FragmentId, row: &FragmentRow) -> Result<Option<ScrubStep>, GetError> {
         if row.is_damaged {

@@ -98,6 +98,8 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
         disk.break_sector("segments/0000000000000001.journal", 30_000).expect("the file is there");
         let compacted = store.compact(FileId(1), &clock()).await;
         assert!(matches!(compacted, Err(CompactError::Read(_))), "{compacted:?}");
+        let intact = store.contains(&[fragment_id(1, 1), fragment_id(1, 2)]).await.expect("the index is read");
+        assert_eq!(intact, [false, true], "the unreadable fragment is marked as damaged");
         let usage = store.segments()[0];
         assert!(usage.live_bytes < 70_000, "only the unreadable record is left: {usage:?}");
         for sequence in 2..=6 {
