@@ -533,7 +533,7 @@ def test_a_handover_never_opens_a_bucket_that_its_owner_cannot_use(own_regions):
     for key, version, *_ in versions_of(own_regions.west, "photos"):
         root.delete_object(**PHOTOS, Key=key, VersionId=version)
     root.delete_bucket(**PHOTOS)
-    assert "Warning" not in admin.text(*enable)
+    assert "Warning" not in admin.text(*enable, "--deletes")
     own_regions.wait_in_step("photos")
     assert "Nothing was lost" in admin.text(*handover)
     west.put_object(**PHOTOS, Key="moved", Body=b"x")
