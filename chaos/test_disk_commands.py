@@ -180,7 +180,7 @@ def test_a_disk_that_lost_its_segment_files_is_filled_again(own_server):
     assert server.stop() == 0
     server.start()
     wait_until_filled(server, 4)
-    assert not marker.exists()
+    wait_until(lambda: not marker.exists(), "the disk has been compared with the metadata")
     assert_survives_the_loss_of_two_disks(server, bucket, expected)
 
 

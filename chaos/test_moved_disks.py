@@ -70,7 +70,10 @@ def test_a_disk_that_is_put_into_another_node_is_noticed_and_healed(own_cluster)
     cluster.restart(host["name"])
     wait_until(lambda: len(disk_lines(cluster)) == 8, "the host has two disks")
     spare, host, dead = cluster.processes("storage")[4:]
-    cluster.kill_processes([spare, host, dead])
+    # While the spare node is missing, the crowded places have nowhere to go.
+    cluster.kill_processes([spare])
+    wait_until(lambda: endangered_blobs(cluster), "the spare node is missing")
+    cluster.kill_processes([host, dead])
     configure(host, "data", json.dumps(own + dead["data"]))
     cluster.start_processes([host], ready=False)
     moved = next(line for line in disk_lines(cluster).values() if line["directory"] == dead["data"][0])["disk"]

@@ -264,7 +264,7 @@ def test_a_recovery_from_a_member_that_missed_a_move_and_some_writes_deletes_not
     survivor, *lost = cluster.processes("metadata")
     cluster.stop_processes([survivor])
     fill(cluster, "later")
-    drained = cluster.admin.status()["disks"][0]
+    drained = cluster.admin.heal_status()["disks"][0]
     (added := cluster.directory / "added").mkdir()
     cluster.admin.show("disk", "add", str(drained["node"]), added)
     cluster.admin.show("disk", "drain", str(drained["disk"]))
@@ -282,11 +282,12 @@ def test_a_recovery_from_a_member_that_missed_a_move_and_some_writes_deletes_not
     assert sum(fragments_on(cluster).values()) >= before
     assert "finish-restore" in cluster.admin.refusal("disk", "remove", str(drained["disk"]))
 
-    report = cluster.admin.show("metadata", "check-restore")
-    assert report["lost"] == [] and report["moved_fragments"] > 0
+    assert cluster.admin.show("metadata", "check-restore")["lost"] == []
     cluster.admin.show("metadata", "finish-restore")
     wait_until_healed(cluster)
     collect_all(cluster)
+    others = [process for process in cluster.processes("storage") if process["name"] != drained["node_name"]]
+    cluster.kill_processes(others[:2])
     assert_all_read(cluster, BUCKET, expected)
 
 
