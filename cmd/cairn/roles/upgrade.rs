@@ -109,7 +109,8 @@ impl Watcher {
             std::process::exit(1);
         }
         self.mark_directories(root).await?;
-        if required.format < self.own.format {
+        // A new cluster has the first format for a moment, until its founders have raised the format.
+        if required.format < self.own.format && self.client.cluster_row(self.deadline()).await?.is_some() {
             tracing::info!(
                 "the upgrade to release {} is not finished: release {} can still come back",
                 self.own.name,
