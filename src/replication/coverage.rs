@@ -22,6 +22,10 @@ use crate::{Replication, homes};
 pub const SKIPPED_REPLICAS_REMEDY: &str = "if their region is lost, run `cairn admin region remove` for it, finish \
      any upgrade, and repeat `cairn admin replication enable` with --existing";
 
+/// Says how a source gets the versions again that it has lost.
+pub const FETCH_BACK_REMEDY: &str = "to copy them back, run `cairn admin replication verify BUCKET --repair \
+     --fetch-back` in the region that wrote them, which needs a rule for the other bucket";
+
 /// Returns `rule` with the regions that it adopts as a rule of `bucket`: all regions that this cluster was linked with,
 /// and that are removed now. A rule adopts nothing if it leaves out existing versions, or before format 2.
 #[boxed]

@@ -163,7 +163,8 @@ pub const ANNOUNCEMENT_BODY_BYTES_MAX: usize = 16 << 10;
 /// An announcement includes the idle buckets that are known to differ. Finding them takes a listing of all readers,
 /// which is repeated after this time for each reader: at every announcement for 200 readers, after 100 s for 10,000.
 pub const IDLE_READERS_PAUSE_PER_READER: std::time::Duration = std::time::Duration::from_millis(10);
-/// Time for which the commands `replication enable` and `region homes` count skipped replicas.
+/// Time for which the commands `replication enable` and `region homes` count skipped replicas, and for which
+/// `replication verify` counts replicas without an original.
 pub const SKIPPED_REPLICAS_COUNT_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
 /// A digest is computed only for stored bodies up to this size. The limit is twice the size of the largest object,
 /// which leaves room for encryption.

@@ -78,6 +78,54 @@ def test_a_lost_body_is_copied_from_the_other_region(own_regions, side):
     regions.assert_equal("photos")
 
 
+def test_a_handover_stops_at_damage_that_the_other_region_knows(own_regions):
+    regions, body = own_regions.link(), os.urandom(300_000)
+    east, west = admin_cli(regions.east), admin_cli(regions.west)
+    regions.replicate("photos", *ONE_WRITER)
+    regions.east.s3().put_object(**PHOTOS, Key="k", Body=body)
+    east.call("region", "handover", "west")
+    damage(regions.east, body)
+    assert not regions.verify("photos", "--deep")["equal"]
+    wait_until(lambda: regions.east.admin.heal_status()["unreadable"], "east knows that it cannot read the blob")
+    with pytest.raises(Refused, match="east cannot read 1 blobs.*a deep comparison found 1 bodies"):
+        west.call("region", "handover", "east")
+    assert regions.verify("photos", "--deep", "--repair")["equal"]
+    wait_until(lambda: regions.east.admin.heal_status()["unreadable"] == 0, "east has dropped the damaged blob")
+    assert "Nothing was lost" in west.text("region", "handover", "east")
+
+
+@pytest.mark.parametrize("has_return_rule", [True, False], ids=["with a return rule", "without"])
+def test_a_bucket_that_was_created_again_gets_its_own_versions_back(own_regions, has_return_rule):
+    regions = own_regions.link()
+    east, west, s3 = admin_cli(regions.east), admin_cli(regions.west), regions.east.s3()
+    regions.replicate("photos", *ONE_WRITER)
+    for number in range(5):
+        s3.put_object(**PHOTOS, Key=f"old-{number}", Body=b"east")
+    east.call("region", "handover", "west")
+    for admin in (west, east):
+        admin.call("replication", "disable", "photos")
+    for key, version, *_ in versions_of(regions.east, "photos"):
+        s3.delete_object(**PHOTOS, Key=key, VersionId=version)
+    s3.delete_bucket(**PHOTOS)
+    enable = ["replication", "enable", "photos", "--to", "east", *ONE_WRITER]
+    west.call(*enable)
+    wait_until(lambda: regions.route("photos", regions.west)["state"] == "in-step", "the backfill has ended")
+
+    lost = "5 replicas whose originals the other bucket has lost"
+    if not has_return_rule:
+        s3.delete_bucket_replication(**PHOTOS)
+        assert lost in west.text("replication", "verify", "photos")
+    with pytest.raises(Refused, match=f"{lost}.*--fetch-back.*Nothing was handed over"):
+        west.call("region", "handover", "east")
+
+    west.call(*enable)
+    assert not regions.verify("photos", "--repair")["equal"] and not versions_of(regions.east, "photos")
+    assert regions.verify("photos", "--repair", "--fetch-back")["equal"]
+    assert "Nothing was lost" in west.text("region", "handover", "east")
+    assert versions_of(regions.east, "photos") == versions_of(regions.west, "photos")
+    assert s3.get_object(**PHOTOS, Key="old-0")["Body"].read() == b"east"
+
+
 def test_a_takeover_during_a_backfill_names_the_incomplete_bucket(own_regions):
     east, s3 = admin_cli(own_regions.link().east), own_regions.east.s3()
     s3.create_bucket(**PHOTOS)

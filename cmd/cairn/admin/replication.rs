@@ -11,7 +11,9 @@ use cairn_gateway::admin::{
     RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
 };
 use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally};
-use cairn_replication::coverage::{SKIPPED_REPLICAS_REMEDY, SkippedReplicas, explain_different_bodies};
+use cairn_replication::coverage::{
+    FETCH_BACK_REMEDY, SKIPPED_REPLICAS_REMEDY, SkippedReplicas, explain_different_bodies,
+};
 use cairn_types::{MIB, UnixMillis};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde::Serialize;
@@ -60,6 +62,8 @@ pub(super) fn command() -> Command {
         .args([
             flag("deep", "also read and compare all bodies"),
             flag("repair", "send the versions that are missing or outdated; with --deep, also replace lost bodies"),
+            flag("fetch-back", "also copy the versions to this bucket that are only at the destination")
+                .requires("repair"),
         ]);
     Command::new("replication")
         .about("Manages the replication of buckets")
@@ -104,8 +108,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             return output.print(&client.call(&AcceptReplication { route: routes, allow })?, |_| text);
         }
         "verify" => {
-            let options = ComparisonOptions { deep: matches.get_flag("deep"), repair: matches.get_flag("repair") };
-            let verified = verify(client, routes, options)?;
+            let [deep, repair, fetch_back] = ["deep", "repair", "fetch-back"].map(|name| matches.get_flag(name));
+            let verified = verify(client, routes, ComparisonOptions { deep, repair, fetch_back })?;
             output.print(&verified, verified_text)?;
             return if verified.equal { Ok(()) } else { bail!("the bucket and its replicas differ") };
         }
@@ -324,6 +328,9 @@ fn direction_text(VerifiedDirection { direction, tally, left_out }: &VerifiedDir
     if tally.changed_latest > 0 {
         text +=
             &format!("removed in only one bucket, and not behind a newer version: {} versions\n", tally.changed_latest);
+    }
+    if tally.extra > 0 {
+        text += &format!("{} versions are only at the destination: {FETCH_BACK_REMEDY}\n", tally.extra);
     }
     if tally.unread_different_bodies > 0 {
         text += &format!("not compared: {}\n", explain_different_bodies(tally.unread_different_bodies));

@@ -99,7 +99,7 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
     let comparison = Comparison {
         shipper: shipper.clone(),
         counterpart: replication.counterpart(source, &route.destination),
-        options: ComparisonOptions { deep: false, repair: true },
+        options: ComparisonOptions { repair: true, ..ComparisonOptions::default() },
         is_recovered: is_recovering,
         is_recovering,
         retries_failures: false,

@@ -7,6 +7,7 @@
 
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::VersionName;
+use cairn_types::UnixMillis;
 
 use super::scan::Candidate;
 use super::verdict::{Evidence, Judgement};
@@ -73,7 +74,7 @@ impl Comparison {
             let added = own.reader_added.min(route.added.unwrap_or(own.reader_added));
             // A recovery can also bring back a deleted rule with its old date. While the rule was gone, removals left
             // no rows.
-            let since = added.max(own.removal_rows_since);
+            let since = if self.options.fetch_back { UnixMillis(0) } else { added.max(own.removal_rows_since) };
             let evidence = Evidence {
                 name: &candidate.name,
                 selection: &route.selection,
@@ -83,7 +84,7 @@ impl Comparison {
                 is_leaving: own.delivery == LastChange::InFlight,
                 is_returning: touched.returning.contains(&candidate.name),
                 is_kept_local: touched.kept_local.contains(&candidate.name),
-                recovered_with_removals_since: self.is_recovered.then_some(since),
+                recovered_with_removals_since: (self.is_recovered || self.options.fetch_back).then_some(since),
                 is_recovering: self.is_recovering,
             };
             let reason = match &own.delivery {

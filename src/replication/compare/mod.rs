@@ -26,6 +26,7 @@ mod background;
 mod bodies;
 mod janitor;
 mod look;
+mod originals;
 mod removals;
 mod repair;
 mod scan;
@@ -44,6 +45,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::background::{is_due, mend_route};
 pub use self::janitor::run_janitor;
+pub use self::originals::{LostOriginals, count_lost_originals};
 pub use self::removals::compare_replicas;
 use self::scan::{Candidate, Stretch};
 pub use self::tally::{Difference, Tally};
@@ -61,6 +63,9 @@ pub struct ComparisonOptions {
     pub deep: bool,
     /// Whether the comparison also repairs the differences that it finds.
     pub repair: bool,
+    /// Whether a repair treats every replica that the source knows nothing of as lost, and copies it to the source.
+    #[serde(default)]
+    pub fetch_back: bool,
 }
 
 /// How far a comparison has got. The default is the start. Another process can go on from it.
@@ -162,7 +167,7 @@ impl Comparison {
     /// from the destination must never cause such a fetch. It may have a lost body replaced, but only if this bucket
     /// accepts the destination as a source anyway.
     pub fn never_fetch_back(&mut self) {
-        self.is_recovered = false;
+        (self.is_recovered, self.options.fetch_back) = (false, false);
         self.may_fetch_bodies = self.shipper.source.sources().accepts(&self.shipper.route.destination);
     }
 
@@ -280,6 +285,7 @@ impl Comparison {
     async fn examine_page(&self, progress: &mut Progress, end: &VersionCursor) -> Result<(), SiteError> {
         let (listed, mut next) = self.list(progress.cursor()..end.clone()).await?;
         let hidden = removals::hidden_versions(&listed);
+        let covered = removals::next_older_versions(&listed);
         let (mut candidates, mut bytes, mut versions) = (Vec::<Candidate>::new(), 0u64, 0);
         for entry in listed {
             if candidates.len() >= COMPARED_VERSIONS_AT_ONCE || bytes >= COMPARED_BYTES_AT_ONCE {
@@ -294,6 +300,7 @@ impl Comparison {
             }
         }
         let mut findings = self.look_twice(candidates).await?;
+        Self::keep_covering_markers(&mut findings, &covered);
         let Shipper { replication, source, route, .. } = &self.shipper;
         let skipped = count_skipped_replicas(replication, source, route, progress.cursor()..next.clone(), None).await?;
         if self.options.repair {

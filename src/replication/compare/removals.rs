@@ -42,7 +42,33 @@ pub(super) fn hidden_versions(listed: &[Candidate]) -> BTreeSet<VersionName> {
     hidden.filter(|version| !version.is_alike).map(|version| version.name.clone()).collect()
 }
 
+/// Returns, for each listed delete marker, the next older version of its key.
+pub(super) fn next_older_versions(listed: &[Candidate]) -> BTreeMap<VersionName, VersionName> {
+    let pairs = listed.iter().zip(listed.iter().skip(1));
+    let pairs = pairs.filter(|(newer, older)| newer.is_marker && newer.name.key == older.name.key);
+    pairs.map(|(marker, older)| (marker.name.clone(), older.name.clone())).collect()
+}
+
 impl Comparison {
+    /// Keeps a delete marker at the destination if the source has removed both the marker and the version below it, and
+    /// the feed has sent neither removal. Release 0.1.0 left every purged key so. Removing the marker alone would make
+    /// data readable that has been deleted in both regions for long. `below` is from [`next_older_versions`].
+    pub(super) fn keep_covering_markers(findings: &mut [Finding], below: &BTreeMap<VersionName, VersionName>) {
+        let mut staying = BTreeSet::new();
+        for finding in findings.iter_mut().rev() {
+            let name = &finding.candidate.name;
+            if finding.verdict == Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship)
+                && finding.delivery == LastChange::Passed
+                && below.get(name).is_some_and(|older| staying.contains(older))
+            {
+                finding.verdict = Judgement::KeptLocal(DifferenceKind::RemovedAtSource);
+            }
+            if is_removed_only_at_source(finding) {
+                staying.insert(name.clone());
+            }
+        }
+    }
+
     /// Tells the destination of the removals whose replicas have no mark yet.
     pub(super) async fn send_missing_notices(&self, findings: &[Finding]) -> Result<(), SiteError> {
         let unmarked = Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep);
@@ -70,6 +96,11 @@ impl Comparison {
         }
         flag_changed_latest(self.replication(), &self.shipper.source, kept).await
     }
+}
+
+fn is_removed_only_at_source(finding: &Finding) -> bool {
+    use DifferenceKind::RemovedAtSource;
+    matches!(finding.verdict, Judgement::KeptLocal(RemovedAtSource) | Judgement::Differs(RemovedAtSource, _))
 }
 
 /// Examines what clients of `bucket` have done to the replicas that came from the route's destination. A
@@ -164,10 +195,16 @@ async fn flag_changed_latest(
     let lookups: Vec<_> = keys.iter().map(|key| latest_of(replication, bucket, key)).collect();
     let found: Vec<_> = stream::iter(lookups).buffered(LATEST_LOOKUPS_AT_ONCE).try_collect().await?;
     let found: BTreeMap<&ObjectKey, Option<Latest>> = keys.iter().zip(found).collect();
+    // The findings of a key are in order, the newest first. A marker that stays hides the older versions on its side.
+    let mut marked_key = None;
     for finding in findings {
         let Candidate { name, is_marker, .. } = &finding.candidate;
         let latest = found.get(&name.key).copied().flatten();
-        let is_hidden = latest.is_some_and(|latest| latest.order > name.order);
+        let is_behind_marker = is_removed_only_at_source(finding) && marked_key.as_ref() == Some(&name.key);
+        if *is_marker && is_removed_only_at_source(finding) {
+            marked_key = Some(name.key.clone());
+        }
+        let is_hidden = is_behind_marker || latest.is_some_and(|latest| latest.order > name.order);
         let is_absent_in_both = *is_marker && latest.is_none_or(|latest| latest.is_marker && latest.order < name.order);
         if !is_hidden && !is_absent_in_both {
             (finding.changes_latest, finding.reason) = (true, Some(CHANGES_LATEST.to_owned()));

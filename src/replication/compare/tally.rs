@@ -22,6 +22,8 @@ pub struct Tally {
     pub lasting: u64,
     /// Number of the `lasting` versions that were lost at the source and could not be copied back from the destination.
     pub unfetched: u64,
+    /// Number of the `lasting` replicas of which the source knows nothing. Release 0.1.0 does not count them.
+    pub extra: u64,
     /// Number of the differences that are expected under the rules, such as a delete that is not replicated.
     pub noted: u64,
     /// Number of the `noted` versions that one bucket has removed, so that a plain GET of their key gets different
@@ -72,6 +74,9 @@ impl Tally {
             increase(&mut self.lasting);
             if kind == DifferenceKind::DifferentBody {
                 increase(&mut self.different_bodies);
+            }
+            if kind == DifferenceKind::Extra {
+                increase(&mut self.extra);
             }
             if remedy == Remedy::FetchBack {
                 increase(&mut self.unfetched);

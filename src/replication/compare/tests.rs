@@ -22,8 +22,8 @@ use crate::site::{LocalBucket, SiteError};
 use crate::status::{RouteState, route_status};
 use crate::tests::support::{Bucket, INLINE, World, body, changed, created, in_two_regions, rule_to};
 
-const REPAIR: ComparisonOptions = ComparisonOptions { deep: false, repair: true };
-const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false };
+const REPAIR: ComparisonOptions = ComparisonOptions { deep: false, repair: true, fetch_back: false };
+const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false, fetch_back: false };
 
 async fn comparison(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Comparison {
     let started = Comparison::start(&source.cluster.replication, &source.address, &destination.address, options).await;
@@ -487,7 +487,8 @@ fn a_repair_that_the_destination_asks_for_fetches_nothing_back() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
         let invented = lost_version(&world, &east, &west, "invented").await;
-        let mut recovered = Comparison { is_recovered: true, ..comparison(&east, &west, REPAIR).await };
+        let options = ComparisonOptions { fetch_back: true, ..REPAIR };
+        let mut recovered = Comparison { is_recovered: true, ..comparison(&east, &west, options).await };
         recovered.never_fetch_back();
         let mut progress = Progress::default();
         recovered.step(&mut progress).await.unwrap();
@@ -675,6 +676,28 @@ fn without_deletes_only_the_removal_of_a_marker_travels_and_the_others_count_ali
         let local = west.local().await;
         let found = super::compare_replicas(&west.cluster.replication, &local, &local.routes[0]).await.unwrap();
         assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 2, 1));
+    });
+}
+
+#[test]
+fn a_comparison_does_not_uncover_a_key_that_was_purged_before_removals_of_markers_travelled() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let (purged, undeleted) = (replicated(&east, &west, "purged").await, replicated(&east, &west, "back").await);
+        let markers = [east.hide("purged").await, east.hide("back").await];
+        east.shipper(&west).await.ship(&markers.each_ref().map(created)).await.unwrap();
+        for name in markers.iter().chain([&purged]) {
+            east.remove(name).await;
+        }
+        pass_changes(&east).await;
+        mend(&east, &west).await;
+        assert_eq!(
+            (west.latest(&purged.key).await, west.latest(&undeleted.key).await),
+            (markers[0].clone(), undeleted)
+        );
+        let found = verify(&east, &west).await;
+        assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 2, 0));
     });
 }
 

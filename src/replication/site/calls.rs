@@ -317,6 +317,9 @@ record! {
         /// Only for `Returning`: whether a client has removed the replica, and the rule for the way back keeps that
         /// removal local. Release 0.1.0 sends an empty list.
         2 => pub kept_local: Entries<bool>,
+        /// Only for `Holds`: whether the bucket has neither the version nor a removal row. Release 0.1.0 sends an empty
+        /// list, and so does a bucket that gives the caller no rights.
+        3 => pub absent: Entries<bool>,
     }
 }
 

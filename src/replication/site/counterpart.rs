@@ -97,13 +97,19 @@ impl Counterpart {
         Ok(self.ask_about_each(names, Request::Holds).await?.held.0)
     }
 
+    /// Returns for each version whether `other` has no trace of it. Returns `None` if `other` does not tell.
+    pub(crate) async fn lacks(&self, names: &[VersionName]) -> Result<Option<Vec<bool>>, SiteError> {
+        let absent = self.ask_about_each(names, Request::Holds).await?.absent.0;
+        Ok((absent.len() == names.len()).then_some(absent))
+    }
+
     /// Returns, for each replica, whether a change or removal is still on its way back from the other bucket, and
     /// whether the other bucket's rule keeps a removal local.
     pub(crate) async fn returning(&self, names: &[VersionName]) -> Result<Held, SiteError> {
         self.ask_about_each(names, Request::Returning).await
     }
 
-    /// Returns an answer whose lists have one entry for each name.
+    /// Returns an answer whose lists `held` and `kept_local` have one entry for each name.
     async fn ask_about_each(&self, names: &[VersionName], of: fn(Names) -> Request) -> Result<Held, SiteError> {
         let mut all = Held::default();
         for asked in names.chunks(CALL_ENTRIES_MAX) {
@@ -112,6 +118,7 @@ impl Counterpart {
                     all.held.0.extend(page.held.0);
                     all.kept_local.0.extend(page.kept_local.0);
                     all.kept_local.0.resize(all.held.0.len(), false);
+                    all.absent.0.extend(page.absent.0.into_iter().take(asked.len()));
                 }
                 _ => return Err(wrong_answer()),
             }

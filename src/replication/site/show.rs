@@ -90,8 +90,13 @@ impl Visit<'_> {
             },
             Exported::Absent | Exported::Removed(_) => false,
         };
-        let held = self.stored().export(names, 0).await?.into_iter().map(is_held).collect();
-        Ok(SiteAnswer::Held(Held { held: Entries(held), ..Held::default() }))
+        let states = self.stored().export(names, 0).await?;
+        let mut absent = Vec::new();
+        if self.may_have_rights().await? {
+            absent.extend(states.iter().map(|state| matches!(state, Exported::Absent)));
+        }
+        let held = states.into_iter().map(is_held).collect();
+        Ok(SiteAnswer::Held(Held { held: Entries(held), absent: Entries(absent), ..Held::default() }))
     }
 
     /// Says, for each of the caller's replicas, whether a change or a removal is on its way back to the caller.

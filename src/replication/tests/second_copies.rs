@@ -28,9 +28,9 @@ use crate::status::RouteState;
 use crate::testing::BLOCKED_ACL;
 
 const SECOND: Duration = Duration::from_secs(1);
-const PLAIN: ComparisonOptions = ComparisonOptions { deep: false, repair: false };
-const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false };
-const DEEP_REPAIR: ComparisonOptions = ComparisonOptions { deep: true, repair: true };
+const PLAIN: ComparisonOptions = ComparisonOptions { deep: false, repair: false, fetch_back: false };
+const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false, fetch_back: false };
+const DEEP_REPAIR: ComparisonOptions = ComparisonOptions { deep: true, repair: true, fetch_back: false };
 
 async fn compare(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Tally {
     let mut progress = Progress::default();

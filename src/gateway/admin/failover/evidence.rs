@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
-use cairn_replication::compare::{Difference, DifferenceKind, Tally, compare_replicas};
-use cairn_replication::coverage::missing_copies;
+use cairn_replication::compare::{
+    Difference, DifferenceKind, LostOriginals, Tally, compare_replicas, count_lost_originals,
+};
+use cairn_replication::coverage::{FETCH_BACK_REMEDY, missing_copies};
 use cairn_replication::rules::ReplicationRoute;
 use cairn_replication::site::LocalBucket;
 use cairn_replication::status::{RouteState, route_status};
@@ -13,7 +15,9 @@ use super::{Failover, Holdings, address_name, bucket_name};
 use crate::admin::LISTED_MAX;
 use crate::admin::error::AdminError;
 use crate::admin::names::AccountReference;
-use crate::admin::replication::coverage::{buckets_of, excluded_keys, lacks_return_rule, left_out};
+use crate::admin::replication::coverage::{
+    buckets_of, excluded_keys, lacks_return_rule, left_out, unreadable_blobs_there,
+};
 use crate::admin::replication::verify_direction;
 use crate::failover::PairedBucket;
 use crate::limits::HANDOVER_VERSIONS_NAMED_MAX;
@@ -73,6 +77,13 @@ impl Evidence {
         self.named.truncate(HANDOVER_VERSIONS_NAMED_MAX);
     }
 
+    fn add_lost_originals(&mut self, bucket: &str, count: u64) {
+        if let Some(words) = (LostOriginals { counted: count, is_complete: true }).words() {
+            self.differing += count;
+            self.named.push(format!("bucket '{bucket}': {words} ({FETCH_BACK_REMEDY})"));
+        }
+    }
+
     /// Notes the versions that no rule selects. Without a count, the rules must show that they select everything.
     fn add_left_out(&mut self, bucket: &LocalBucket, route: &ReplicationRoute, count: Option<u64>) {
         match count {
@@ -102,7 +113,7 @@ impl Failover<'_> {
         evidence.versions += own.versions;
         evidence.add_differences(&name, &own);
         evidence.add_differences(&name, &replicas);
-        evidence.add_differences(&name, &self.removals_by_partner(pair, &replicas).await?);
+        self.examine_replicas(pair, &replicas, evidence).await?;
         evidence.add_left_out(&pair.bucket, route, own.left_out);
         if own.skipped_replicas.is_none() {
             evidence.add_staying(&pair.bucket, "any replicas from other buckets (their number is unknown)");
@@ -110,17 +121,51 @@ impl Failover<'_> {
         Ok(())
     }
 
-    /// Finds the replicas that are current here, although the other region has removed them by their ids. `counted` has
-    /// the removals of replicas by this region, which the other region's comparison finds too.
-    async fn removals_by_partner(&self, pair: &PairedBucket, counted: &Tally) -> Result<Tally, AdminError> {
+    /// Finds the replicas whose originals the other region has lost, cannot read, or has removed by their ids. `counted`
+    /// has the removals of replicas by this region, which the other region's comparison finds too.
+    async fn examine_replicas(
+        &self,
+        pair: &PairedBucket,
+        counted: &Tally,
+        evidence: &mut Evidence,
+    ) -> Result<(), AdminError> {
         let (gateway, here, there) = (&self.by.gateway, &pair.bucket.address, &pair.partner.bucket);
+        let name = bucket_name(pair);
         if lacks_return_rule(gateway, here, there).await {
-            return Ok(Tally::default());
+            let lost = count_lost_originals(gateway.replication(), &pair.bucket, there, None).await?;
+            evidence.add_lost_originals(&name, lost.counted);
+            if let Some(unknown) = (LostOriginals { counted: 0, ..lost }).words() {
+                evidence.add_staying(&pair.bucket, &unknown);
+            }
+            return Ok(());
         }
-        let Tally { changed_latest, mut differences, .. } = verify_direction(gateway, there, here).await?;
+        let Tally { changed_latest, extra, unread_different_bodies, mut differences, .. } =
+            verify_direction(gateway, there, here).await?;
+        // Release 0.1.0 names the first of these replicas, but has no count.
+        let named = differences.iter().filter(|difference| difference.kind == DifferenceKind::Extra).count();
+        evidence.add_lost_originals(&name, extra.max(named as u64));
         differences.retain(|difference| difference.kind == DifferenceKind::RemovedAtSource);
         let changed_latest = changed_latest.saturating_sub(counted.changed_latest).max(differences.len() as u64);
-        Ok(Tally { changed_latest, differences, ..Tally::default() })
+        evidence.add_differences(
+            &name,
+            &Tally { changed_latest, unread_different_bodies, differences, ..Tally::default() },
+        );
+        Ok(())
+    }
+
+    /// Counts the blobs that the other region knows to be unreadable. A comparison of the listings cannot see them. The
+    /// region does not know their buckets, so each counts as a difference.
+    pub(super) async fn examine_health(&self, holdings: &Holdings, evidence: &mut Evidence) {
+        let Some(pair) = holdings.pairs.first() else { return };
+        let asked = unreadable_blobs_there(&self.by.gateway, &pair.bucket.address, &pair.partner.bucket);
+        if let Some(blobs @ 1..) = asked.await {
+            evidence.differing += blobs;
+            evidence.named.push(format!(
+                "region {} cannot read {blobs} blobs (see `cairn admin heal status` there; `cairn admin replication \
+                 verify BUCKET --deep --repair` replaces the lost bodies of replicas)",
+                self.region.name
+            ));
+        }
     }
 
     /// Compares the unpaired buckets of the moved accounts, and returns their routes. This runs before the freeze. Such
@@ -160,6 +205,12 @@ impl Failover<'_> {
                     evidence.add_left_out(bucket, route, tally.left_out);
                 }
                 Err(error) => evidence.add_staying(bucket, &format!("an unknown number of versions ({error})")),
+            }
+            if bucket.sources().find(&route.destination).is_some() {
+                let lost = count_lost_originals(self.by.gateway.replication(), bucket, &route.destination, None).await;
+                if let Some(words) = lost.unwrap_or(LostOriginals { counted: 0, is_complete: false }).words() {
+                    evidence.add_staying(bucket, &words);
+                }
             }
         }
         Ok(unpaired)

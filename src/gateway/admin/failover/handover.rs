@@ -121,6 +121,7 @@ impl Failover<'_> {
         let already_there = [theirs.account_names.clone(), theirs.bucket_names()].concat();
         let mut evidence = Evidence::default();
         let unpaired = self.examine_unpaired(&holdings, &mut evidence).await.map_err(unchanged)?;
+        self.examine_health(&holdings, &mut evidence).await;
         let frozen = self.now();
         if !holdings.is_empty() {
             let id = self.by.gateway.context().entropy.u64();

@@ -9,7 +9,10 @@ use std::sync::Arc;
 
 use cairn_catalog::query::{ListBuckets, NamedAccount};
 use cairn_catalog::rows::{BucketAddress, RuleFilter, Selection};
+use cairn_metadata::Redundancy;
+use cairn_replication::compare::{LostOriginals, count_lost_originals};
 use cairn_replication::homes::is_carried;
+use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
 use cairn_replication::site::LocalBucket;
 use cairn_s3::configuration::VersioningConfiguration;
 use cairn_s3::operation::BucketConfiguration;
@@ -151,6 +154,43 @@ pub(in crate::admin) async fn lacks_return_rule(
 pub(super) async fn has_rule(gateway: &Gateway, pair: Pair<'_>) -> Result<bool, AdminError> {
     let bucket = gateway.replication().bucket(pair.here).await?;
     Ok(bucket.is_some_and(|bucket| bucket.route_to(pair.there).is_some()))
+}
+
+/// Asks the region of `there` how many blobs it cannot read. Returns `None` if the region does not know, or does not
+/// answer.
+pub(in crate::admin) async fn unreadable_blobs_there(
+    gateway: &Gateway,
+    here: &BucketAddress,
+    there: &BucketAddress,
+) -> Option<u64> {
+    ask(gateway, Pair { here, there }, Task::UnreadableBlobs).await.ok().flatten()
+}
+
+/// Answers [`Task::UnreadableBlobs`].
+pub(super) async fn unreadable_blobs(gateway: &Gateway, pair: Pair<'_>) -> Result<Option<u64>, AdminError> {
+    let bucket = gateway.replication().bucket(pair.here).await?;
+    if bucket.is_none_or(|bucket| bucket.sources().find(pair.there).is_none()) {
+        return Ok(None);
+    }
+    Ok(match gateway.metadata().health(deadline(gateway)).await.map_err(AdminError::Catalog)?.redundancy {
+        Redundancy::Known(blobs) => Some(blobs.unreadable),
+        Redundancy::Unknown(_) => None,
+    })
+}
+
+/// Describes the replicas in `bucket` whose originals `other` has lost, unless `other` has a rule for `bucket`. With
+/// such a rule, the comparison at `other` finds these replicas.
+pub(super) async fn lost_originals(
+    gateway: &Gateway,
+    bucket: &Arc<LocalBucket>,
+    other: &BucketAddress,
+) -> Option<String> {
+    if bucket.sources().find(other).is_none() || !lacks_return_rule(gateway, &bucket.address, other).await {
+        return None;
+    }
+    let until = gateway.context().clock.now() + SKIPPED_REPLICAS_COUNT_WAIT;
+    let counted = count_lost_originals(gateway.replication(), bucket, other, Some(until)).await;
+    counted.unwrap_or(LostOriginals { counted: 0, is_complete: false }).words()
 }
 
 async fn explain_other_owner(gateway: &Gateway, pair: Pair<'_>, owner: &str) -> Result<String, AdminError> {

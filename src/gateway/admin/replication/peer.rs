@@ -55,6 +55,9 @@ pub(super) enum Task {
     CarriedOwner,
     /// The answer says whether the bucket replicates to the caller's bucket.
     HasRule,
+    /// The answer is the number of blobs that the bucket's cluster cannot read now. It is `null` if that number is
+    /// unknown, or if the bucket does not accept the caller's bucket as a source.
+    UnreadableBlobs,
 }
 
 /// The two buckets that a task is about.
@@ -142,6 +145,7 @@ async fn perform(gateway: &Gateway, pair: Pair<'_>, task: Task) -> Result<serde_
         Task::AddRule(options) => serde_json::to_value(enable::add_asked_rule(gateway, pair, &options).await?),
         Task::CarriedOwner => serde_json::to_value(coverage::carried_owner(gateway, pair).await?),
         Task::HasRule => serde_json::to_value(coverage::has_rule(gateway, pair).await?),
+        Task::UnreadableBlobs => serde_json::to_value(coverage::unreadable_blobs(gateway, pair).await?),
         Task::Compare { options, progress } => {
             serde_json::to_value(verify::step(gateway, pair, verify::Asker::OtherRegion, options, progress).await?)
         }

@@ -9,7 +9,7 @@ use cairn_replication::compare::{Comparison, ComparisonOptions, Progress, Tally}
 use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
 
-use super::coverage::{carried_owner_problem, enabled_destinations, excluded_keys, left_out};
+use super::coverage::{carried_owner_problem, enabled_destinations, excluded_keys, left_out, lost_originals};
 use super::peer::{Pair, Task, ask};
 use super::places::named_bucket;
 use super::{BucketReference, Direction, ListDirections, ListedDirection, VerifyIdentities, VerifyReplication};
@@ -44,7 +44,8 @@ impl Perform for ListDirections {
             let there = BucketReference::of(gateway, &other).await?;
             if let Some(route) = bucket.route_to(&other) {
                 let direction = Direction { source: here.clone(), destination: there.clone() };
-                let left_out = left_out(&route.selection).into_iter().chain(excluded_keys(&bucket)).collect();
+                let left_out = left_out(&route.selection).into_iter().chain(excluded_keys(&bucket));
+                let left_out = left_out.chain(lost_originals(gateway, &bucket, &other).await).collect();
                 directions.push(ListedDirection { direction, left_out });
             }
             if is_within_reach(gateway, &other).await? {
