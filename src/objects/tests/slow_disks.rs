@@ -45,6 +45,22 @@ fn uploads_wait_for_slow_disks_if_there_are_too_few_others() {
 }
 
 #[test]
+fn an_upload_that_waits_long_for_slow_disks_is_not_sent_again() {
+    for nodes in [1, 6] {
+        on_cluster(nodes, |cluster| async move {
+            timed_put(&cluster, 1).await;
+            delay_syncs(&cluster, cluster.nodes.len(), FRAGMENT_PUT_MAX + SLOW_SYNC_MAX);
+            // The run takes one blob id, and each attempt to write its only blob takes another.
+            let next_id = || cluster.session.next_blob().blob().sequence.0;
+            let before = next_id();
+            assert!(timed_put(&cluster, 2).await > FRAGMENT_PUT_MAX);
+            let taken = next_id() - before - 1;
+            assert_eq!(taken, 2, "the blob was sent again");
+        });
+    }
+}
+
+#[test]
 fn uploads_leave_hanging_disks_for_quick_ones() {
     on_cluster(6, |cluster| async move {
         delay_syncs(&cluster, 2, FOREVER);
