@@ -618,6 +618,22 @@ fn formats(golden: &mut Golden) {
     golden.row("stand-in", shard_prefix(Table::StandIn, ShardId::ROOT).into(), ());
 }
 
+/// Adds the fields that format 2 has brought.
+fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
+    let replica = Replica { source: other_bucket(), removed_at_source: true, ..Replica::default() };
+    let version = VersionRow { replica: Some(Box::new(replica)), ..VersionRow::default() };
+    golden.row("replica that its source has removed", version_key(bucket, key, order(1_000)), version);
+    let reader = reader_key(ShardId(3), bucket, ReaderId::of(&other_bucket()));
+    let row = ReaderRow { has_overflowed: true, different_bodies: 2, skipped_replicas: Some(3), ..Default::default() };
+    golden.row("reader with an overflow and counts", reader.clone(), row);
+    let row = ReaderRow { skipped_replicas: Some(0), ..ReaderRow::default() };
+    golden.row("reader that has counted no skipped replicas", reader, row);
+    // The replication rules of a bucket are a document that contains such filters.
+    let filter = RuleFilter { adopted: vec![ClusterId([2; 16]), ClusterId([3; 16])], ..RuleFilter::default() };
+    let row = BucketDocumentRow { document: filter.encode(), ..BucketDocumentRow::default() };
+    golden.row("filter that adopts replicas", bucket_document_key(bucket, "filter"), row);
+}
+
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         write!(text, "{byte:02x}").expect("a String write cannot fail");
@@ -637,6 +653,7 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     feeds(&mut golden, bucket, &key);
     readers(&mut golden, bucket, &key);
     arrivals(&mut golden, bucket, &key, upload);
+    format_2(&mut golden, bucket, &key);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();
     // The path is relative to the package, where cargo runs tests. Do not use `CARGO_MANIFEST_DIR`: a cached test

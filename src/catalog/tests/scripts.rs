@@ -14,6 +14,7 @@ use cairn_catalog::command::Command;
 use cairn_catalog::keys::KeyPosition;
 use cairn_types::{RequestNumber, SessionId, UnixMillis};
 
+use crate::script::feeds::fill_set_aside;
 use crate::script::parse::{Words, command, envelope, query};
 use crate::script::tidy::{describe, tidy};
 use crate::support::{BUCKET, Shard};
@@ -35,6 +36,10 @@ pub(crate) fn play(script: &str, mut observe: impl FnMut(&Shard, &Command)) -> S
                 let place = |text: &str| KeyPosition::new(BUCKET, Bytes::copy_from_slice(text.as_bytes()));
                 shard.context.range.start = place(words[1]);
                 shard.context.range.end = words.get(2).map(|text| place(text));
+            }
+            "fill" => {
+                fill_set_aside(&mut shard, &Words::parse(words));
+                writeln!(out, "> {line}\n").expect("writing to a String succeeds");
             }
             word if word.starts_with('?') => {
                 let answer = shard.ask(query(&Words::parse(words)));

@@ -3,35 +3,56 @@
 
 use cairn_catalog::command::*;
 use cairn_catalog::rows::*;
-use cairn_types::UnixMillis;
+use cairn_types::{ClusterId, UnixMillis};
 
 use super::parse::Words;
 
+fn cluster(number: u64) -> ClusterId {
+    ClusterId(u128::from(number).to_be_bytes())
+}
+
+/// Parses `adopted=`, the numbers of the clusters whose replicas this bucket has adopted.
+pub(crate) fn adopted(words: &Words<'_>) -> Vec<ClusterId> {
+    words.numbers("adopted").into_iter().map(cluster).collect()
+}
+
+/// Parses the terms. `cluster=NUMBER` names the sender's cluster. `two-way` gives the sender access to this bucket's
+/// own versions, and `lockable` says that this bucket has object lock.
 fn terms(words: &Words<'_>) -> ArrivalTerms {
-    let source = BucketAddress { name: words.text("from").unwrap_or("east").into(), ..BucketAddress::default() };
+    let (cluster, name) = (cluster(words.number("cluster").unwrap_or(0)), words.text("from").unwrap_or("east").into());
+    let source = BucketAddress { cluster, name, ..BucketAddress::default() };
     let (epoch, sent) = (words.number("epoch").unwrap_or(0), UnixMillis(words.number("at").unwrap_or(1_000)));
     ArrivalTerms {
         scope: words.scope(),
         versioning: VersioningMode::Enabled,
-        sender: ArrivalSender { source, epoch, sent, ..ArrivalSender::default() },
+        object_lock: words.has("lockable"),
+        access: if words.has("two-way") { SenderAccess::OwnVersions } else { SenderAccess::default() },
+        sender: ArrivalSender { source, epoch, sent, adopted: adopted(words), ..ArrivalSender::default() },
         ..ArrivalTerms::default()
     }
 }
 
 /// Parses an arriving version and its body. If the body has arrived earlier in pieces, `u=` names the upload that holds
-/// the pieces, and `size=` is their total length.
+/// the pieces, and `size=` is their total length. With `replaces`, the body replaces that of the existing version.
 fn arrive(words: &Words<'_>) -> Arrive {
     let facts = words.facts(Some(&words.body()));
     let mut state = VersionState {
         order: words.order("order").expect("order="),
         stored_length: facts.size,
         facts,
+        meta: words.meta(),
         ..VersionState::default()
     };
     state.meta.tags.extend(words.text("tag").map(|value| ("tag".to_owned(), value.to_owned())));
     state.stamps.tags = words.order("stamp").unwrap_or_default();
     let body = if words.has("u") { ArrivingBody::Upload(words.upload()) } else { ArrivingBody::Whole(words.body()) };
-    Arrive { terms: terms(words), state, body, ..Arrive::default() }
+    Arrive { terms: terms(words), state, body, replaces_body: words.has("replaces"), ..Arrive::default() }
+}
+
+/// Parses the sender's removal row. `removed=` is the time of the removal, and the lock is that of the removed version.
+fn removal(words: &Words<'_>) -> RemovalRow {
+    let removed = UnixMillis(words.number("removed").unwrap_or(0));
+    RemovalRow { removed, lock: words.meta().lock, ..RemovalRow::default() }
 }
 
 pub(crate) fn command(words: &Words<'_>) -> CommandBody {
@@ -39,7 +60,10 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     let scope = words.scope();
     match words.verb {
         "arrive" => CommandBody::Arrive(Box::new(arrive(words))),
-        "arrive-removal" => CommandBody::ArriveRemoval(Box::new(ArriveRemoval { terms, order, ..Default::default() })),
+        "arrive-removal" => {
+            let command = ArriveRemoval { terms, order, removal: removal(words), ..ArriveRemoval::default() };
+            CommandBody::ArriveRemoval(Box::new(command))
+        }
         "arrive-note" => CommandBody::NoteRemoval(Box::new(NoteRemoval { terms, order, ..Default::default() })),
         "arrive-forget" => CommandBody::ForgetRemoval(Box::new(ForgetRemoval { scope, order, ..Default::default() })),
         "arrive-begin" => {

@@ -2,12 +2,16 @@
 
 use bytes::Bytes;
 use cairn_catalog::command::*;
-use cairn_catalog::limits::LANES;
+use cairn_catalog::keys::reader_key;
+use cairn_catalog::limits::{LANES, SET_ASIDE_PER_READER_MAX};
 use cairn_catalog::query::*;
 use cairn_catalog::rows::*;
+use cairn_catalog::state::{CatalogRead, Write};
 use cairn_types::{ConfigVersion, RegionNumber, UnixMillis};
 
+use super::arrivals::adopted;
 use super::parse::Words;
+use crate::support::Shard;
 
 fn destination(words: &Words<'_>) -> BucketAddress {
     BucketAddress { name: words.text("to").unwrap_or("west").into(), ..BucketAddress::default() }
@@ -38,10 +42,14 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
             bucket,
             reader,
             gap: words.number("gap").unwrap_or(0),
-            note: match words.has("reached") {
-                true => ComparisonNote::Reached(words.bytes("reached")),
-                false => ComparisonNote::Mended(Mended { config_version, equal: true, ..Mended::default() }),
+            note: match words.number("equal-at") {
+                Some(time) => ComparisonNote::ProvenEqual(UnixMillis(time)),
+                None if words.has("found") => ComparisonNote::Found(Findings::default()),
+                None if words.has("reached") => ComparisonNote::Reached(words.bytes("reached")),
+                None => ComparisonNote::Mended(Mended { config_version, equal: true, ..Mended::default() }),
             },
+            different_bodies: words.number("different"),
+            skipped_replicas: words.number("skipped"),
             ..NoteComparison::default()
         }),
         "advance" => CommandBody::AdvanceReader(Box::new(advance(words))),
@@ -65,23 +73,45 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
     })
 }
 
-/// Parses `advance`. `through=SEQUENCE` moves the cursors of all lanes. `failed=SEQUENCE` sets a change aside, and
-/// `cleared=SEQUENCE` removes a change that was set aside. `k=` and `order=` name the version of that change.
+/// Parses `advance`. `through=SEQUENCE` moves the cursors of all lanes. `failed=SEQUENCE` and `slow=SEQUENCE` set a
+/// change aside, and `cleared=SEQUENCE` removes such a change. `k=` and `order=` name the version of that change.
 fn advance(words: &Words<'_>) -> AdvanceReader {
     let (key, order) = (words.scope().key, words.order("order").unwrap_or_default());
-    let failed = words.number("failed").map(|sequence| {
-        let reason = SetAsideReason::Failed("DstBucketNotFound".into());
-        SetAsideChange { key: key.clone(), order, row: SetAsideRow { sequence, reason, ..SetAsideRow::default() } }
+    let reasons = [("failed", SetAsideReason::Failed("DstBucketNotFound".into())), ("slow", SetAsideReason::Slow)];
+    let set_aside = reasons.into_iter().filter_map(|(name, reason)| {
+        let sequence = words.number(name)?;
+        let row = SetAsideRow { sequence, reason, ..SetAsideRow::default() };
+        Some(SetAsideChange { key: key.clone(), order, row })
     });
     let moves = |to| (0..LANES).map(|lane| CursorMove { lane, to }).collect();
     AdvanceReader {
         bucket: words.bucket(),
         reader: ReaderId::of(&destination(words)),
         cursors: position(words, "through").map(moves).unwrap_or_default(),
-        set_aside: Vec::from_iter(failed),
+        set_aside: set_aside.collect(),
         cleared: Vec::from_iter(words.number("cleared").map(|sequence| ClearedChange { key, order, sequence })),
         ..AdvanceReader::default()
     }
+}
+
+/// Runs `fill failed` or `fill slow`: raises the reader's count of such set-aside rows to the limit. Real rows would
+/// make the golden files huge. The line is no command, so the digests in `tests/golden` see a reader with room.
+pub(crate) fn fill_set_aside(shard: &mut Shard, words: &Words<'_>) {
+    let key = reader_key(shard.context.shard, words.bucket(), ReaderId::of(&destination(words)));
+    let value = shard.state.get(&key).expect("rows are readable").expect("the reader exists");
+    let mut row = ReaderRow::from_value(value).expect("a reader's row");
+    let full = |name, count| if words.has(name) { SET_ASIDE_PER_READER_MAX } else { count };
+    let (failed, slow) = (full("failed", row.failed), full("slow", row.set_aside - row.failed));
+    (row.failed, row.set_aside) = (failed, failed + slow);
+    shard.state.write(&[Write::Put(key, row.to_value())]);
+}
+
+/// Parses `?digests`, for one rule that covers all keys. With `to=`, the answer counts the skipped replicas.
+fn digests(words: &Words<'_>) -> DigestVersions {
+    let filters = vec![RuleFilter { existing: true, adopted: adopted(words), ..RuleFilter::default() }];
+    let destination = words.has("to").then(|| destination(words));
+    let filter = VersionFilter::Selected(Selection { filters, destination, ..Selection::default() });
+    DigestVersions { scope: words.bucket_scope(), filter, ends: vec![VersionCursor::end()], ..Default::default() }
 }
 
 pub(crate) fn query(words: &Words<'_>) -> Query {
@@ -91,6 +121,7 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
             let after = position(words, "after").unwrap_or_default();
             Query::FollowFeed(FollowFeed { bucket, after, max: 10, lanes: (0..LANES).collect() })
         }
+        "?digests" => Query::DigestVersions(Box::new(digests(words))),
         "?readers" => Query::ListReaders(ListReaders::default()),
         "?news" => Query::ListNews(ListNews::default()),
         "?set-aside" => Query::ListSetAside(ListSetAside { bucket, reader, after: Bytes::new(), max: 10 }),

@@ -58,7 +58,7 @@ impl<'a> Words<'a> {
         BucketId(self.number("b").unwrap_or(support::BUCKET.0))
     }
 
-    fn bucket_scope(&self) -> BucketScope {
+    pub(crate) fn bucket_scope(&self) -> BucketScope {
         BucketScope { bucket: self.bucket(), config_version: ConfigVersion(self.number("cv").unwrap_or(1)) }
     }
 
@@ -393,7 +393,7 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
         "?counts" => Query::GroupCounts(GroupCounts { max: 10, ..GroupCounts::default() }),
         "?runs" => Query::ListRuns(ListRuns { max: 10, ..ListRuns::default() }),
         "?upload" => Query::GetUpload(GetUpload { scope, upload: words.upload(), ..GetUpload::default() }),
-        "?feed" | "?readers" | "?news" | "?set-aside" | "?documents" => feeds::query(words),
+        "?feed" | "?digests" | "?readers" | "?news" | "?set-aside" | "?documents" => feeds::query(words),
         "?bucket" => {
             Query::FindBucket(FindBucket { name: words.text("name").unwrap_or("").into(), ..Default::default() })
         }

@@ -52,7 +52,9 @@ const SHORT: [(&str, &str); 11] = [
 /// Prints a value without its empty and default fields.
 pub(crate) fn tidy(value: &impl std::fmt::Debug) -> String {
     let mut text = format!("{value:?}");
-    text = shorten(text, ", digest: 0", " }", |_| " }".to_owned());
+    text = shorten(text, ", digest: 0", " }", |rest| {
+        format!("{} }}", rest.trim_start_matches(|digit: char| digit.is_ascii_hexdigit()))
+    });
     // Several passes are needed: removing all fields of a nested record leaves an empty value for the next pass.
     for _ in 0..3 {
         text = shorten(text, "BlobId { session: SessionId(w", " }", |inner| {
