@@ -37,6 +37,9 @@ pub const LEFT_OUT_FILTER_FORMAT: FormatNumber = FormatNumber(2);
 /// - A pair of buckets remembers the prefixes of its rule.
 pub const SECOND_COPY_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, the logs of metadata nodes count renewals, which reveal a snapshot of a running node.
+pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

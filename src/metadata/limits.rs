@@ -258,6 +258,9 @@ pub const HELLO_PAUSE: Duration = Duration::from_millis(200);
 /// Pause between attempts to announce a start to the remaining peers, once a majority knows of it.
 pub const LATE_HELLO_PAUSE: Duration = Duration::from_secs(10);
 
+/// Pause between two renewals of a node whose log grows. Each renewal adds one small record to the log of each node.
+pub(crate) const RENEWAL_PAUSE: Duration = Duration::from_millis(500);
+
 /// Longest wait of a starting node for one peer's answer.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -84,6 +84,8 @@ record! {
         2 => pub generation: Generation,
         /// Random bytes that distinguish this start from others.
         3 => pub start: Bytes,
+        /// The node's count of renewals (`node/renewals.rs`), over all its starts. Always 0 before format 2.
+        4 => pub renewals: u64,
     }
 }
 

@@ -91,7 +91,8 @@ impl LogStore {
     pub(crate) async fn record_generation(&self, start: GenerationRecord) -> io::Result<()> {
         let (node, generation) = (start.node, start.generation);
         let is_durable = self.durable_generations.lock().get(&node) == Some(&generation);
-        if is_durable && self.generation(node).is_some_and(|known| known.start == start.start) {
+        let is_known = |known: GenerationRecord| known.start == start.start && known.renewals >= start.renewals;
+        if is_durable && self.generation(node).is_some_and(is_known) {
             return Ok(());
         }
         let record = head_record(GENERATION, &start);
@@ -109,6 +110,20 @@ impl LogStore {
             self.journal.append_with(vec![record], Reserve::Use, done).map_err(to_io)?;
         }
         receiver.await.unwrap_or(Err(AppendError::Closed)).map(drop).map_err(to_io)
+    }
+
+    /// Records a peer's renewal, without waiting for the sync. Returns `false` if the log does not know this start.
+    pub(crate) fn note_renewal(&self, renewed: GenerationRecord) -> bool {
+        let mut generations = self.generations.lock();
+        let Some(known) = generations.get_mut(&renewed.node).filter(|known| known.start == renewed.start) else {
+            return false;
+        };
+        if renewed.renewals > known.renewals {
+            // If the record is lost, this node only knows an older count after its next start.
+            let _ = self.journal.append_with(vec![head_record(GENERATION, &renewed)], Reserve::Use, drop);
+            *known = renewed;
+        }
+        true
     }
 
     /// Appends entries. They are readable when the call returns. `done` is notified when they are durable.

@@ -54,9 +54,14 @@ impl Node {
     }
 
     /// Durably records that a peer has started with a new generation. Refuses the peer if this node already knows of a
-    /// later start, or of a different start with the same generation. Also refuses a peer that was *given up* (declared
-    /// lost for good), because several such members could return together and elect a second leader.
+    /// later start, of a different start with the same generation, or of a later renewal. Also refuses a peer that was
+    /// *given up* (declared lost for good), because several such members could return together and elect a second
+    /// leader.
     pub(super) async fn record_hello(&self, call: HelloCall) -> Result<HelloAnswer, ServiceError> {
+        // Renewals are frequent, so they must not queue behind a slow sync. Their sender ignores the answer.
+        if call.renewals > call.renewals_at_start && self.log.note_renewal(GenerationRecord::from(&call)) {
+            return Ok(HelloAnswer::default());
+        }
         let _changing = self.changing.lock().await;
         let identity = self.identity.lock().clone().ok_or(ServiceError::NotMember)?;
         if self.quarantine.lock().is_some() {
@@ -70,16 +75,11 @@ impl Node {
         }
         let known = self.log.generation(call.node).unwrap_or_default();
         let is_repeat = known.generation == call.generation && known.start == call.start;
-        if !is_repeat && call.generation <= known.generation {
+        if !is_repeat && (call.generation <= known.generation || call.renewals_at_start < known.renewals) {
             return Err(ServiceError::StaleGeneration);
         }
         // A repeated call is recorded again: the first write might have failed, or might not be durable yet.
-        let start = GenerationRecord {
-            node: call.node,
-            generation: call.generation,
-            start: call.start,
-            ..GenerationRecord::default()
-        };
+        let start = GenerationRecord { renewals: call.renewals.max(known.renewals), ..GenerationRecord::from(&call) };
         self.log.record_generation(start).await.map_err(|_| ServiceError::Unknown)?;
         Ok(HelloAnswer { node: identity.node, generation: identity.generation, ..HelloAnswer::default() })
     }

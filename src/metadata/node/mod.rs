@@ -29,6 +29,7 @@ mod open;
 mod peers;
 mod recover;
 mod recover_shards;
+mod renewals;
 mod renumber;
 mod restart;
 mod restore;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_catalog::keys::ShardContext;
-use cairn_runtime::Instant;
 use cairn_runtime::kv::Replace;
+use cairn_runtime::{Instant, OnExit};
 use cairn_types::{Digest128, DigestBuilder, Generation, NodeId, RegionNumber, ShardId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
@@ -41,6 +41,17 @@ struct Caller {
     generation: Generation,
 }
 
+impl Shard {
+    /// Returns whether a current leader has another entry in the place of one that this member has applied. Raft rules
+    /// that out, unless members have forgotten entries. Terms never fall along a log, so a higher term proves it.
+    fn is_contradicted_by(&self, call: &AppendCall) -> bool {
+        let Some(applied) = self.state.applied().map(LogIdRecord::of) else { return false };
+        let mut sent = call.previous.into_iter().chain(call.entries.iter().map(|entry| entry.log_id));
+        sent.any(|id| id.index_plus_1 <= applied.index_plus_1 && id.term > applied.term)
+            && self.log.vote().is_none_or(|own| VoteRecord::of(&own).term <= call.vote.term)
+    }
+}
+
 impl Node {
     /// Checks a peer's call, and returns this node's member of `shard`. Refuses the call if it comes from an earlier
     /// start (generation) of the peer, or if an operator has declared the peer lost for good. Also refuses calls meant
@@ -59,6 +70,10 @@ impl Node {
         let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
         if !call.entries.is_empty() && self.space.is_used_up() {
             return Err(ServiceError::Busy);
+        }
+        if shard.is_contradicted_by(&call) {
+            self.stop_contradicted(&shard);
+            return Err(ServiceError::Quarantined);
         }
         let entries = call.entries.into_iter().map(EntryRecord::into_entry).collect::<Result<_, _>>();
         let request = AppendEntriesRequest {
@@ -79,6 +94,19 @@ impl Node {
             shard.heartbeats.note_leader_message();
         }
         Ok(answer)
+    }
+
+    /// Stops a member whose leader has lost committed entries. The member's rows may be the only ones that are right.
+    fn stop_contradicted(&self, shard: &Shard) {
+        let failure = "the leader lacks changes that were acknowledged, so the other members run on old copies of their \
+                       directories: stop all metadata nodes, and run `cairn admin metadata recover` with this node's \
+                       directory alone";
+        self.failed.lock().insert(shard.id, failure.to_owned());
+        let running = self.shards.write().remove(&shard.id);
+        if let Some(shard) = running {
+            tracing::error!(shard = %shard.id, failure, "a shard has stopped on this node");
+            self.context.tasks.spawn("stop a shard", OnExit::Ignore, async move { shard.stop().await });
+        }
     }
 
     /// Refuses a candidate whose log lacks entries that were already committed when this node joined the shard. Raft's

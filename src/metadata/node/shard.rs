@@ -187,7 +187,7 @@ impl Shard {
         Ok((needed > self.applied_format().await?).then_some(Refusal::FormatNotReached(needed)))
     }
 
-    async fn applied_format(&self) -> Result<FormatNumber, ServiceError> {
+    pub(super) async fn applied_format(&self) -> Result<FormatNumber, ServiceError> {
         let answer = self.state.answer(Arc::new(GetFormat.into_query())).await;
         let answer = answer.map_err(|error| read_error(self.id, &error))?;
         Ok(GetFormat::unpack(answer).expect("every shard answers the query for its format").format)

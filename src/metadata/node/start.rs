@@ -18,7 +18,7 @@ use cairn_runtime::select::{Either, select};
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use super::identity::{HostedShard, IdentityRecord, write_identity};
-use super::{Node, Shard, compare, feed_space, flush, step_down};
+use super::{Node, Shard, compare, feed_space, flush, renewals, step_down};
 use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE};
 use crate::log::GenerationRecord;
 use crate::root;
@@ -83,6 +83,8 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
             return Ok(false);
         }
     }
+    let renewals = renewals::run(node.me(), announcement.call.clone());
+    tasks.spawn("metadata renewals", OnExit::Report, node.me().run_until_leaving(renewals));
     tasks.spawn("metadata announcement", OnExit::Ignore, announcement.finish(node.me()));
     Ok(true)
 }
@@ -136,21 +138,21 @@ async fn learn_voters(node: &Node, announcement: &mut Announcement, waiting: &mu
     }
 }
 
-/// Raises the generation, first in the log and then in the identity file. Returns the new identity, and random bytes
-/// that identify this start.
-async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, Bytes)> {
+/// Raises the generation, first in the log and then in the identity file. Returns the new identity, and the
+/// record of this start.
+async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, GenerationRecord)> {
     let _changing = node.changing.lock().await;
     let mut identity = node.identity.lock().clone().expect("only a node with an identity starts");
-    let known = node.log.generation(identity.node).map(|start| start.generation).unwrap_or_default();
-    identity.generation = identity.generation.max(known).next();
-    let start = Bytes::copy_from_slice(&node.context.entropy.bytes::<16>());
-    let record = GenerationRecord {
+    let known = node.log.generation(identity.node).unwrap_or_default();
+    identity.generation = identity.generation.max(known.generation).next();
+    let start = GenerationRecord {
         node: identity.node,
         generation: identity.generation,
-        start: start.clone(),
+        start: Bytes::copy_from_slice(&node.context.entropy.bytes::<16>()),
+        renewals: known.renewals,
         ..GenerationRecord::default()
     };
-    node.log.record_generation(record).await?;
+    node.log.record_generation(start.clone()).await?;
     write_identity(&node.disk, &identity).await?;
     *node.identity.lock() = Some(identity.clone());
     node.begun.store(true, Ordering::Relaxed);
@@ -174,12 +176,14 @@ struct Announcement {
 }
 
 impl Announcement {
-    fn new(identity: &IdentityRecord, start: Bytes, shards: &[WaitingShard]) -> Self {
+    fn new(identity: &IdentityRecord, start: GenerationRecord, shards: &[WaitingShard]) -> Self {
         let call = HelloCall {
             cluster: identity.cluster,
             node: identity.node,
             generation: identity.generation,
-            start,
+            start: start.start,
+            renewals_at_start: start.renewals,
+            renewals: start.renewals,
             ..HelloCall::default()
         };
         let voters = shards.iter().flat_map(|shard| &shard.majorities).flatten().copied();
@@ -206,8 +210,8 @@ impl Announcement {
                     self.missing.remove(&peer);
                 }
                 Err(ServiceError::StaleGeneration) => {
-                    let reason = "a peer has seen a later start of this node, or knows that the node was given up: the \
-                                  directory is an old copy";
+                    let reason = "a peer has seen a later start or later writes of this node, or knows that the node was \
+                                  given up: the directory is an old copy";
                     node.quarantine_for(reason).await;
                     return false;
                 }
@@ -230,7 +234,7 @@ async fn is_over_after(node: &Node, pause: Duration) -> bool {
     matches!(select(node.context.tasks.shutdown_requested(), pause).await, Either::Left(()))
 }
 
-async fn hello(node: &Node, peer: NodeId, call: HelloCall) -> (NodeId, Result<(), ServiceError>) {
+pub(super) async fn hello(node: &Node, peer: NodeId, call: HelloCall) -> (NodeId, Result<(), ServiceError>) {
     let Some(service) = node.directory.get(peer) else { return (peer, Err(ServiceError::Unreachable)) };
     let deadline = node.context.clock.now() + HELLO_TIMEOUT;
     let answer = node.context.clock.until(deadline, service.hello(call, deadline)).await;

@@ -81,6 +81,9 @@ pub(crate) fn raft_config(shard: ShardId) -> io::Result<Arc<Config>> {
         enable_pre_vote: Some(true),
         // A restarted leader no longer knows which entries are committed. It must be elected again.
         enable_leader_restore: Some(false),
+        // A member from a very fresh snapshot can start unnoticed (`node/renewals.rs`). The leader then sends the lost
+        // entries again. Builds with assertions panic instead, so that tests notice a log that loses synced entries.
+        allow_log_reversion: Some(!cfg!(debug_assertions)),
         ..Config::default()
     };
     config.validate().map(Arc::new).map_err(io::Error::other)

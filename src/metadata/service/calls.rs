@@ -80,6 +80,10 @@ record! {
         /// Random bytes that identify this start. They distinguish a retried call from a second process that was
         /// started on an old copy of the directory.
         4 => pub start: Bytes,
+        /// The count of renewals that the sender's directory had at this start.
+        5 => pub renewals_at_start: u64,
+        /// The sender's present count of renewals. The call is a renewal if this count is the higher one.
+        6 => pub renewals: u64,
     }
 }
 

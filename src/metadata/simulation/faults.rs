@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
+use cairn_catalog::format::{CURRENT_FORMAT, Release};
 use cairn_catalog::query::{GetCluster, TypedQuery};
 use cairn_runtime::Context;
-use cairn_runtime::sim::SimWorld;
-use cairn_types::ShardId;
+use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
+use cairn_types::{Generation, ShardId};
 
 use super::support::{TestCluster, id, seconds, small_settings};
-use crate::{MetadataClient, MetadataError, NodeSettings, Route, ServiceError, ShardStatus, StartError};
+use crate::raft::{AppendCall, LogIdRecord, VoteRecord};
+use crate::{
+    MetadataClient, MetadataError, MetadataNode, NodeParts, NodeSettings, Route, ServiceError, ShardStatus, StartError,
+};
 
 async fn shard_status(cluster: &TestCluster, place: usize, shard: ShardId) -> ShardStatus {
     let status = cluster.node(place).service().status(cluster.deadline(5)).await.unwrap();
@@ -141,14 +145,7 @@ fn an_old_copy_of_a_directory_is_refused_for_good() {
         cluster.node(0).started(cluster.deadline(60)).await.unwrap();
         cluster.crash(0).await;
         for _ in 0..2 {
-            let context = cluster.hosts[0].restart();
-            let parts = crate::NodeParts {
-                context: context.clone(),
-                disk: disk.mount(),
-                kv: kv.mount(),
-                directory: cluster.client.directory().clone(),
-            };
-            let copy = crate::MetadataNode::open(parts, small_settings()).await.unwrap();
+            let copy = start_copy(&cluster, 0, &(disk.clone(), kv.clone())).await;
             let started = copy.started(cluster.deadline(20)).await;
             assert!(matches!(started, Err(StartError::Quarantined(_))), "{started:?}");
             let query = Arc::new(GetCluster.into_query());
@@ -158,6 +155,62 @@ fn an_old_copy_of_a_directory_is_refused_for_good() {
             disk.unmount();
             kv.crash(cairn_runtime::sim::KvCrash::KeepUnflushed);
         }
+    });
+}
+
+/// Starts a node on the host at `place`, with a copy of its directory.
+async fn start_copy(cluster: &TestCluster, place: usize, (disk, kv): &(SimDisk, SimKv)) -> MetadataNode {
+    let context = cluster.hosts[place].restart();
+    let directory = cluster.client.directory().clone();
+    let parts = NodeParts { context, disk: disk.mount(), kv: kv.mount(), directory };
+    MetadataNode::open(parts, small_settings()).await.unwrap()
+}
+
+#[test]
+fn a_snapshot_of_a_running_node_is_refused_also_after_its_peers_have_restarted() {
+    SimWorld::run(38, |world| async move {
+        let mut cluster = TestCluster::created(&world, 3).await;
+        cluster.client.require_release(Release::Current.info(), cluster.deadline(60)).await.unwrap();
+        let map = cluster.client.shard_map(cluster.deadline(60)).await.unwrap();
+        cluster.client.raise_format(&map, CURRENT_FORMAT, cluster.deadline(60)).await.unwrap();
+        let session = cluster.session().await;
+        let bucket = cluster.bucket(&session, "first").await;
+        let snapshot = (cluster.hosts[0].disk("meta").fork(), cluster.hosts[0].kv("meta").fork());
+        cluster.put(&session, bucket, "later", "kept").await.unwrap();
+        cluster.sleep(seconds(2)).await;
+        // A crash is no reason for a refusal.
+        for place in [1, 2] {
+            cluster.reboot_with(place, small_settings()).await;
+        }
+        cluster.crash(0).await;
+        let started = start_copy(&cluster, 0, &snapshot).await.started(cluster.deadline(20)).await;
+        assert!(matches!(started, Err(StartError::Quarantined(_))), "{started:?}");
+        assert_eq!(cluster.get(bucket, "later").await.unwrap(), "kept");
+    });
+}
+
+#[test]
+fn a_member_keeps_its_rows_from_a_leader_that_has_lost_committed_entries() {
+    SimWorld::run(39, |world| async move {
+        let cluster = TestCluster::created(&world, 3).await;
+        let follower = (cluster.leader(ShardId::ROOT).await + 1) % 3;
+        cluster.sleep(seconds(2)).await;
+        let member = cluster.node(follower).member(ShardId::ROOT);
+        let applied = LogIdRecord::of(member.state.applied().unwrap());
+        let from = id((follower + 1) % 3);
+        let call = AppendCall {
+            shard: ShardId::ROOT,
+            from,
+            generation: Generation(1_000),
+            vote: VoteRecord { term: applied.term + 10, node: from, committed: true },
+            previous: Some(LogIdRecord { term: applied.term + 10, ..applied }),
+            recipient: id(follower),
+            ..AppendCall::default()
+        };
+        let answer = cluster.node(follower).service().append(call, cluster.deadline(5)).await;
+        assert_eq!(answer.err(), Some(ServiceError::Quarantined));
+        assert!(shard_status(&cluster, follower, ShardId::ROOT).await.failure.contains("metadata recover"));
+        assert_eq!(member.log.last().map(LogIdRecord::of), Some(applied));
     });
 }
 
