@@ -106,6 +106,21 @@ fn an_old_copy_gets_the_fragments_of_an_upload_that_is_published_later() {
 }
 
 #[test]
+fn a_fragment_of_an_open_upload_is_rebuilt_although_the_first_attempts_fail() {
+    on_cluster(87, |cluster| async move {
+        let staged = cluster.stage(&cluster.session, "slow", 3).await;
+        cluster.forget_blobs(2, &cluster.blobs_on(2).await).await;
+        cluster.faults(2).stalled = true;
+        cluster.heal().await;
+        cluster.sleep(20).await;
+        cluster.faults(2).stalled = false;
+        cluster.wait_for_zero().await;
+        cluster.publish("slow", &staged.run).await;
+        cluster.assert_verified().await;
+    });
+}
+
+#[test]
 fn an_old_copy_from_another_place_of_the_group_is_not_trusted() {
     on_cluster(86, |cluster| async move {
         cluster.put("a", 5).await;

@@ -18,7 +18,7 @@ use crate::VerifiedRedundancy;
 use crate::fill::Filler;
 use crate::fill::group_lists::{GroupBlob, GroupLists};
 use crate::fill::ledger::Ledger;
-use crate::fill::restore::Restore;
+use crate::fill::restore::{Restore, RestoreError};
 use crate::limits::{DIGEST_SAMPLE_PAUSE, DIGEST_SAMPLES, FRAGMENTS_PER_CALL, STAGED_WAIT};
 
 /// The results that the next attempt can build on.
@@ -56,6 +56,8 @@ pub(super) struct DiskAudit<'a> {
     progress: Progress,
     /// Disks that did not answer in this attempt.
     silent: BTreeSet<DiskId>,
+    /// Whether the disk still lacks its fragment of an open upload, which another attempt might rebuild.
+    lacks_staged: bool,
     pub(super) losses: usize,
     pub(super) is_complete: bool,
 }
@@ -63,7 +65,17 @@ pub(super) struct DiskAudit<'a> {
 impl<'a> DiskAudit<'a> {
     pub(super) fn new(filler: &'a Filler, disk: DiskId, entry: Entry, progress: Option<Progress>) -> Self {
         let (ledger, progress) = (Ledger::new(&filler.peers, &filler.client), progress.unwrap_or_default());
-        Self { filler, ledger, disk, entry, progress, silent: BTreeSet::new(), losses: 0, is_complete: false }
+        Self {
+            filler,
+            ledger,
+            disk,
+            entry,
+            progress,
+            silent: BTreeSet::new(),
+            lacks_staged: false,
+            losses: 0,
+            is_complete: false,
+        }
     }
 
     /// Ends the attempt. Returns the ticket and the progress if another attempt is needed.
@@ -296,26 +308,38 @@ impl<'a> DiskAudit<'a> {
         for (held, blob) in staged {
             let Held { group, index } = held;
             let Ok(Some(undecided)) = self.record(held, vec![blob]).await else {
-                self.progress.compared.remove(&group.id);
+                self.retry_staged(group);
                 continue;
             };
             let Filler { peers, memory, .. } = self.filler;
-            for blob in undecided.iter().filter(|_| group.disks[usize::from(index.get())] == self.disk) {
+            if group.disks[usize::from(index.get())] != self.disk {
+                continue;
+            }
+            for blob in &undecided {
                 let restore =
                     Restore { peers, memory, blob, index, disk: self.disk, group: group.id, epoch: group.epoch };
-                // An abandoned write often has too few fragments. For any other blob, a later audit finds the loss.
-                if let Err(error) = restore.run().boxed().await.result {
-                    tracing::debug!(blob = %blob.blob, %error, "could not complete an unpublished blob");
+                let Err(error) = restore.run().boxed().await.result else { continue };
+                tracing::debug!(blob = %blob.blob, %error, "could not complete an unpublished blob");
+                // An abandoned write often has too few fragments, and cannot be published.
+                let is_hopeless = matches!(error, RestoreError::TooFew { is_certain: true, .. })
+                    && !group.disks.iter().any(|disk| self.silent.contains(disk));
+                if !is_hopeless {
+                    self.retry_staged(group);
                 }
             }
         }
     }
 
-    /// Decides whether the comparison was complete. A group without published blobs does not wait for silent disks.
+    fn retry_staged(&mut self, group: &PlacementGroup) {
+        self.progress.compared.remove(&group.id);
+        self.lacks_staged = true;
+    }
+
+    /// Decides whether the comparison was complete. A group without any known blob does not wait for silent disks.
     pub(super) fn conclude(&mut self, map: &ClusterMap, counts: &[GroupCount]) {
         let used: BTreeSet<GroupId> = counts.iter().filter(|count| count.blobs > 0).map(|count| count.group).collect();
         let is_done = |held: &Held<'_>| !used.contains(&held.group.id) || self.open(map, held.group).is_empty();
-        self.is_complete = self.places(map).iter().all(is_done);
+        self.is_complete = !self.lacks_staged && self.places(map).iter().all(is_done);
     }
 
     /// Returns whether the disk has fewer fragments in a whole place than the catalog believes.
