@@ -3,11 +3,12 @@
 import os
 import shutil
 import signal
+import time
 
 import pytest
 
 from harness.load import assert_all_read, body_of, put_all
-from harness.processes import run
+from harness.processes import cairn_binary, run
 from harness.waiting import wait_until
 from test_faults import create_bucket, empty
 from test_healing import assert_survives_the_loss_of_two_disks, disks_without_metadata, wait_until_healed
@@ -46,6 +47,70 @@ def test_an_old_copy_of_a_disk_is_healed_without_a_command(own_server, tmp_path,
     # This fails if the status says 0 while `heal verify` still finds a loss.
     wait_until_healed(server)
     assert_survives_the_loss_of_two_disks(server, bucket, expected)
+
+
+def test_two_metadata_members_from_running_snapshots_are_refused_and_the_third_has_everything(own_server, tmp_path):
+    server = own_server.start()
+    bucket = create_bucket(server)
+    wait_until_healed(server)
+    copies = {disk: tmp_path / disk.name for disk in server.disks()[1:3]}
+    server.daemon.process.send_signal(signal.SIGSTOP)
+    try:
+        for disk, copy in copies.items():
+            run(["cp", "-a", "--sparse=always", str(disk), str(copy)])
+    finally:
+        server.daemon.process.send_signal(signal.SIGCONT)
+    expected = put_all(server, bucket, [(f"new/{number}", 300_000) for number in range(30)])
+    # A snapshot that lacks only the last second passes, so write for longer than that.
+    end = time.monotonic() + 5
+    wait_until(lambda: put_all(server, bucket, [("tick", 1)]) and time.monotonic() > end, "the snapshots are old")
+    assert server.stop() == 0
+    for disk, copy in copies.items():
+        shutil.rmtree(disk)
+        shutil.move(copy, disk)
+
+    server.launch()
+    wait_until(lambda: server.daemon.log_path.read_text().count("node is quarantined") >= 2, "both are quarantined")
+    server.kill()
+    run(
+        [
+            cairn_binary(),
+            "admin",
+            "metadata",
+            "recover",
+            *(part for disk in server.disks() for part in ("--data", disk)),
+        ]
+    )
+    server.start()
+    assert_all_read(server, bucket, expected)
+
+
+def test_a_node_is_not_removed_on_the_word_of_a_disk_that_has_just_returned(own_cluster, tmp_path):
+    own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    bucket = create_bucket(cluster)
+    wait_until_healed(cluster)
+    *_, first, second, old = cluster.processes("storage")
+    node = next(line["node"] for line in cluster.admin.show("disk", "list") if line["node_name"] == first["name"])
+    run(["cp", "-a", "--sparse=always", old["data"][0], str(tmp_path / "snapshot")])
+    put_all(cluster, bucket, [(f"new/{number}", 300_000) for number in range(30)])
+    cluster.kill_processes([old])
+    shutil.rmtree(old["data"][0])
+    shutil.move(tmp_path / "snapshot", old["data"][0])
+
+    def missing_disks():
+        return sum(line["missing_minutes"] is not None for line in cluster.admin.heal_status()["disks"])
+
+    for silent in (first, second):
+        os.kill(silent["pid"], signal.SIGSTOP)
+    try:
+        wait_until(lambda: missing_disks() == 3, "three disks are missing")
+        cluster.start_processes([old], ready=False)
+        wait_until(lambda: missing_disks() == 2, "the old copy is back")
+        assert cluster.admin.refusal("node", "remove", str(node)).split()[-2:] == ["--lose", "30"]
+    finally:
+        for silent in (first, second):
+            os.kill(silent["pid"], signal.SIGCONT)
 
 
 def flip_cell(server, body, fragment, stripe):

@@ -83,6 +83,7 @@ def test_a_handover_stops_at_damage_that_the_other_region_knows(own_regions):
     east, west = admin_cli(regions.east), admin_cli(regions.west)
     regions.replicate("photos", *ONE_WRITER)
     regions.east.s3().put_object(**PHOTOS, Key="k", Body=body)
+    regions.wait_in_step("photos")
     east.call("region", "handover", "west")
     damage(regions.east, body)
     assert not regions.verify("photos", "--deep")["equal"]
@@ -101,6 +102,7 @@ def test_a_bucket_that_was_created_again_gets_its_own_versions_back(own_regions,
     regions.replicate("photos", *ONE_WRITER)
     for number in range(5):
         s3.put_object(**PHOTOS, Key=f"old-{number}", Body=b"east")
+    regions.wait_in_step("photos")
     east.call("region", "handover", "west")
     for admin in (west, east):
         admin.call("replication", "disable", "photos")

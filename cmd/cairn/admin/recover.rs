@@ -130,19 +130,23 @@ pub(super) fn open_files(data_directory: &Path) -> Result<MemberFiles> {
 fn describe_shards(shards: &[RecoveredShard], now: UnixMillis) -> String {
     let age = match shards.iter().filter_map(|shard| shard.last_change).max() {
         Some(time) => format!("the last kept change is {} min old ({time})\n", now.since(time).as_secs() / 60),
-        None => "the age of the last kept change is unknown\n".to_owned(),
+        None => "the age of the last kept change is unknown here: after the start, `cairn admin status` shows it\n"
+            .to_owned(),
     };
     shards.iter().map(describe_shard).chain([age]).collect()
 }
 
 fn describe_shard(shard: &RecoveredShard) -> String {
     let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
+    let later = match lost.is_empty() {
+        true => String::new(),
+        false => format!("; later changes are lost if only member {} had them", lost.join(" and ")),
+    };
     format!(
-        "  shard {}: changes up to log entry {}{} are kept; later changes are lost if only member {} had them\n",
+        "  shard {}: changes up to log entry {}{} are kept{later}\n",
         shard.shard,
         shard.last,
         shard.last_change.map(|time| format!(" ({time})")).unwrap_or_default(),
-        lost.join(" and ")
     )
 }
 

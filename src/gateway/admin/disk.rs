@@ -294,7 +294,13 @@ pub(super) fn is_in_use(disk: &DiskHealth) -> bool {
 
 /// Fails if removing `disks` would lose more than `accepted` blobs.
 pub(super) async fn accept_loss(by: &Administrator, disks: &BTreeSet<DiskId>, accepted: u64) -> Result<(), AdminError> {
-    let Loss { blobs, recoverable } = by.lost_without(disks).await?;
+    let Loss { blobs, recoverable, has_unaudited_disks } = by.lost_without(disks).await?;
+    if blobs > accepted && has_unaudited_disks {
+        return Err(AdminError::Refused(format!(
+            "up to {blobs} blobs might be lost for good, because disks that have just been opened are still being \
+             compared with the others: try again later. To accept the risk, pass --lose {blobs}"
+        )));
+    }
     if blobs > accepted {
         let hope = match recoverable {
             0 => String::new(),

@@ -39,6 +39,8 @@ pub(super) struct Loss {
     pub(super) blobs: u64,
     /// How many of these blobs could be read again if all other missing disks returned.
     pub(super) recoverable: u64,
+    /// Whether disks count as missing only because they have not been compared with the others since they were opened.
+    pub(super) has_unaudited_disks: bool,
 }
 
 impl Administrator {
@@ -98,20 +100,37 @@ impl Administrator {
     }
 
     /// Counts the blobs that would be lost if `disks` were removed. Other missing disks may never come back, so their
-    /// fragments count as lost too.
+    /// fragments count as lost too. So do those of a disk that has just been opened, because it could be an old copy.
+    /// If that matters, the call waits up to `REPORT_WAIT_MAX` for the disk's comparison with the others.
     ///
     /// This function asks the nodes directly which disks work, because the health summary is some seconds old. Asking
     /// directly also makes it safe to remove disks A and B at the same time. A disk with data can be removed only while
     /// it is missing. So the later of the two calls sees both A and B as missing. It counts the blobs that are lost if
     /// both disks are gone.
     pub(super) async fn lost_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
-        let mut missing = missing_disks(&self.health(&BTreeSet::new()).await?);
+        let clock = &self.gateway.context().clock;
+        let deadline = clock.now() + REPORT_WAIT_MAX;
+        loop {
+            let loss = self.lost_now_without(disks).await?;
+            if loss.blobs == 0 || !loss.has_unaudited_disks || clock.now() >= deadline {
+                return Ok(loss);
+            }
+            clock.sleep(SUMMARY_PAUSE).await;
+        }
+    }
+
+    async fn lost_now_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
+        let health = self.health(&BTreeSet::new()).await?;
+        let mut missing = missing_disks(&health);
+        let unaudited = health.disks.iter().filter(|disk| disk.awaits_audit && !disks.contains(&disk.disk));
+        let has_unaudited_disks = unaudited.clone().next().is_some();
+        missing.extend(unaudited.map(|disk| disk.disk));
         let map = self.present_map().await?;
         let working = self.disks.working_disks().await;
         missing.extend(map.disks.iter().map(|disk| disk.id).filter(|disk| !working.contains(disk)));
         let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.map_err(AdminError::Catalog)?;
         let outdated_map = AdminError::Catalog(MetadataError::Unavailable { shard: ShardId::ROOT });
-        loss(&map, disks, &counts, &missing).ok_or(outdated_map)
+        Ok(Loss { has_unaudited_disks, ..loss(&map, disks, &counts, &missing).ok_or(outdated_map)? })
     }
 
     /// Returns whether one of `disks` has a place that cannot be abandoned, or fragments that another disk is still
@@ -465,9 +484,9 @@ mod tests {
             loss(map, &[DiskId(leaving)].into(), &counts, &missing.iter().copied().map(DiskId).collect()).unwrap()
         };
         assert_eq!(lost(&map, 4, &[4, 5]), Loss::default());
-        assert_eq!(lost(&map, 4, &[4, 5, 6]), Loss { blobs: 516, recoverable: 516 });
+        assert_eq!(lost(&map, 4, &[4, 5, 6]), Loss { blobs: 516, recoverable: 516, ..Loss::default() });
         assert_eq!(lost(&map, 7, &[4, 5, 6]), Loss::default(), "disk 7 has no fragment of these blobs");
         map.disks[..3].iter_mut().for_each(|disk| disk.state = MappedDiskState::Gone);
-        assert_eq!(lost(&map, 4, &[]), Loss { blobs: 516, recoverable: 0 }, "`disk admit` could still save them");
+        assert_eq!(lost(&map, 4, &[]), Loss { blobs: 516, ..Loss::default() }, "`disk admit` could still save them");
     }
 }

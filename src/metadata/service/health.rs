@@ -37,6 +37,8 @@ record! {
         /// Whether the disk might lack fragments that the metadata does not list as missing. The node clears this flag
         /// when it has compared the disk with the other disks.
         10 => pub is_unchecked: bool,
+        /// Whether the disk is unchecked, and was not even compared with the disks that answer.
+        11 => pub awaits_audit: bool,
     }
 }
 
@@ -189,6 +191,8 @@ record! {
         15 => pub is_unchecked: bool,
         /// Whether the disk is being drained, and a metadata member of `cairn server` still keeps its files there.
         16 => pub holds_metadata: bool,
+        /// As in the disk's report.
+        17 => pub awaits_audit: bool,
     }
 }
 

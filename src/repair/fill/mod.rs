@@ -110,7 +110,11 @@ impl Filler {
         let deadline = self.context.clock.now() + REPORT_WAIT_MAX;
         let Ok(disks) = self.local.status(deadline).await else { return false };
         self.audits.note_disks(&disks);
-        let report_of = |status| DiskReport { is_unchecked: self.audits.is_unchecked(status), ..disk_report(status) };
+        let report_of = |status| DiskReport {
+            is_unchecked: self.audits.is_unchecked(status),
+            awaits_audit: self.awaits_audit(status),
+            ..disk_report(status)
+        };
         let disks = disks.iter().map(report_of).collect();
         let mut report = ReportCall { node: self.node, disks, answered, ..ReportCall::default() };
         self.work.write_to(&mut report);

@@ -118,9 +118,9 @@ impl Survey {
         2 * voters.iter().filter(works).count() > voters.len()
     }
 
-    /// Counts the blobs for which `node` must keep running. A blob with a fragment on `node` counts in two cases: it
-    /// already lacks another fragment, or it would be unreadable without `node`. Blobs that are lost for good are left
-    /// out, because they would block all maintenance.
+    /// Counts the blobs for which `node` must keep running. A blob with a fragment on `node` counts if it already lacks
+    /// another fragment, has two fragments in one failure domain, or would be unreadable without `node`. Blobs that are
+    /// lost for good are left out, because they would block all maintenance.
     fn blobs_that_need(&self, node: NodeId) -> u64 {
         let map = self.table.map();
         let mut working: BTreeSet<DiskId> = self.responses.working_disks().map(|disk| disk.disk).collect();
@@ -138,7 +138,8 @@ impl Survey {
             let parity = group.geometry.parity();
             // `now` is the number of unavailable fragments of each blob. `then` is that number after `node` has
             // stopped. `lost(&|_| false)` counts the fragments that would be missing even if every disk were up.
-            then > now && (now > 0 || then > parity) && lost(&|_| false) <= parity
+            let is_crowded = !map.disks_in_one_domain(group).is_empty();
+            then > now && (now > 0 || is_crowded || then > parity) && lost(&|_| false) <= parity
         };
         self.counts.iter().filter(needs_node).map(|count| count.blobs).sum()
     }
