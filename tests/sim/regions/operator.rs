@@ -66,7 +66,11 @@ impl<'a> Operator<'a> {
         use Step::{CutLink, HandOver, LoseRegion, Verify};
         for _ in 0..STEPS {
             self.watch_for_a_while().await;
-            let step = [Verify, Verify, HandOver, HandOver, CutLink, LoseRegion][self.random.index(6)];
+            // A backfill is short, so most losses would miss it.
+            let step = match self.has_state(RouteState::Backfill).await && self.random.chance(1, 2) {
+                true => LoseRegion,
+                false => [Verify, Verify, HandOver, HandOver, CutLink, LoseRegion][self.random.index(6)],
+            };
             log(format!("operator: {step:?}"));
             match step {
                 Verify => self.verify().await,
@@ -124,13 +128,17 @@ impl<'a> Operator<'a> {
 
     /// Returns whether the status says "in step". If so, checks that claim.
     async fn is_in_step(&self) -> bool {
-        let (asked, show) = (now(), ShowReplication { bucket: Some(BUCKET.to_owned()), after: None });
-        let routes = self.stage.writer().administer(show).await.unwrap().routes;
-        let is_claimed = routes.iter().any(|route| route.status.state == RouteState::InStep);
+        let asked = now();
+        let is_claimed = self.has_state(RouteState::InStep).await;
         if is_claimed {
             self.check_delivered("in step", asked).await;
         }
         is_claimed
+    }
+
+    async fn has_state(&self, state: RouteState) -> bool {
+        let show = ShowReplication { bucket: Some(BUCKET.to_owned()), after: None };
+        self.stage.writer().administer(show).await.unwrap().routes.iter().any(|route| route.status.state == state)
     }
 
     /// Compares both directions, as `cairn admin replication verify` does.
