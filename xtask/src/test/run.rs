@@ -17,8 +17,9 @@ use crate::tally::{Runner, Tally, Timing};
 const WORKERS: &str = "2";
 /// The pytest mark of load tests. Nothing runs beside them.
 const ALONE: &str = "alone";
-/// Name filters for the simulations that search many seeds for a planted bug.
-const PLANTED_BUGS: [&str; 2] = ["planted_seed::", "simulation::planted::"];
+/// Name filters for the simulations that `make test` leaves out: the searches for planted bugs, and the repetition of
+/// the longest run.
+const SLOW_PROOFS: [&str; 3] = ["planted_seed::", "simulation::planted::", "one_seed_gives_one_log_while_all_disks"];
 /// Name filters for the simulations of whole clusters and regions, which must hold with any seed.
 const WITH_ANY_SEED: [&str; 2] = ["one_seed_keeps_every_promise", "two_regions_keep_every_promise"];
 /// Number of seeds that these simulations run beyond their usual ones.
@@ -87,7 +88,7 @@ impl<'a> Run<'a> {
         let mut usual = self.cargo_test(built);
         match self.plan.depth {
             Depth::OneSeed => {
-                usual.env("CAIRN_SIM_SEED", "first").args(PLANTED_BUGS.iter().flat_map(|name| ["--skip", name]));
+                usual.env("CAIRN_SIM_SEED", "first").args(SLOW_PROOFS.iter().flat_map(|name| ["--skip", name]));
                 self.rust_stage("rust", &mut usual)
             }
             Depth::ManySeeds => {
