@@ -98,9 +98,9 @@ impl Node {
 
     /// Stops a member whose leader has lost committed entries. The member's rows may be the only ones that are right.
     fn stop_contradicted(&self, shard: &Shard) {
-        let failure = "the leader lacks changes that were acknowledged, so the other members run on old copies of their \
-                       directories: stop all metadata nodes, and run `cairn admin metadata recover` with this node's \
-                       directory alone";
+        let failure = "the leader lacks changes that were acknowledged, so the other members run on old copies of \
+                       their directories: stop all metadata nodes, and run `cairn admin metadata recover` with this \
+                       node's directory alone";
         self.failed.lock().insert(shard.id, failure.to_owned());
         let running = self.shards.write().remove(&shard.id);
         if let Some(shard) = running {

@@ -210,8 +210,8 @@ impl Announcement {
                     self.missing.remove(&peer);
                 }
                 Err(ServiceError::StaleGeneration) => {
-                    let reason = "a peer has seen a later start or later writes of this node, or knows that the node was \
-                                  given up: the directory is an old copy";
+                    let reason = "a peer has seen a later start or later writes of this node, or knows that the node \
+                                  was given up: the directory is an old copy";
                     node.quarantine_for(reason).await;
                     return false;
                 }

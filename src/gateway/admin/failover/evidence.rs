@@ -121,8 +121,8 @@ impl Failover<'_> {
         Ok(())
     }
 
-    /// Finds the replicas whose originals the other region has lost, cannot read, or has removed by their ids. `counted`
-    /// has the removals of replicas by this region, which the other region's comparison finds too.
+    /// Finds the replicas whose originals the other region has lost, cannot read, or has removed by their ids.
+    /// `counted` has the removals of replicas by this region, which the other region's comparison finds too.
     async fn examine_replicas(
         &self,
         pair: &PairedBucket,
