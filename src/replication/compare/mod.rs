@@ -285,9 +285,8 @@ impl Comparison {
     async fn examine_page(&self, progress: &mut Progress, end: &VersionCursor) -> Result<(), SiteError> {
         let (listed, mut next) = self.list(progress.cursor()..end.clone()).await?;
         let hidden = removals::hidden_versions(&listed);
-        let covered = removals::next_older_versions(&listed);
         let (mut candidates, mut bytes, mut versions) = (Vec::<Candidate>::new(), 0u64, 0);
-        for entry in listed {
+        for entry in &listed {
             if candidates.len() >= COMPARED_VERSIONS_AT_ONCE || bytes >= COMPARED_BYTES_AT_ONCE {
                 next = VersionCursor::before(&entry.name.key, entry.name.order);
                 break;
@@ -296,11 +295,11 @@ impl Comparison {
             if !entry.is_alike || (self.options.deep && !entry.is_marker) {
                 // Sizes count only if bodies are read or shipped, that is, with `deep` or `repair`.
                 bytes = bytes.saturating_add(if self.options == ComparisonOptions::default() { 0 } else { entry.size });
-                candidates.push(entry);
+                candidates.push(entry.clone());
             }
         }
         let mut findings = self.look_twice(candidates).await?;
-        Self::keep_covering_markers(&mut findings, &covered);
+        self.keep_covering_markers(&mut findings, listed, &next).await?;
         let Shipper { replication, source, route, .. } = &self.shipper;
         let skipped = count_skipped_replicas(replication, source, route, progress.cursor()..next.clone(), None).await?;
         if self.options.repair {

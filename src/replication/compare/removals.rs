@@ -43,7 +43,7 @@ pub(super) fn hidden_versions(listed: &[Candidate]) -> BTreeSet<VersionName> {
 }
 
 /// Returns, for each listed delete marker, the next older version of its key.
-pub(super) fn next_older_versions(listed: &[Candidate]) -> BTreeMap<VersionName, VersionName> {
+fn next_older_versions(listed: &[Candidate]) -> BTreeMap<VersionName, VersionName> {
     let pairs = listed.iter().zip(listed.iter().skip(1));
     let pairs = pairs.filter(|(newer, older)| newer.is_marker && newer.name.key == older.name.key);
     pairs.map(|(marker, older)| (marker.name.clone(), older.name.clone())).collect()
@@ -52,21 +52,36 @@ pub(super) fn next_older_versions(listed: &[Candidate]) -> BTreeMap<VersionName,
 impl Comparison {
     /// Keeps a delete marker at the destination if the source has removed both the marker and the version below it, and
     /// the feed has sent neither removal. Release 0.1.0 left every purged key so. Removing the marker alone would make
-    /// data readable that has been deleted in both regions for long. `below` is from [`next_older_versions`].
-    pub(super) fn keep_covering_markers(findings: &mut [Finding], below: &BTreeMap<VersionName, VersionName>) {
-        let mut staying = BTreeSet::new();
-        for finding in findings.iter_mut().rev() {
+    /// data readable that has been deleted in both regions for long. The findings cover `listed` up to `next`.
+    pub(super) async fn keep_covering_markers(
+        &self,
+        findings: &mut [Finding],
+        mut listed: Vec<Candidate>,
+        next: &VersionCursor,
+    ) -> Result<(), SiteError> {
+        listed.retain(|entry| VersionCursor::before(&entry.name.key, entry.name.order) < *next);
+        let mut beyond = Vec::new();
+        if let Some(last) = findings.last().filter(|last| is_unsent_removal(last) && last.candidate.is_marker) {
+            // The page may end between the marker and the version below it.
+            let end_of_key = VersionCursor::before(&last.candidate.name.key, VersionOrder::default());
+            if *next < end_of_key {
+                let (mut older, _) = self.list(next.clone()..end_of_key).await?;
+                older.truncate(older.iter().take_while(|entry| entry.is_marker).count() + 1);
+                listed.extend(older.iter().cloned());
+                beyond = self.look(older).await?;
+            }
+        }
+        let (below, mut staying) = (next_older_versions(&listed), BTreeSet::new());
+        for finding in findings.iter_mut().chain(&mut beyond).rev() {
             let name = &finding.candidate.name;
-            if finding.verdict == Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship)
-                && finding.delivery == LastChange::Passed
-                && below.get(name).is_some_and(|older| staying.contains(older))
-            {
+            if is_unsent_removal(finding) && below.get(name).is_some_and(|older| staying.contains(older)) {
                 finding.verdict = Judgement::KeptLocal(DifferenceKind::RemovedAtSource);
             }
             if is_removed_only_at_source(finding) {
                 staying.insert(name.clone());
             }
         }
+        Ok(())
     }
 
     /// Tells the destination of the removals whose replicas have no mark yet.
@@ -96,6 +111,11 @@ impl Comparison {
         }
         flag_changed_latest(self.replication(), &self.shipper.source, kept).await
     }
+}
+
+fn is_unsent_removal(finding: &Finding) -> bool {
+    finding.verdict == Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship)
+        && finding.delivery == LastChange::Passed
 }
 
 fn is_removed_only_at_source(finding: &Finding) -> bool {

@@ -702,6 +702,23 @@ fn a_comparison_does_not_uncover_a_key_that_was_purged_before_removals_of_marker
 }
 
 #[test]
+fn a_purged_key_stays_hidden_if_a_page_ends_between_its_marker_and_its_version() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let (version, marker) = (replicated(&east, &west, "purged").await, east.hide("purged").await);
+        east.shipper(&west).await.ship(&[created(&marker)]).await.unwrap();
+        for name in [&marker, &version] {
+            east.remove(name).await;
+        }
+        pass_changes(&east).await;
+        let (repair, mut progress) = (comparison(&east, &west, REPAIR).await, Progress::default());
+        repair.examine_page(&mut progress, &VersionCursor::before(&version.key, version.order)).await.unwrap();
+        assert_eq!((progress.tally.noted, west.latest(&marker.key).await), (1, marker));
+    });
+}
+
+#[test]
 fn the_janitor_aborts_only_old_arriving_uploads() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
