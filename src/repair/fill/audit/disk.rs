@@ -56,6 +56,8 @@ pub(super) struct DiskAudit<'a> {
     progress: Progress,
     /// Disks that did not answer in this attempt.
     silent: BTreeSet<DiskId>,
+    /// Whether this attempt has compared the disk with all disks that answer.
+    has_compared: bool,
     /// Whether the disk still lacks its fragment of an open upload, which another attempt might rebuild.
     lacks_staged: bool,
     pub(super) losses: usize,
@@ -72,6 +74,7 @@ impl<'a> DiskAudit<'a> {
             entry,
             progress,
             silent: BTreeSet::new(),
+            has_compared: false,
             lacks_staged: false,
             losses: 0,
             is_complete: false,
@@ -90,6 +93,7 @@ impl<'a> DiskAudit<'a> {
             _ if self.is_complete => Standing::Checked,
             // A regular audit that cannot reach every disk gives no reason for doubt.
             Standing::Checked => Standing::Checked,
+            Standing::New if !self.has_compared => Standing::New,
             Standing::New | Standing::InDoubt => Standing::InDoubt,
         });
         (!self.is_complete).then_some((self.entry.ticket, self.progress))
@@ -162,6 +166,7 @@ impl<'a> DiskAudit<'a> {
             compared?;
         }
         self.complete_staged(staged).await;
+        self.has_compared = !self.silent.contains(&self.disk);
         Ok(())
     }
 

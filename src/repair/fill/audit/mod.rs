@@ -34,7 +34,7 @@ use crate::{Collector, CollectorSettings};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Standing {
-    /// The disk was opened, and its first audit has not ended.
+    /// The disk was opened, and no audit has compared it with the disks that answer.
     New,
     /// An audit could not be completed, for example because another disk is down, or is recording losses.
     InDoubt,
