@@ -50,8 +50,8 @@ pub use node::{
     StoppedMember, examine_member, give_up_members, read_identity, recover, recover_shards,
 };
 pub use raft::{
-    AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, StoredMembershipRecord,
-    VoteAnswer, VoteCall, VoteRecord, VoterSet,
+    AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, SenderStart,
+    StoredMembershipRecord, VoteAnswer, VoteCall, VoteRecord, VoterSet,
 };
 pub use root::{HealthBoard, ReceivedReport, Reports, VoterLack};
 pub use service::{

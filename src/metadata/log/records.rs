@@ -89,6 +89,15 @@ record! {
     }
 }
 
+impl GenerationRecord {
+    /// Returns whether this record shows that another start of the node runs on an old copy of its directory. That
+    /// start has the random bytes `start`, and began with the count `renewals`.
+    pub(crate) fn refutes(&self, generation: Generation, start: &Bytes, renewals: u64) -> bool {
+        let is_same = self.generation == generation && self.start == *start;
+        !is_same && (generation <= self.generation || renewals < self.renewals)
+    }
+}
+
 record! {
     #[derive(Copy, Eq)]
     pub struct ShardCheckpoint without unknown {

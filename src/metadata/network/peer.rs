@@ -21,8 +21,8 @@ use super::copies::Copies;
 use crate::limits::APPEND_BYTES_PER_SECOND_MIN;
 use crate::log::ShardLog;
 use crate::raft::{
-    AppendAnswer, AppendCall, Entry, EntryRecord, LogId, LogIdRecord, Membership, RaftSnapshot, RaftTypes, Vote,
-    VoteAnswer, VoteCall, VoteRecord,
+    AppendAnswer, AppendCall, Entry, EntryRecord, LogId, LogIdRecord, Membership, RaftSnapshot, RaftTypes, SenderStart,
+    Vote, VoteAnswer, VoteCall, VoteRecord,
 };
 use crate::service::{Directory, MetadataService, ServiceError, TransferCall};
 use crate::state::ShardSnapshot;
@@ -38,6 +38,7 @@ pub(crate) struct NetworkParts {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
     pub(crate) generation: Generation,
+    pub(crate) start: Option<SenderStart>,
     pub(crate) shard: ShardId,
 }
 
@@ -113,6 +114,7 @@ impl Peer {
             committed: request.leader_commit.map(LogIdRecord::of),
             entries: request.entries.iter().map(EntryRecord::of).collect(),
             recipient: self.target,
+            start: self.parts.start.clone(),
             ..AppendCall::default()
         }
     }
@@ -126,6 +128,7 @@ impl Peer {
             last: request.last_log_id.map(LogIdRecord::of),
             transfer: request.leadership_transfer,
             recipient: self.target,
+            start: self.parts.start.clone(),
             ..VoteCall::default()
         }
     }

@@ -97,6 +97,7 @@ impl Peer {
             shard: parts.shard,
             from: parts.node,
             generation: parts.generation,
+            start: parts.start.clone(),
             cluster: parts.cluster,
             range,
             vote: VoteRecord::of(&vote),

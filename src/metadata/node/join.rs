@@ -74,8 +74,7 @@ impl Node {
             return Err(ServiceError::StaleGeneration);
         }
         let known = self.log.generation(call.node).unwrap_or_default();
-        let is_repeat = known.generation == call.generation && known.start == call.start;
-        if !is_repeat && (call.generation <= known.generation || call.renewals_at_start < known.renewals) {
+        if known.refutes(call.generation, &call.start, call.renewals_at_start) {
             return Err(ServiceError::StaleGeneration);
         }
         // A repeated call is recorded again: the first write might have failed, or might not be durable yet.

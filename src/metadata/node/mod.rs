@@ -44,7 +44,7 @@ mod step_down;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
@@ -65,6 +65,7 @@ pub(crate) use self::shard::Shard;
 pub use self::start::StartError;
 use crate::limits::STOP_GRACE;
 use crate::log::LogStore;
+use crate::raft::SenderStart;
 use crate::root::{HealthBoard, Leases};
 use crate::service::{Directory, MetadataService, NodeStatus};
 use crate::state::FlushRounds;
@@ -100,8 +101,8 @@ pub(crate) struct Node {
     receiving: peers::Receiving,
     exports: export::Exports,
     started: watch::Sender<bool>,
-    /// Whether the generation of this start has been recorded on the node's own disk.
-    begun: AtomicBool,
+    /// Set when the generation of this start has been recorded on the node's own disk.
+    start: OnceLock<SenderStart>,
     /// Whether the node is about to stop.
     is_leaving: watch::Sender<bool>,
     has_free_directory: AtomicBool,
@@ -283,7 +284,7 @@ impl Node {
     }
 
     fn has_begun(&self) -> bool {
-        self.begun.load(Ordering::Relaxed)
+        self.start.get().is_some()
     }
 
     /// Returns whether an operator gave up a member for good.

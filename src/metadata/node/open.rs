@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use cairn_journal::OnFence;
 use cairn_runtime::disk::Disk;
@@ -157,7 +157,7 @@ fn build(
         receiving: peers::Receiving::default(),
         exports: Exports::default(),
         started: watch::Sender::new(false),
-        begun: AtomicBool::new(false),
+        start: OnceLock::new(),
         is_leaving: watch::Sender::new(false),
         has_free_directory: AtomicBool::new(false),
         allows_one_voter: AtomicBool::new(false),

@@ -15,8 +15,8 @@ use tokio::sync::Mutex;
 use super::{Node, Shard};
 use crate::limits::SNAPSHOT_IDLE;
 use crate::raft::{
-    AppendAnswer, AppendCall, EntryRecord, LogId, LogIdRecord, RaftTypes, SnapshotMeta, VoteAnswer, VoteCall,
-    VoteRecord,
+    AppendAnswer, AppendCall, EntryRecord, LogId, LogIdRecord, RaftTypes, SenderStart, SnapshotMeta, VoteAnswer,
+    VoteCall, VoteRecord,
 };
 use crate::service::{ServiceError, SnapshotAnswer, SnapshotCall, TransferCall};
 use crate::state::{ShardSnapshot, row_ranges, rows_digest};
@@ -36,9 +36,11 @@ pub(super) struct Incoming {
 }
 
 /// The member that calls.
-struct Caller {
+#[derive(Clone, Copy)]
+struct Caller<'a> {
     node: NodeId,
     generation: Generation,
+    start: Option<&'a SenderStart>,
 }
 
 impl Shard {
@@ -54,20 +56,22 @@ impl Shard {
 
 impl Node {
     /// Checks a peer's call, and returns this node's member of `shard`. Refuses the call if it comes from an earlier
-    /// start (generation) of the peer, or if an operator has declared the peer lost for good. Also refuses calls meant
-    /// for another node: the caller would count our answer as the answer of that node.
-    fn called(&self, shard: ShardId, caller: Caller, recipient: NodeId) -> Result<Arc<Shard>, ServiceError> {
+    /// start (generation) of the peer or from an old copy of its directory, or if an operator has declared the peer
+    /// lost for good. Also refuses calls meant for another node: the caller would count our answer as that node's.
+    fn called(&self, shard: ShardId, caller: Caller<'_>, recipient: NodeId) -> Result<Arc<Shard>, ServiceError> {
         let shard = self.running(shard)?;
         if recipient != shard.node() {
             return Err(ServiceError::Foreign);
         }
-        let known = self.log.generation(caller.node).map(|start| start.generation).unwrap_or_default();
-        let is_over = caller.generation < known || self.has_given_up(caller.node);
+        let known = self.log.generation(caller.node).unwrap_or_default();
+        let is_old_copy = caller.start.is_some_and(|start| known.refutes(caller.generation, &start.id, start.renewals));
+        let is_over = caller.generation < known.generation || is_old_copy || self.has_given_up(caller.node);
         if is_over { Err(ServiceError::StaleGeneration) } else { Ok(shard) }
     }
 
     pub(super) async fn take_append(&self, call: AppendCall, deadline: Instant) -> Result<AppendAnswer, ServiceError> {
-        let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
+        let caller = Caller { node: call.from, generation: call.generation, start: call.start.as_ref() };
+        let shard = self.called(call.shard, caller, call.recipient)?;
         if !call.entries.is_empty() && self.space.is_used_up() {
             return Err(ServiceError::Busy);
         }
@@ -98,9 +102,9 @@ impl Node {
 
     /// Stops a member whose leader has lost committed entries. The member's rows may be the only ones that are right.
     fn stop_contradicted(&self, shard: &Shard) {
-        let failure = "the leader lacks changes that were acknowledged, so the other members run on old copies of \
-                       their directories: stop all metadata nodes, and run `cairn admin metadata recover` with this \
-                       node's directory alone";
+        let failure = "this member and its leader have committed different changes, so some members run on old copies \
+                       of their directories: stop all metadata nodes, and run `cairn admin metadata recover` with a \
+                       directory that was not restored";
         self.failed.lock().insert(shard.id, failure.to_owned());
         let running = self.shards.write().remove(&shard.id);
         if let Some(shard) = running {
@@ -119,7 +123,8 @@ impl Node {
     }
 
     pub(super) async fn take_vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError> {
-        let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
+        let caller = Caller { node: call.from, generation: call.generation, start: call.start.as_ref() };
+        let shard = self.called(call.shard, caller, call.recipient)?;
         self.refuse_old_candidate(&call)?;
         Ok(match shard.answer_vote(vote_request(&call)?, deadline).await? {
             Some(response) => vote_answer(&response),
@@ -128,14 +133,16 @@ impl Node {
     }
 
     pub(super) async fn take_pre_vote(&self, call: VoteCall) -> Result<VoteAnswer, ServiceError> {
-        let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
+        let caller = Caller { node: call.from, generation: call.generation, start: call.start.as_ref() };
+        let shard = self.called(call.shard, caller, call.recipient)?;
         self.refuse_old_candidate(&call)?;
         let response = shard.raft.pre_vote(vote_request(&call)?).await.map_err(|_| ServiceError::Unreachable)?;
         Ok(vote_answer(&response))
     }
 
     pub(super) async fn take_transfer(&self, call: TransferCall) -> Result<(), ServiceError> {
-        let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
+        let caller = Caller { node: call.from, generation: call.generation, start: None };
+        let shard = self.called(call.shard, caller, call.recipient)?;
         if call.to == shard.node() {
             shard.elections.note_invitation(call.vote.to_vote());
         }
@@ -147,7 +154,8 @@ impl Node {
     /// Receives a piece of a snapshot (a copy of the leader's rows). After the last piece, the snapshot replaces the
     /// shard's rows.
     pub(super) async fn take_snapshot(&self, mut call: SnapshotCall) -> Result<SnapshotAnswer, ServiceError> {
-        let shard = self.called(call.shard, Caller { node: call.from, generation: call.generation }, call.recipient)?;
+        let caller = Caller { node: call.from, generation: call.generation, start: call.start.as_ref() };
+        let shard = self.called(call.shard, caller, call.recipient)?;
         if call.cluster != shard.state.parts.cluster {
             return Err(ServiceError::Foreign);
         }

@@ -81,6 +81,7 @@ impl Shard {
             cluster: identity.cluster,
             node: identity.node,
             generation: identity.generation,
+            start: node.start.get().cloned(),
             shard: hosted.shard,
         };
         let config = raft_config(hosted.shard)?;

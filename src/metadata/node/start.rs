@@ -8,7 +8,6 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +20,7 @@ use super::identity::{HostedShard, IdentityRecord, write_identity};
 use super::{Node, Shard, compare, feed_space, flush, renewals, step_down};
 use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE};
 use crate::log::GenerationRecord;
+use crate::raft::SenderStart;
 use crate::root;
 use crate::service::{HelloCall, ServiceError, ShardStatus};
 use crate::state::ShardState;
@@ -155,7 +155,11 @@ async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, Generation
     node.log.record_generation(start.clone()).await?;
     write_identity(&node.disk, &identity).await?;
     *node.identity.lock() = Some(identity.clone());
-    node.begun.store(true, Ordering::Relaxed);
+    node.start.get_or_init(|| SenderStart {
+        id: start.start.clone(),
+        renewals: start.renewals,
+        ..SenderStart::default()
+    });
     Ok((identity, start))
 }
 

@@ -2,10 +2,23 @@
 //! carries the sender's *generation*, a number that grows with each start of a node, so that calls from an earlier
 //! start can be refused.
 
+use bytes::Bytes;
 use cairn_types::record::record;
 use cairn_types::{Generation, NodeId, ShardId};
 
 use super::codec::{EntryRecord, LogIdRecord, VoteRecord};
+
+record! {
+    /// The sender's present start. With it, a recipient can refuse an old copy of a directory before its `HelloCall`
+    /// arrives. Release 0.1.0 does not send it.
+    #[derive(Eq)]
+    pub struct SenderStart {
+        /// The random bytes that identify the start.
+        1 => pub id: Bytes,
+        /// The count of renewals that the sender's directory had at the start.
+        2 => pub renewals: u64,
+    }
+}
 
 record! {
     /// Raft's AppendEntries: the leader sends log entries, or none as a heartbeat.
@@ -23,6 +36,7 @@ record! {
         7 => pub entries: Vec<EntryRecord>,
         /// The member for which the call is meant. If a different node receives the call, it refuses.
         8 => pub recipient: NodeId,
+        9 => pub start: Option<SenderStart>,
     }
 }
 
@@ -57,6 +71,7 @@ record! {
         6 => pub transfer: bool,
         /// The member for which the call is meant.
         7 => pub recipient: NodeId,
+        8 => pub start: Option<SenderStart>,
     }
 }
 

@@ -9,7 +9,7 @@ mod watch;
 pub use codec::{
     EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, StoredMembershipRecord, VoteRecord, VoterSet,
 };
-pub use messages::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
+pub use messages::{AppendAnswer, AppendCall, SenderStart, VoteAnswer, VoteCall};
 pub(crate) use types::{
     Entry, LogId, Membership, Outcome, Proposal, RaftSnapshot, RaftTypes, SnapshotMeta, StoredMembership, Vote,
     raft_config,

@@ -12,7 +12,7 @@ use cairn_catalog::rows::RangeRow;
 use cairn_types::record::{record, record_choice};
 use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, SessionId, ShardId};
 
-use crate::raft::{LogIdRecord, StoredMembershipRecord, VoteRecord};
+use crate::raft::{LogIdRecord, SenderStart, StoredMembershipRecord, VoteRecord};
 
 record! {
     /// Proposes a command.
@@ -217,6 +217,7 @@ record! {
         12 => pub digest: Digest128,
         /// The member for which the call is meant.
         13 => pub recipient: NodeId,
+        14 => pub start: Option<SenderStart>,
     }
 }
 

@@ -9,7 +9,7 @@ use cairn_runtime::sim::{SimDisk, SimKv, SimWorld};
 use cairn_types::{Generation, ShardId};
 
 use super::support::{TestCluster, id, seconds, small_settings};
-use crate::raft::{AppendCall, LogIdRecord, VoteRecord};
+use crate::raft::{AppendCall, LogIdRecord, SenderStart, VoteCall, VoteRecord};
 use crate::{
     MetadataClient, MetadataError, MetadataNode, NodeParts, NodeSettings, Route, ServiceError, ShardStatus, StartError,
 };
@@ -183,6 +183,12 @@ fn a_snapshot_of_a_running_node_is_refused_also_after_its_peers_have_restarted()
             cluster.reboot_with(place, small_settings()).await;
         }
         cluster.crash(0).await;
+        // The peers refuse Raft's calls of the copy too, in case its hello is late.
+        let start = Some(SenderStart { id: "copy".into(), ..SenderStart::default() });
+        let (shard, generation) = (ShardId::ROOT, Generation(1_000));
+        let call = VoteCall { shard, from: id(0), generation, recipient: id(1), start, ..VoteCall::default() };
+        let answer = cluster.node(1).service().vote(call, cluster.deadline(5)).await;
+        assert_eq!(answer.err(), Some(ServiceError::StaleGeneration));
         let started = start_copy(&cluster, 0, &snapshot).await.started(cluster.deadline(20)).await;
         assert!(matches!(started, Err(StartError::Quarantined(_))), "{started:?}");
         assert_eq!(cluster.get(bucket, "later").await.unwrap(), "kept");
