@@ -111,8 +111,7 @@ impl Operator<'_> {
         to.crash().await;
         to.insert(&to.new_directory(), self.pull(&site));
         self.clock.sleep(self.seconds(0, 8)).await;
-        self.cluster.start_storage(target).await;
-        self.note_fault();
+        self.start_again(target).await;
         if self.retire_if_empty(site.machine).await && !is_new {
             self.clock.sleep(CLAIM_LAG + self.seconds(0, 10)).await;
             self.add_node().await;
@@ -141,9 +140,15 @@ impl Operator<'_> {
         self.start_and_wait_until_ready(machine).await;
     }
 
-    async fn start_and_wait_until_ready(&self, machine: usize) {
+    async fn start_again(&self, machine: usize) {
         self.cluster.start_storage(machine).await;
         self.note_fault();
+        // The node may stop again before the next regular picture. The oracle would then see one long outage.
+        self.oracle.look().await;
+    }
+
+    async fn start_and_wait_until_ready(&self, machine: usize) {
+        self.start_again(machine).await;
         let is_ready = async || self.oracle.is_ready(machine).await.then_some(()).ok_or(machine);
         self.repeat("the readiness of a node", is_ready).await;
     }
@@ -156,8 +161,7 @@ impl Operator<'_> {
                 self.clock.sleep(self.seconds(0, 5)).await;
                 self.cluster.machine(machine).crash().await;
                 self.clock.sleep(self.seconds(1, 12)).await;
-                self.cluster.start_storage(machine).await;
-                self.note_fault();
+                self.start_again(machine).await;
             }
         };
         futures::future::join(work, outage).await;

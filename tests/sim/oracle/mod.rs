@@ -133,7 +133,7 @@ impl<'a> Oracle<'a> {
     }
 
     /// Takes a picture, checks that no acknowledged object is lost, and returns the time of the picture.
-    async fn look(&self) -> UnixMillis {
+    pub(crate) async fn look(&self) -> UnixMillis {
         let mut camera = self.camera.lock().await;
         let now = self.clock.wall();
         let picture = camera.take(self.cluster, &self.ledger.lengths()).await;
