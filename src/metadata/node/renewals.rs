@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cairn_catalog::format::RENEWALS_FORMAT;
+use cairn_runtime::select::select;
 use cairn_types::NodeId;
 use futures::future::join_all;
 
@@ -20,8 +21,12 @@ use crate::limits::RENEWAL_PAUSE;
 use crate::log::GenerationRecord;
 use crate::service::HelloCall;
 
-/// Renews the start that `call` has announced, after each pause in which the log has grown.
-pub(super) async fn run(node: Arc<Node>, mut call: HelloCall) {
+/// Renews the start that `call` has announced, after each pause in which the log has grown. Ends when the node stops.
+pub(super) async fn run(node: Arc<Node>, call: HelloCall) {
+    select(node.context.tasks.shutdown_requested(), Box::pin(renew_always(&node, call))).await;
+}
+
+async fn renew_always(node: &Node, mut call: HelloCall) {
     let (mut renewed_ends, mut has_format) = (Vec::new(), false);
     loop {
         node.context.clock.sleep(RENEWAL_PAUSE).await;
@@ -40,7 +45,7 @@ pub(super) async fn run(node: Arc<Node>, mut call: HelloCall) {
                 continue;
             }
             // A peer that misses this renewal gets the next one.
-            join_all(peers.into_iter().map(|peer| hello(&node, peer, call.clone()))).await;
+            join_all(peers.into_iter().map(|peer| hello(node, peer, call.clone()))).await;
         }
         renewed_ends = ends;
     }

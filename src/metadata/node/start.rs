@@ -83,8 +83,7 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
             return Ok(false);
         }
     }
-    let renewals = renewals::run(node.me(), announcement.call.clone());
-    tasks.spawn("metadata renewals", OnExit::Report, node.me().run_until_leaving(renewals));
+    tasks.spawn("metadata renewals", OnExit::Report, renewals::run(node.me(), announcement.call.clone()));
     tasks.spawn("metadata announcement", OnExit::Ignore, announcement.finish(node.me()));
     Ok(true)
 }

@@ -196,6 +196,16 @@ fn a_snapshot_of_a_running_node_is_refused_also_after_its_peers_have_restarted()
 }
 
 #[test]
+fn no_task_delays_the_stop_of_a_node() {
+    SimWorld::run(40, |world| async move {
+        let cluster = TestCluster::created(&world, 1).await;
+        let latest = cluster.deadline(1);
+        cluster.node(0).stop().await;
+        assert!(cluster.deadline(0) < latest, "the stop has waited for a task");
+    });
+}
+
+#[test]
 fn a_member_keeps_its_rows_from_a_leader_that_has_lost_committed_entries() {
     SimWorld::run(39, |world| async move {
         let cluster = TestCluster::created(&world, 3).await;
