@@ -190,7 +190,7 @@ def test_a_repair_brings_back_no_version_that_was_deleted_by_id(regions, east, w
     administer(regions.east, "replication", "resync", two_way)
     wait_until(lambda: regions.route(two_way)["compared_at_ms"] != before, "the comparison has ended")
     # Both rules keep the deletes local. East wrote both versions, so its comparison must count both.
-    assert [way["tally"]["changed_latest"] for way in regions.verify(two_way)["directions"]] == [2, 0]
+    assert [way["changed_latest"] for way in regions.verify(two_way)["directions"]] == [2, 0]
     assert [entry[0] for entry in versions_of(regions.east, two_way)] == ["deleted in west"]
     assert [entry[0] for entry in versions_of(regions.west, two_way)] == ["deleted in east"]
 
