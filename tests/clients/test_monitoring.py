@@ -30,8 +30,8 @@ LABELS = {
     name: set(re.findall(r"\w+", labels))
     for name, labels in re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) \|(.*?)\|", REFERENCE, re.MULTILINE)
 }
-LIMITS = set(re.findall(r"^\| `(\w+)` \|[^|]*\|$", REFERENCE, re.MULTILINE))
 OLD_NAMES = dict(re.findall(r"^\| `(\w+)` \| `(\w+)` \|", REFERENCE, re.MULTILINE))
+LIMITS = set(re.findall(r"^\| `(\w+)` \|[^|]*\|$", REFERENCE, re.MULTILINE)) - set(OLD_NAMES)
 BUCKET = "watched-bucket"
 
 
