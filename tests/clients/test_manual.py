@@ -99,7 +99,7 @@ def test_a_disk_is_added_to_the_running_service_and_becomes_full(server):
     server.run("mkdir /mnt/disk7; mount -t tmpfs -o size=8G,uid=cairn,mode=700 disk /mnt/disk7")
     assert "disk 7 (server, /mnt/disk7) is in use" in server.follow("More disks and nodes", "disk add")
 
-    server.run("mount -o remount,size=2G /mnt/disk7")  # less than the free space that Cairn reserves on a disk
+    server.run("mount -o remount,size=64M /mnt/disk7")  # less than Cairn reserves on the smallest disk
     complaint = re.search(r"is full: \D+", manual.block("Full disks", "needs attention", "text")).group()
     server.wait_for("cairn admin status", f"disk 7 on node 4 {complaint}")
     server.run(f"{WRITE_AND_READ_BACK}; {CURL} -X DELETE {BUCKET}/another.jpg")
