@@ -940,7 +940,7 @@ kind: Job
 metadata:
   # A job's pod cannot be changed, so each change of the pod gives the job a new name. Later jobs only check that the
   # secrets exist.
-  name: cairn-setup-ef17119a
+  name: cairn-setup-0da55b92
   namespace: cairn
   labels:
     app.kubernetes.io/name: cairn

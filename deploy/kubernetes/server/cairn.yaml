@@ -275,7 +275,7 @@ kind: Job
 metadata:
   # A job's pod cannot be changed, so each change of the pod gives the job a new name. Later jobs only check that the
   # secrets exist.
-  name: cairn-setup-755be895
+  name: cairn-setup-a906840c
   namespace: cairn
   labels:
     app.kubernetes.io/name: cairn
