@@ -1,11 +1,12 @@
 //! Comparisons between two simulated clusters. No replicator runs, so the tests decide which changes are delivered.
 
+mod recoveries;
+mod removals;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_catalog::command::{
-    AddReader, AdvanceReader, ArrivalSender, ComparisonNote, CursorMove, Mended, OpenGap, RemoveReader, SenderAccess,
-};
+use cairn_catalog::command::{AddReader, AdvanceReader, ArrivalSender, CursorMove, OpenGap, SenderAccess};
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{ListedReader, VersionCursor};
 use cairn_catalog::rows::{GapCause, RecoveryMarks, VersionName, VersionState};
@@ -15,7 +16,7 @@ use cairn_types::{ConfigVersion, ShardId, UnixMillis};
 use futures::future::join_all;
 
 use super::{Comparison, ComparisonOptions, DifferenceKind, Progress, Tally, is_due, mend_route, run_janitor};
-use crate::limits::{BATCHED_BODY_BYTES_MAX, COMPARISON_PERIOD, FETCH_BACK_PAUSE};
+use crate::limits::{BATCHED_BODY_BYTES_MAX, COMPARISON_PERIOD};
 use crate::rules::NewRule;
 use crate::ship::Shipper;
 use crate::site::{LocalBucket, SiteError};
@@ -180,57 +181,6 @@ fn undelivered_changes_of_both_sides_are_in_flight_until_the_cursors_pass_them()
 }
 
 #[test]
-fn a_delete_that_stays_local_is_named_and_leaves_the_buckets_equal() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        let name = replicated(&east, &west, "a").await;
-        east.remove(&name).await;
-        pass_changes(&east).await;
-        let found = compare(&east, &west, REPAIR).await;
-        assert_eq!((named(&found), found.is_equal()), (vec![("a", DifferenceKind::RemovedAtSource)], true));
-        assert!(west.row(&name).await.is_some());
-    });
-}
-
-#[test]
-fn turning_deletes_on_removes_nothing_that_was_deleted_before() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        let (copy, original) = (replicated(&east, &west, "a").await, replicated(&east, &west, "b").await);
-        east.remove(&copy).await;
-        west.remove(&original).await;
-        pass_changes(&east).await;
-        east.add_rule(&west).await;
-        east.accept(&west).await;
-        west.add(NewRule { existing: true, ..rule_to(&east) }).await;
-        mend(&east, &west).await;
-        mend(&west, &east).await;
-        assert_eq!((west.row(&copy).await.is_some(), east.row(&original).await.is_some()), (true, true));
-    });
-}
-
-#[test]
-fn a_removal_from_one_destination_reaches_the_other() {
-    in_two_regions(async |world| {
-        let ((east, west), third) = (world.two_way().await, world.west.bucket("third").await);
-        third.accept(&east).await;
-        east.add_rule(&third).await;
-        let name = replicated(&east, &west, "a").await;
-        east.shipper(&third).await.ship(&[created(&name)]).await.unwrap();
-        west.remove(&name).await;
-        west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap();
-        let found = verify(&east, &third).await;
-        assert_eq!((found.in_flight, found.noted), (1, 0));
-        let back = east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap();
-        assert_eq!(back, [crate::ship::ShipOutcome::NothingToDo]);
-        east.shipper(&third).await.ship(&[changed(&name)]).await.unwrap();
-        assert!(third.row(&name).await.is_none());
-    });
-}
-
-#[test]
 fn only_the_ranges_that_differ_are_listed() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
@@ -353,115 +303,9 @@ fn changes_of_replicas_that_were_lost_in_a_gap_go_back_to_their_source() {
     });
 }
 
-#[test]
-fn after_a_recovery_lost_versions_come_back_and_removed_ones_do_not() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        let lost = lost_version(&world, &east, &west, "lost").await;
-        let removed = replicated(&east, &west, "removed").await;
-        east.remove(&removed).await;
-        pass_changes(&east).await;
-        mend(&east, &west).await;
-        assert!(east.row(&lost).await.is_none());
-
-        fake_recovery(&east, &west).await;
-        assert!(is_due(&reader(&east).await.1.row, RecoveryMarks::default(), world.context.clock.wall()));
-        mend(&east, &west).await;
-        assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
-        assert!(east.row(&removed).await.is_none());
-        assert_eq!(named(&verify(&east, &west).await), [("removed", DifferenceKind::RemovedAtSource)]);
-    });
-}
-
-/// Makes it look as if the source's metadata was recovered from an old copy. The sign of that is a reader whose
-/// recovery mark differs from the cluster's.
-async fn fake_recovery(source: &Bucket, destination: &Bucket) {
-    let marks = RecoveryMarks { source: 5, destination: 0 };
-    let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
-    comparison(source, destination, REPAIR).await.note(&[reader(source).await], note).await.unwrap();
-}
-
-#[test]
-fn a_lost_version_comes_back_although_the_reader_was_lost_too() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let lost = lost_version(&world, &east, &west, "lost").await;
-        world.context.clock.sleep(Duration::from_secs(1)).await;
-        let (_, old) = reader(&east).await;
-        let remove = RemoveReader { bucket: old.bucket, reader: old.id, unused_in: ConfigVersion(u64::MAX) };
-        east.objects().metadata().remove_reader(remove, east.cluster.deadline()).await.unwrap();
-        east.add_rule(&west).await;
-        assert!(reader(&east).await.1.row.added.0 > lost.order.time);
-        fake_recovery(&east, &west).await;
-        mend(&east, &west).await;
-        assert!(east.row(&lost).await.is_some());
-    });
-}
-
-#[test]
-fn a_version_that_was_removed_without_a_reader_stays_removed_when_a_recovery_brings_the_rule_back() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let removed = replicated(&east, &west, "removed").await;
-        world.context.clock.sleep(Duration::from_secs(1)).await;
-        let lost = lost_version(&world, &east, &west, "lost").await;
-        // The data shard remembers that the rule was deleted, but the root shard has the rule again, with its old date.
-        let (_, old) = reader(&east).await;
-        let remove = RemoveReader { bucket: old.bucket, reader: old.id, unused_in: ConfigVersion(u64::MAX) };
-        east.objects().metadata().remove_reader(remove, east.cluster.deadline()).await.unwrap();
-        east.remove(&removed).await;
-        east.add_rule(&west).await;
-        fake_recovery(&east, &west).await;
-        mend(&east, &west).await;
-        assert!(east.row(&removed).await.is_none() && east.row(&lost).await.is_some());
-        assert_eq!(named(&verify(&east, &west).await), [("removed", DifferenceKind::Extra)]);
-    });
-}
-
-#[test]
-fn a_repair_long_after_a_recovery_takes_no_change_that_the_destination_made() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let lost = lost_version(&world, &east, &west, "lost").await;
-        fake_recovery(&east, &west).await;
-        mend(&east, &west).await;
-        pass_changes(&east).await;
-        west.tag(&lost, "blue").await;
-        let repair = Comparison { is_recovered: true, ..comparison(&east, &west, REPAIR).await };
-        let mut progress = Progress::default();
-        repair.step(&mut progress).await.unwrap();
-        assert_eq!(named(&progress.tally), [("lost", DifferenceKind::ChangedAtDestination)]);
-        assert!(east.row(&lost).await.unwrap().meta.tags.is_empty());
-    });
-}
-
 async fn state(source: &Bucket) -> RouteState {
     let local = source.local().await;
     route_status(&source.cluster.replication, &local, &local.routes[0]).await.unwrap().state
-}
-
-#[test]
-fn a_refused_fetch_back_is_shown_and_tried_again() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let lost = lost_version(&world, &east, &west, "lost").await;
-        fake_recovery(&east, &west).await;
-        world.east.host.refuse_bodies(true);
-        mend(&east, &west).await;
-        verify(&east, &west).await;
-        assert!(east.row(&lost).await.is_none());
-        assert_eq!(state(&east).await, RouteState::Differs);
-        let (row, now) = (reader(&east).await.1.row, world.context.clock.wall());
-        assert!(!is_due(&row, RecoveryMarks::default(), now));
-        assert!(is_due(&row, RecoveryMarks::default(), UnixMillis(now.0 + FETCH_BACK_PAUSE.as_millis() as u64)));
-
-        world.east.host.refuse_bodies(false);
-        mend(&east, &west).await;
-        assert_eq!(east.get(&lost).await, body(INLINE * 3, 1));
-        pass_changes(&east).await;
-        assert_eq!(state(&east).await, RouteState::InStep);
-    });
 }
 
 #[test]
@@ -479,21 +323,6 @@ fn a_difference_that_remains_is_shown_until_a_comparison_finds_none() {
         pass_changes(&east).await;
         verify(&east, &west).await;
         assert_eq!(state(&east).await, RouteState::InStep);
-    });
-}
-
-#[test]
-fn a_repair_that_the_destination_asks_for_fetches_nothing_back() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let invented = lost_version(&world, &east, &west, "invented").await;
-        let options = ComparisonOptions { fetch_back: true, ..REPAIR };
-        let mut recovered = Comparison { is_recovered: true, ..comparison(&east, &west, options).await };
-        recovered.never_fetch_back();
-        let mut progress = Progress::default();
-        recovered.step(&mut progress).await.unwrap();
-        assert_eq!(named(&progress.tally), [("invented", DifferenceKind::Extra)]);
-        assert!(east.row(&invented).await.is_none());
     });
 }
 
@@ -548,174 +377,12 @@ fn a_comparison_is_due_every_day() {
     assert!(!after(COMPARISON_PERIOD / 2) && after(Duration::from_secs(24 * 3_600)));
 }
 
-/// Returns the keys of a bucket's removal rows, each with whether the janitor has marked the row as unneeded.
-async fn removals(bucket: &Bucket) -> Vec<(String, bool)> {
-    let page = bucket.objects().list_removals(&bucket.local().await.view, &VersionCursor::start()).await.unwrap();
-    page.entries.iter().map(|entry| (entry.name.key.as_str().to_owned(), entry.row.unneeded_since.is_some())).collect()
-}
-
-#[test]
-fn the_janitor_keeps_a_removal_row_while_the_other_bucket_may_hold_the_version() {
-    in_two_regions(async |world| {
-        let (east, west) = world.two_way().await;
-        let names = [replicated(&east, &west, "held").await, replicated(&east, &west, "unheld").await];
-        let replica = replicated(&west, &east, "replica").await;
-        for name in names.iter().chain([&replica]) {
-            east.remove(name).await;
-        }
-        east.shipper(&west).await.ship(&[changed(&names[1])]).await.unwrap();
-
-        world.network.cut(true);
-        assert!(run_janitor(&east.cluster.replication).await.is_err());
-        assert!(removals(&east).await.iter().all(|(_, is_marked)| !is_marked));
-        world.network.cut(false);
-        run_janitor(&east.cluster.replication).await.unwrap();
-        let marked = [("held", false), ("replica", false), ("unheld", true)];
-        assert_eq!(removals(&east).await, marked.map(|(key, is_marked)| (key.to_owned(), is_marked)));
-    });
-}
-
-#[test]
-fn the_janitor_keeps_a_removal_row_while_the_rule_is_disabled_and_clears_a_wrong_mark() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let name = replicated(&east, &west, "a").await;
-        west.remove(&name).await;
-        west.objects().forget_removal(&west.local().await.view, &name).await.unwrap();
-        let disable = |rules: &mut crate::rules::Rules| {
-            rules.rules[0].s3.status = cairn_s3::replication::Switch::Disabled;
-            Ok(())
-        };
-        let id = east.local().await.view.id;
-        crate::rules::change(east.objects().session(), id, east.cluster.deadline(), disable).await.unwrap();
-        world.context.clock.sleep(Duration::from_secs(60)).await;
-        run_janitor(&west.cluster.replication).await.unwrap();
-        assert_eq!(removals(&west).await, [("a".to_owned(), false)]);
-    });
-}
-
-#[test]
-fn the_janitor_keeps_the_removal_rows_for_a_region_that_is_not_linked_for_30_days() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        let (name, view) = (east.put("a", b"body").await, west.local().await.view.clone());
-        let mut arrival = arrival(&east, &name);
-        arrival.sender.source.cluster = cairn_types::ClusterId([99; 16]);
-        west.objects().arrive_removal(&view, &arrival, name.order, Default::default()).await.unwrap();
-        run_janitor(&west.cluster.replication).await.unwrap();
-        let row = west.objects().list_removals(&view, &VersionCursor::start()).await.unwrap().entries.remove(0).row;
-        let waits =
-            |days: u64| super::janitor::awaits_link(&row, UnixMillis(world.context.clock.wall().0 + days * DAY));
-        assert_eq!([0, 29, 30].map(waits), [true, true, false]);
-    });
-}
-
 const DAY: u64 = 24 * 3_600_000;
 
 async fn finish_upgrade(bucket: &Bucket) {
     let (client, deadline) = (bucket.objects().metadata(), bucket.cluster.deadline());
     let map = client.shard_map(deadline).await.unwrap();
     client.raise_format(&map, cairn_catalog::format::SHARED_REMOVALS_FORMAT, deadline).await.unwrap();
-}
-
-#[test]
-fn a_marked_replica_takes_the_place_of_the_removal_row_once_both_regions_have_format_2() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        let name = replicated(&east, &west, "a").await;
-        east.remove(&name).await;
-        finish_upgrade(&east).await;
-        east.shipper(&west).await.ship(&[changed(&name)]).await.unwrap();
-        pass_changes(&east).await;
-        run_janitor(&east.cluster.replication).await.unwrap();
-        assert_eq!(removals(&east).await, [("a".to_owned(), false)]);
-
-        finish_upgrade(&west).await;
-        mend(&east, &west).await;
-        run_janitor(&east.cluster.replication).await.unwrap();
-        assert_eq!(removals(&east).await, [("a".to_owned(), true)]);
-        assert_eq!(west.get(&name).await, b"a");
-    });
-}
-
-#[test]
-fn a_recovery_does_not_fetch_back_a_version_whose_removal_it_has_lost() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        finish_upgrade(&west).await;
-        let lost = lost_version(&world, &east, &west, "lost").await;
-        let removed = lost_version(&world, &east, &west, "removed").await;
-        west.objects().note_removal(&west.local().await.view, &arrival(&east, &removed), removed.order).await.unwrap();
-        fake_recovery(&east, &west).await;
-        mend(&east, &west).await;
-        assert!(east.row(&lost).await.is_some() && east.row(&removed).await.is_none());
-        assert_eq!(named(&verify(&east, &west).await), [("removed", DifferenceKind::RemovedAtSource)]);
-    });
-}
-
-#[test]
-fn without_deletes_only_the_removal_of_a_marker_travels_and_the_others_count_alike_in_both_directions() {
-    in_two_regions(async |world| {
-        let (east, west) = world.two_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        west.add(NewRule { removals: false, ..rule_to(&east) }).await;
-        for (remover, other, key) in [(&east, &west, "a"), (&west, &east, "b")] {
-            let (old, new) = (replicated(&east, &west, key).await, replicated(&east, &west, key).await);
-            let (latest, marker) = (replicated(&east, &west, key).await, east.hide(key).await);
-            east.shipper(&west).await.ship(&[created(&marker)]).await.unwrap();
-            for name in [&old, &latest, &marker] {
-                remover.remove(name).await;
-                remover.shipper(other).await.ship(&[changed(name)]).await.unwrap();
-            }
-            assert_eq!((remover.latest(&new.key).await, other.latest(&new.key).await), (new, latest));
-        }
-        pass_changes(&east).await;
-        let found = verify(&east, &west).await;
-        assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 4, 2));
-        let local = west.local().await;
-        let found = super::compare_replicas(&west.cluster.replication, &local, &local.routes[0]).await.unwrap();
-        assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 2, 1));
-    });
-}
-
-#[test]
-fn a_comparison_does_not_uncover_a_key_that_was_purged_before_removals_of_markers_travelled() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        let (purged, undeleted) = (replicated(&east, &west, "purged").await, replicated(&east, &west, "back").await);
-        let markers = [east.hide("purged").await, east.hide("back").await];
-        east.shipper(&west).await.ship(&markers.each_ref().map(created)).await.unwrap();
-        for name in markers.iter().chain([&purged]) {
-            east.remove(name).await;
-        }
-        pass_changes(&east).await;
-        mend(&east, &west).await;
-        assert_eq!(
-            (west.latest(&purged.key).await, west.latest(&undeleted.key).await),
-            (markers[0].clone(), undeleted)
-        );
-        let found = verify(&east, &west).await;
-        assert_eq!((found.unequal, found.noted, found.changed_latest), (0, 2, 0));
-    });
-}
-
-#[test]
-fn a_purged_key_stays_hidden_if_a_page_ends_between_its_marker_and_its_version() {
-    in_two_regions(async |world| {
-        let (east, west) = world.one_way().await;
-        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
-        let (version, marker) = (replicated(&east, &west, "purged").await, east.hide("purged").await);
-        east.shipper(&west).await.ship(&[created(&marker)]).await.unwrap();
-        for name in [&marker, &version] {
-            east.remove(name).await;
-        }
-        pass_changes(&east).await;
-        let (repair, mut progress) = (comparison(&east, &west, REPAIR).await, Progress::default());
-        repair.examine_page(&mut progress, &VersionCursor::before(&version.key, version.order)).await.unwrap();
-        assert_eq!((progress.tally.noted, west.latest(&marker.key).await), (1, marker));
-    });
 }
 
 #[test]
