@@ -280,6 +280,7 @@ def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_
     # `metadata remove` runs twice, to show that it can be repeated.
     for noun in ("metadata", "metadata", "node"):
         cluster.admin.show(noun, "remove", "3")
+    assert "shards have only two members" in cluster.admin.refusal("status", "--check")
     cluster.start_processes([third], ready=False)
     wait_until(lambda: "to use this node again" in Path(third["log"]).read_text(), "the node is empty")
     assert (Path(third["data"][0]) / "rows-of-member-3").exists()

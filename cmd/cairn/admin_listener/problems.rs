@@ -81,6 +81,7 @@ pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(shards)
         .chain(of_members(page))
         .chain(of_catching_up(page))
+        .chain(of_two_members(page))
         .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
         .chain(of_slow_devices(page))
         .chain(of_restore(page))
@@ -181,6 +182,16 @@ fn of_catching_up(page: &StatusPage) -> Vec<Problem> {
     nodes.into_iter().map(|node| problem(ProblemKind::MetadataMember, text(node))).collect()
 }
 
+/// Reports shards whose majority needs both members. A single member is a usual setup, but two are no safer than one.
+fn of_two_members(page: &StatusPage) -> Option<Problem> {
+    let (shards, all) = (page.shards.iter().filter(|shard| shard.members.len() == 2).count(), page.shards.len());
+    let text = format!(
+        "{shards} of {all} shards have only two members, and stop if either one fails: add a metadata node, or give \
+         `cairn server` another disk"
+    );
+    (shards > 0).then(|| problem(ProblemKind::MetadataMember, text))
+}
+
 fn of_redundancy(page: &StatusPage) -> Option<Problem> {
     let endangered = match (page.degraded_blobs, page.degraded_versions) {
         (Some(blobs @ 1..), _) => format!("{blobs} blobs"),
@@ -267,7 +278,8 @@ mod tests {
         page.nodes.push(NodeLine { node: 7, name: "storage-3".to_owned(), ..NodeLine::default() });
         page.disks = vec![disk(3, "down", 0), disk(6, "missing", 0), disk(4, "fenced", 0), disk(5, "active", 2 * GIB)];
         let failed = |node| MemberLine { node, failure: Some("it is quarantined".to_owned()), ..MemberLine::default() };
-        page.shards.push(ShardLine { shard: 4, leader: None, members: vec![failed(1), failed(7)] });
+        let members = vec![failed(1), failed(7), MemberLine { node: 8, ..MemberLine::default() }];
+        page.shards.push(ShardLine { shard: 4, leader: None, members });
         page.degraded_versions = Some(12);
         let found = problems(&page);
         let kinds: Vec<ProblemKind> = found.iter().map(|problem| problem.kind).collect();
