@@ -85,6 +85,10 @@ def test_two_metadata_members_from_running_snapshots_are_refused_and_the_third_h
     assert_all_read(server, bucket, expected)
 
 
+def missing_disks(cluster):
+    return sum(line["missing_minutes"] is not None for line in cluster.admin.heal_status()["disks"])
+
+
 def test_a_node_is_not_removed_on_the_word_of_a_disk_that_has_just_returned(own_cluster, tmp_path):
     own_cluster.gateway_count = 1
     cluster = own_cluster.start()
@@ -98,19 +102,35 @@ def test_a_node_is_not_removed_on_the_word_of_a_disk_that_has_just_returned(own_
     shutil.rmtree(old["data"][0])
     shutil.move(tmp_path / "snapshot", old["data"][0])
 
-    def missing_disks():
-        return sum(line["missing_minutes"] is not None for line in cluster.admin.heal_status()["disks"])
-
     for silent in (first, second):
         os.kill(silent["pid"], signal.SIGSTOP)
     try:
-        wait_until(lambda: missing_disks() == 3, "three disks are missing")
+        wait_until(lambda: missing_disks(cluster) == 3, "three disks are missing")
         cluster.start_processes([old], ready=False)
-        wait_until(lambda: missing_disks() == 2, "the old copy is back")
+        wait_until(lambda: missing_disks(cluster) == 2, "the old copy is back")
         assert cluster.admin.refusal("node", "remove", str(node)).split()[-2:] == ["--lose", "30"]
     finally:
         for silent in (first, second):
             os.kill(silent["pid"], signal.SIGCONT)
+
+
+def test_no_node_may_stop_on_the_word_of_a_disk_that_has_just_returned(own_cluster, tmp_path):
+    own_cluster.gateway_count = 1
+    cluster = own_cluster.start()
+    bucket = create_bucket(cluster)
+    wait_until_healed(cluster)
+    first, *_, old = cluster.processes("storage")
+    run(["cp", "-a", "--sparse=always", old["data"][0], str(tmp_path / "snapshot")])
+    put_all(cluster, bucket, [(f"new/{number}", 17_000) for number in range(300)])
+    cluster.kill_processes([old])
+    shutil.rmtree(old["data"][0])
+    shutil.move(tmp_path / "snapshot", old["data"][0])
+    wait_until(lambda: missing_disks(cluster) == 1, "the disk is missing")
+
+    cluster.start_processes([old], ready=False)
+    admin = cluster.admin_of(first)
+    wait_until(lambda: admin.health("cluster?maintenance=true")[0] == 200, "another node may stop")
+    assert cluster.admin.show("heal", "verify")["can_lose"] == {}
 
 
 def flip_cell(server, body, fragment, stripe):

@@ -1,13 +1,14 @@
 //! Decides whether the cluster accepts writes, and whether it is safe to stop a node. The health checks report both.
 //!
 //! The nodes are asked directly, because the root shard's summary of the cluster's health is some seconds old. Within
-//! those seconds another node might have stopped, and the summary would wrongly allow a second node to stop.
+//! those seconds another node might have stopped, and the summary would wrongly allow a second node to stop. The
+//! summary only tells which of the working disks have been compared with the others since they were opened.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_metadata::{MetadataError, NodeStatus};
+use cairn_metadata::{Health, MetadataError, NodeStatus};
 use cairn_placement::PlacementTable;
 use cairn_storage::WritePace;
 use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
@@ -18,6 +19,8 @@ use crate::admin_listener::ClusterVerdict;
 
 /// A node that is silent for this long counts as down.
 const SURVEY_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The part of the survey that may be spent waiting for the healer's summary.
+const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Returns why a metadata node is not ready, or `None` if it is ready.
 pub(crate) fn metadata_obstacle(status: &NodeStatus) -> Option<String> {
@@ -50,19 +53,31 @@ impl ClusterStatus {
     /// Asks the nodes whether the cluster accepts writes. If `leaving` is given, also checks that this node can be
     /// stopped safely.
     pub(super) async fn survey(&self, leaving: Option<NodeId>) -> Result<ClusterVerdict, MetadataError> {
-        let deadline = self.context.clock.now() + SURVEY_WAIT_MAX;
+        let began = self.context.clock.now();
+        let deadline = began + SURVEY_WAIT_MAX;
         let stored = async {
+            // Read the summary first. The counts then include the losses that its audits have found.
+            let summary =
+                if leaving.is_some() { self.client.health(began + SUMMARY_WAIT_MAX).await.ok() } else { None };
             let counts = if leaving.is_some() { self.client.all_group_counts(deadline).await? } else { Vec::new() };
             let (_, map) = self.client.cluster_map(deadline).await?.unwrap_or_default();
             let is_restoring = leaving.is_some() && self.client.has_unfinished_restore(deadline).await?;
-            Ok::<_, MetadataError>((counts, map, self.client.shard_map(deadline).await?, is_restoring))
+            Ok::<_, MetadataError>((summary, counts, map, self.client.shard_map(deadline).await?, is_restoring))
         };
         let (stored, (_, responses)) = futures::join!(stored, self.members(deadline));
-        let (counts, map, shard_map, is_restoring) = stored?;
+        let (summary, counts, map, shard_map, is_restoring) = stored?;
         let shards = shard_map.shards.iter().map(|shard| shard.id).chain([ShardId::ROOT]).collect();
         let table = PlacementTable::new(Arc::new(map));
-        Ok(Survey { responses, shards, table, counts, is_restoring }.verdict(leaving))
+        let audited = summary.as_ref().map(audited_disks).unwrap_or_default();
+        Ok(Survey { responses, shards, table, counts, audited, is_restoring }.verdict(leaving))
     }
+}
+
+/// Returns the disks that have been compared with the others since they were opened. Any other disk might be an old
+/// copy of itself.
+fn audited_disks(summary: &Health) -> BTreeSet<DiskId> {
+    let audited = summary.disks.iter().filter(|disk| disk.missing_since.is_none() && !disk.awaits_audit);
+    audited.map(|disk| disk.disk).collect()
 }
 
 struct Survey {
@@ -71,6 +86,7 @@ struct Survey {
     table: PlacementTable,
     /// Numbers of blobs. Blobs share an entry if they are in the same placement group and lack the same fragments.
     counts: Vec<GroupCount>,
+    audited: BTreeSet<DiskId>,
     /// Whether a restore or recovery is unfinished, so that the map and the counts may be outdated.
     is_restoring: bool,
 }
@@ -89,9 +105,14 @@ impl Survey {
                 "it is unknown which blobs need this node: run `cairn admin metadata finish-restore`".to_owned(),
             );
         }
-        match self.blobs_that_need(node) {
-            0 => ClusterVerdict::Fine,
-            blobs => ClusterVerdict::NodeNeeded(format!(
+        let working: BTreeSet<DiskId> = self.responses.working_disks().map(|disk| disk.disk).collect();
+        let trusted = &working & &self.audited;
+        match (self.blobs_that_need(node, working), self.blobs_that_need(node, trusted)) {
+            (0, 0) => ClusterVerdict::Fine,
+            (0, blobs) => ClusterVerdict::NodeNeeded(format!(
+                "{blobs} blobs on this node depend on disks that are not yet compared with the others: try again later"
+            )),
+            (blobs, _) => ClusterVerdict::NodeNeeded(format!(
                 "{blobs} blobs on this node are below full redundancy: see `cairn admin heal status`"
             )),
         }
@@ -120,10 +141,10 @@ impl Survey {
 
     /// Counts the blobs for which `node` must keep running. A blob with a fragment on `node` counts if it already lacks
     /// another fragment, has two fragments in one failure domain, or would be unreadable without `node`. Blobs that are
-    /// lost for good are left out, because they would block all maintenance.
-    fn blobs_that_need(&self, node: NodeId) -> u64 {
+    /// lost for good are left out, because they would block all maintenance. Of the other nodes' disks, only those in
+    /// `working` count as present.
+    fn blobs_that_need(&self, node: NodeId, mut working: BTreeSet<DiskId>) -> u64 {
         let map = self.table.map();
-        let mut working: BTreeSet<DiskId> = self.responses.working_disks().map(|disk| disk.disk).collect();
         // Count the node's own disks as working even if they are slow, or if the node has not answered in time.
         // Otherwise an overloaded node would seem to hold nothing.
         match self.responses.storage.get(&node) {
@@ -187,10 +208,10 @@ mod tests {
         map.put_group(PlacementGroup { geometry, disks: vec![DiskId(1)], ..PlacementGroup::default() });
         let counts = vec![GroupCount { blobs: 5, ..GroupCount::default() }];
         let table = PlacementTable::new(Arc::new(map));
-        let mut survey =
-            Survey { responses: Responses::default(), shards: [].into(), table, counts, is_restoring: false };
-        assert_eq!(survey.blobs_that_need(NodeId(1)), 5);
+        let (responses, audited) = (Responses::default(), [].into());
+        let mut survey = Survey { responses, shards: [].into(), table, counts, audited, is_restoring: false };
+        assert_eq!(survey.blobs_that_need(NodeId(1), [].into()), 5);
         survey.responses.storage.insert(NodeId(1), Vec::new());
-        assert_eq!(survey.blobs_that_need(NodeId(1)), 0, "the node says that its disk is gone");
+        assert_eq!(survey.blobs_that_need(NodeId(1), [].into()), 0, "the node says that its disk is gone");
     }
 }
