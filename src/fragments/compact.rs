@@ -142,11 +142,10 @@ impl Compaction<'_> {
     /// segment fails.
     async fn move_one_by_one(&mut self) -> Result<(), CompactError> {
         let places = self.store.index.places_in(self.segment).await.map_err(CompactError::Index)?;
-        let (mut failed, mut readable) = (Vec::new(), None);
+        let mut failed = Vec::new();
         for place in places {
             match self.store.journal.read_record(place, ReadMode::Direct).await {
                 Ok((Head { kind, head }, payload)) => {
-                    readable = Some(place);
                     self.record(ReplayedRecord { place, kind, head, payload: Some(payload) }).await?;
                 }
                 Err(ReadJournalError::Corrupt(position)) => self.damage.push(Damage::Payload(position)),
@@ -160,8 +159,8 @@ impl Compaction<'_> {
             }
         }
         // The next sweep records the marked fragments in the metadata.
-        if let Some(readable) = readable.filter(|_| !failed.is_empty())
-            && let Err(error) = self.store.mark_unreadable_in(self.segment, &failed, readable).await
+        if !failed.is_empty()
+            && let Err(error) = self.store.mark_unreadable_in(self.segment, &failed).await
         {
             tracing::warn!(segment = %self.segment, %error, "cannot mark the unreadable fragments of a segment");
         }

@@ -13,8 +13,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use cairn_journal::{Damage, FileId, Position, ReadJournalError, RecordPlace, Replay, ReplayDepth, ReplayStep};
-use cairn_runtime::disk::ReadMode;
+use cairn_journal::{Damage, FileId, Position, ReadJournalError, Replay, ReplayDepth, ReplayStep};
 use cairn_runtime::kv::KvRead;
 use cairn_types::{FragmentId, Label, UnixMillis};
 
@@ -133,17 +132,12 @@ impl FragmentStore {
     }
 
     /// Reads the fragments again whose records begin at `offsets` of `segment`, and marks those that fail again.
-    /// Marks nothing unless the record at `readable` can be read afterwards, because the whole device may be away.
-    pub(crate) async fn mark_unreadable_in(
-        &self,
-        segment: FileId,
-        offsets: &[u64],
-        readable: RecordPlace,
-    ) -> Result<(), GetError> {
+    /// Marks nothing while the whole device is away.
+    pub(crate) async fn mark_unreadable_in(&self, segment: FileId, offsets: &[u64]) -> Result<(), GetError> {
         for (id, row) in self.fragments_in(segment, 0..u64::MAX).await? {
             if offsets.contains(&row.place.offset)
                 && matches!(self.examine(id, &row).await?, Some(ScrubStep::Unreadable(_)))
-                && self.journal.read_record(readable, ReadMode::Direct).await.is_ok()
+                && self.journal.is_device_readable().await
             {
                 self.mark_damaged(id, &row).await?;
             }

@@ -136,6 +136,18 @@ impl Journal {
         read_record(self.file(place)?.as_ref(), place, mode, &self.folder.options.payload_check).await
     }
 
+    /// Returns whether the device answers reads. This tells a bad sector from a device that is away as a whole. Tries
+    /// the newest and the oldest file, because one of them may begin with a bad sector.
+    pub async fn is_device_readable(&self) -> bool {
+        let files = self.folder.files.all();
+        for open in files.last().into_iter().chain(files.first()) {
+            if open.file.read_at(0, 1, ReadMode::Direct).await.is_ok() {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Starts a *replay*, which reads the records of all files, oldest first.
     pub fn replay(&self, depth: ReplayDepth) -> Replay {
         let files = self.folder.files.all().into_iter().map(|file| (file, 0)).collect();

@@ -125,3 +125,23 @@ fn compaction_moves_the_readable_records_of_a_segment_with_a_broken_sector() {
         assert!(store.segments().iter().all(|segment| segment.segment != FileId(1)));
     });
 }
+
+#[test]
+fn compaction_marks_the_only_live_fragment_of_a_segment_unless_the_whole_device_is_away() {
+    sim(1, || async {
+        let (disk, kv) = (SimDisk::new("disk", 7), SimKv::new());
+        let store = open(&disk, &kv).await;
+        for sequence in 1..=6 {
+            store.put(fragment(blob(1, sequence), 70_000)).await.expect("stored");
+        }
+        let others: Vec<_> = (2..=6).map(|sequence| fragment_id(1, sequence)).collect();
+        store.delete(&others).await.expect("durable");
+        disk.break_sector("segments/0000000000000001.journal", 30_000).expect("the file is there");
+        for (failing_reads, is_intact) in [(u32::MAX, true), (0, false)] {
+            disk.fail_reads(failing_reads);
+            let compacted = store.compact(FileId(1), &clock()).await;
+            assert!(matches!(compacted, Err(CompactError::Read(_))), "{compacted:?}");
+            assert_eq!(store.contains(&[fragment_id(1, 1)]).await.expect("the index is read"), [is_intact]);
+        }
+    });
+}
