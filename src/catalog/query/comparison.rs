@@ -40,6 +40,11 @@ impl VersionCursor {
         Self { raw: [key.as_bytes(), &[0], &order_suffix(order)].concat().into() }
     }
 
+    /// Returns the position before all versions of a key.
+    pub fn before_key(key: &ObjectKey) -> Self {
+        Self { raw: [key.as_bytes(), &[0]].concat().into() }
+    }
+
     pub fn is_end(&self) -> bool {
         *self >= Self::end()
     }

@@ -306,7 +306,7 @@ impl Comparison {
             self.repair(&mut findings).await?;
             self.send_missing_notices(&findings).await?;
         }
-        self.find_changed_latest(&mut findings, &hidden).await?;
+        self.find_changed_latest(&mut findings, &hidden, &progress.cursor()).await?;
         if self.options.deep {
             let bodies = self.compare_bodies(&findings).await?;
             findings.extend(bodies);

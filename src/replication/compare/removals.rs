@@ -93,11 +93,12 @@ impl Comparison {
         self.shipper.ship(&changes).await.map(drop)
     }
 
-    /// Sets [`Finding::changes_latest`].
+    /// Sets [`Finding::changes_latest`] for the findings of the page that begins at `from`.
     pub(super) async fn find_changed_latest(
         &self,
         findings: &mut [Finding],
         hidden: &BTreeSet<VersionName>,
+        from: &VersionCursor,
     ) -> Result<(), SiteError> {
         let mut kept = Vec::new();
         for finding in findings {
@@ -109,7 +110,26 @@ impl Comparison {
                 kept.push(finding);
             }
         }
+        if let Some(key) = kept.first().map(|first| first.candidate.name.key.clone())
+            && self.is_behind_earlier_marker(&key, from).await?
+        {
+            kept.retain(|finding| finding.candidate.name.key != key || !is_removed_only_at_source(finding));
+        }
         flag_changed_latest(self.replication(), &self.shipper.source, kept).await
+    }
+
+    /// Returns whether `key` has a delete marker before `from` that only the destination still has. Looks only at the
+    /// first page of the key's versions.
+    async fn is_behind_earlier_marker(&self, key: &ObjectKey, from: &VersionCursor) -> Result<bool, SiteError> {
+        let start = VersionCursor::before_key(key);
+        if start >= *from {
+            return Ok(false);
+        }
+        let (mut markers, _) = self.list(start..from.clone()).await?;
+        markers.retain(|entry| entry.is_marker && !entry.is_at_source);
+        markers.truncate(COMPARED_VERSIONS_AT_ONCE);
+        let markers = self.look(markers).await?;
+        Ok(markers.iter().any(|marker| is_removed_only_at_source(marker) || is_unsent_removal(marker)))
     }
 }
 

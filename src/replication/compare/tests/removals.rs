@@ -207,5 +207,7 @@ fn a_purged_key_stays_hidden_if_a_page_ends_between_its_marker_and_its_version()
         let (repair, mut progress) = (comparison(&east, &west, REPAIR).await, Progress::default());
         repair.examine_page(&mut progress, &VersionCursor::before(&version.key, version.order)).await.unwrap();
         assert_eq!((progress.tally.noted, west.latest(&marker.key).await), (1, marker));
+        repair.examine_page(&mut progress, &VersionCursor::end()).await.unwrap();
+        assert_eq!((progress.tally.noted, progress.tally.changed_latest), (2, 0), "a GET finds no key in either");
     });
 }
