@@ -111,7 +111,8 @@ impl CatchUp {
             }
         }
         if let Some(new) = disks.iter().find(|disk| self.filler.awaits_audit(disk)) {
-            return Progress::Behind(format!("disk {} is being compared with the other disks", new.disk.0));
+            let disk = new.disk.0;
+            return Progress::Behind(format!("disk {disk} is being compared with the other disks and all shards"));
         }
         let (backlog, blobs) = match self.filler.backlog(&working, deadline).await {
             Ok(Some(found)) => found,

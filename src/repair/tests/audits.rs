@@ -12,7 +12,7 @@ use crate::limits::AUDIT_INTERVAL;
 
 impl Cluster {
     /// Deletes the fragments of `blobs` from one of the disks 1 to 3.
-    async fn forget_blobs(&self, disk: u64, blobs: &[BlobId]) {
+    pub(super) async fn forget_blobs(&self, disk: u64, blobs: &[BlobId]) {
         let index = three_copies().index(u8::try_from(disk - 1).unwrap()).unwrap();
         let ids = blobs.iter().map(|blob| FragmentId::new(*blob, index)).collect();
         self.node(DiskId(disk)).delete(DiskId(disk), ids, self.deadline(10)).await.unwrap();

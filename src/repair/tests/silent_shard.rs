@@ -109,6 +109,19 @@ fn a_place_is_not_whole_while_it_lacks_a_blob_of_a_silent_shard() {
     });
 }
 
+#[test]
+fn an_old_copy_of_a_disk_awaits_its_audit_while_a_silent_shard_cannot_record_the_losses() {
+    on_cluster(54, |mut cluster| async move {
+        cluster.put("a", 5).await;
+        cluster.forget_blobs(2, &cluster.blobs_on(2).await[1..]).await;
+        cluster.silence_shard().await;
+        cluster.heal().await;
+        cluster.sleep(2 * MINUTE).await;
+        let health = cluster.health().await;
+        assert!(health.disks.iter().any(|disk| disk.disk == DiskId(2) && disk.awaits_audit), "{health:?}");
+    });
+}
+
 /// A metadata node that answers no command and no query for one shard.
 struct WithSilentShard {
     node: Arc<dyn MetadataService>,

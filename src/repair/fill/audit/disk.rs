@@ -56,8 +56,8 @@ pub(super) struct DiskAudit<'a> {
     progress: Progress,
     /// Disks that did not answer in this attempt.
     silent: BTreeSet<DiskId>,
-    /// Whether this attempt has compared the disk with all disks that answer.
-    has_compared: bool,
+    /// Whether this attempt may have left a loss unrecorded, although the other disks showed it.
+    is_partial: bool,
     /// Whether the disk still lacks its fragment of an open upload, which another attempt might rebuild.
     lacks_staged: bool,
     pub(super) losses: usize,
@@ -74,7 +74,7 @@ impl<'a> DiskAudit<'a> {
             entry,
             progress,
             silent: BTreeSet::new(),
-            has_compared: false,
+            is_partial: false,
             lacks_staged: false,
             losses: 0,
             is_complete: false,
@@ -93,10 +93,15 @@ impl<'a> DiskAudit<'a> {
             _ if self.is_complete => Standing::Checked,
             // A regular audit that cannot reach every disk gives no reason for doubt.
             Standing::Checked => Standing::Checked,
-            Standing::New if !self.has_compared => Standing::New,
+            Standing::New if self.is_partial || self.silent.contains(&self.disk) => Standing::New,
             Standing::New | Standing::InDoubt => Standing::InDoubt,
         });
         (!self.is_complete).then_some((self.entry.ticket, self.progress))
+    }
+
+    /// Notes that the attempt has ended early, because a shard or the disk itself did not answer.
+    pub(super) fn fail(&mut self) {
+        (self.is_complete, self.is_partial) = (false, true);
     }
 
     /// Makes a checked disk unchecked, because it has lost fragments.
@@ -166,7 +171,6 @@ impl<'a> DiskAudit<'a> {
             compared?;
         }
         self.complete_staged(staged).await;
-        self.has_compared = !self.silent.contains(&self.disk);
         Ok(())
     }
 
@@ -296,6 +300,7 @@ impl<'a> DiskAudit<'a> {
     async fn record(&mut self, held: Held<'_>, blobs: Vec<GroupBlob>) -> Result<Option<Vec<GroupBlob>>, MetadataError> {
         let recorded = self.ledger.record_absent(blobs, held.index, &held.holders()).await?;
         self.losses += recorded.losses;
+        self.is_partial |= recorded.is_partial;
         if recorded.losses > 0 {
             self.doubt();
         }
@@ -359,7 +364,7 @@ impl<'a> DiskAudit<'a> {
         }
         let groups: Vec<GroupId> = expected.keys().copied().collect();
         let Ok(own) = self.digests(self.disk, &groups).await else {
-            self.is_complete = false;
+            self.fail();
             return false;
         };
         own.iter().any(|(group, digest)| digest.fragments < expected[group])

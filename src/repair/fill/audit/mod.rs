@@ -34,7 +34,7 @@ use crate::{Collector, CollectorSettings};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Standing {
-    /// The disk was opened, and no audit has compared it with the disks that answer.
+    /// The disk was opened, and no audit has compared it with the disks that answer and recorded its losses.
     New,
     /// An audit could not be completed, for example because another disk is down, or is recording losses.
     InDoubt,
@@ -147,7 +147,7 @@ impl Filler {
         }
         if let Err(error) = self.try_audit(audits).await {
             tracing::debug!(%error, "could not yet compare the disks of this node with the other disks");
-            audits.iter_mut().for_each(|audit| audit.is_complete = false);
+            audits.iter_mut().for_each(DiskAudit::fail);
         }
         if audits.iter().any(|audit| audit.losses > 0) {
             // The healer reads the counts before the reports. Stay unchecked until its counts include the losses.
