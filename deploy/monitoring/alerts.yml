@@ -48,7 +48,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A metadata member takes no part in its shards."
+          summary: "A shard lacks a working metadata member."
           runbook_url: docs/operations.md#cairnmetadatamemberfailed
 
       - alert: CairnMetadataDeviceFull

@@ -89,7 +89,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: cairn-bad, severity: warning}
             exp_annotations:
-              summary: A metadata member takes no part in its shards.
+              summary: A shard lacks a working metadata member.
               runbook_url: docs/operations.md#cairnmetadatamemberfailed
 
   - interval: 1m
