@@ -114,7 +114,8 @@ def test_a_node_is_not_removed_on_the_word_of_a_disk_that_has_just_returned(own_
             os.kill(silent["pid"], signal.SIGCONT)
 
 
-def test_no_node_may_stop_on_the_word_of_a_disk_that_has_just_returned(own_cluster, tmp_path):
+@pytest.mark.parametrize("restart", ["noticed", "quick"])
+def test_no_node_may_stop_on_the_word_of_a_disk_that_has_just_returned(own_cluster, tmp_path, restart):
     own_cluster.gateway_count = 1
     cluster = own_cluster.start()
     bucket = create_bucket(cluster)
@@ -125,7 +126,8 @@ def test_no_node_may_stop_on_the_word_of_a_disk_that_has_just_returned(own_clust
     cluster.kill_processes([old])
     shutil.rmtree(old["data"][0])
     shutil.move(tmp_path / "snapshot", old["data"][0])
-    wait_until(lambda: missing_disks(cluster) == 1, "the disk is missing")
+    if restart == "noticed":
+        wait_until(lambda: missing_disks(cluster) == 1, "the disk is missing")
 
     cluster.start_processes([old], ready=False)
     admin = cluster.admin_of(first)

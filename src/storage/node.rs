@@ -150,7 +150,9 @@ impl RoomGuard for LocalGuard {
 impl StorageNode {
     /// Creates a node with `disks`. Each disk receives at most `room_bytes` of fragments at once.
     pub fn new(clock: Clock, disks: Vec<MountedDisk>, room_bytes: u64) -> Self {
-        let node = Self { clock, room_bytes, disks: RwLock::default(), openings: AtomicU64::default() };
+        // Count from the time of the start, so that the next process uses other numbers.
+        let openings = AtomicU64::new(clock.wall().0);
+        let node = Self { clock, room_bytes, disks: RwLock::default(), openings };
         disks.into_iter().for_each(|disk| node.add(disk));
         node
     }

@@ -146,7 +146,7 @@ record! {
         10 => pub is_stalled: bool,
         /// Whether the device has finished no read or write for seconds, although a read is waiting.
         11 => pub is_hanging: bool,
-        /// Changes whenever the process opens the disk again. The disk might then be an older copy of itself.
+        /// Changes whenever the disk is opened again, also by a new process. It might then be an older copy of itself.
         12 => pub opening: u64,
         /// Whether writes have recently waited for the device for seconds.
         13 => pub is_slow: bool,

@@ -4,7 +4,7 @@
 //! The gateway runs the `cairn admin disk` commands, and changes the disks' rows in the root shard. But only a storage
 //! node can see whether a directory is empty, or open a disk. Each order is safe to repeat.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +64,7 @@ impl DiskControl for OrderSender {
         done.map_err(|error| format!("{error:#}"))
     }
 
-    async fn working_disks(&self) -> BTreeSet<DiskId> {
+    async fn working_disks(&self) -> BTreeMap<DiskId, u64> {
         self.status.working_disks().await
     }
 

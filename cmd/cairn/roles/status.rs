@@ -5,7 +5,7 @@ mod lines;
 mod needed_voter;
 mod verdict;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,12 +52,12 @@ impl ClusterStatus {
         Self { transport: Arc::new(HttpTransport::new(context.clone(), process.security())), context, client, local }
     }
 
-    /// Returns the readable disks, as the storage nodes report them.
-    pub(super) async fn working_disks(&self) -> BTreeSet<DiskId> {
+    /// Returns the readable disks and their openings, as the storage nodes report them.
+    pub(super) async fn working_disks(&self) -> BTreeMap<DiskId, u64> {
         let deadline = || self.context.clock.now() + PAGE_WAIT_MAX;
         let members = self.registered(deadline()).await;
         let responses = Responses { storage: self.storage(&members, deadline()).await, ..Responses::default() };
-        responses.working_disks().map(|disk| disk.disk).collect()
+        responses.working_disks().map(|disk| (disk.disk, disk.opening)).collect()
     }
 
     /// Returns the registered nodes and disks, and the responses of those that answered.

@@ -273,7 +273,7 @@ mod tests {
             unreachable!("no request of these tests is an administrator's")
         }
 
-        async fn working_disks(&self) -> std::collections::BTreeSet<DiskId> {
+        async fn working_disks(&self) -> std::collections::BTreeMap<DiskId, u64> {
             unreachable!("no request of these tests is an administrator's")
         }
 

@@ -1,6 +1,6 @@
 //! The steps of `cairn admin disk` commands that a gateway cannot do by itself, such as creating a disk.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use cairn_catalog::query::MemberNode;
@@ -20,8 +20,9 @@ pub trait DiskControl: Send + Sync + 'static {
     /// A sentence that tells the operator what to do.
     async fn order(&self, node: &MemberNode, order: DiskOrder) -> Result<Option<DiskId>, String>;
 
-    /// Asks all storage nodes, and returns the disks that can be read right now.
-    async fn working_disks(&self) -> BTreeSet<DiskId>;
+    /// Asks all storage nodes, and returns the disks that can be read right now, each with its opening (see
+    /// [`cairn_metadata::DiskHealth::may_be_old_copy`]).
+    async fn working_disks(&self) -> BTreeMap<DiskId, u64>;
 
     /// Lowers the target geometry to the best one that the active disks allow.
     async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError>;

@@ -70,7 +70,8 @@ impl Administrator {
 
     /// Returns a summary that lists each working disk as present, or the newest summary after `CATCH_UP_WAIT_MAX`.
     async fn health_of_working_disks(&self) -> Result<Health, AdminError> {
-        let (working, clock) = (self.disks.working_disks().await, &self.gateway.context().clock);
+        let working: BTreeSet<DiskId> = self.disks.working_disks().await.into_keys().collect();
+        let clock = &self.gateway.context().clock;
         let deadline = clock.now() + CATCH_UP_WAIT_MAX;
         loop {
             let health = self.health(&BTreeSet::new()).await?;
@@ -122,12 +123,13 @@ impl Administrator {
     async fn lost_now_without(&self, disks: &BTreeSet<DiskId>) -> Result<Loss, AdminError> {
         let health = self.health(&BTreeSet::new()).await?;
         let mut missing = missing_disks(&health);
-        let unaudited = health.disks.iter().filter(|disk| disk.awaits_audit && !disks.contains(&disk.disk));
+        let working = self.disks.working_disks().await;
+        let is_unaudited = |disk: &&DiskHealth| disk.may_be_old_copy(working.get(&disk.disk).copied().unwrap_or(0));
+        let unaudited = health.disks.iter().filter(is_unaudited).filter(|disk| !disks.contains(&disk.disk));
         let has_unaudited_disks = unaudited.clone().next().is_some();
         missing.extend(unaudited.map(|disk| disk.disk));
         let map = self.present_map().await?;
-        let working = self.disks.working_disks().await;
-        missing.extend(map.disks.iter().map(|disk| disk.id).filter(|disk| !working.contains(disk)));
+        missing.extend(map.disks.iter().map(|disk| disk.id).filter(|disk| !working.contains_key(disk)));
         let counts = self.gateway.metadata().all_group_counts(self.deadline()).await.map_err(AdminError::Catalog)?;
         let outdated_map = AdminError::Catalog(MetadataError::Unavailable { shard: ShardId::ROOT });
         Ok(Loss { has_unaudited_disks, ..loss(&map, disks, &counts, &missing).ok_or(outdated_map)? })

@@ -175,7 +175,9 @@ impl Content {
         // A new process begins at 0, and checks its disks anyway.
         let went_back =
             self.reports.nodes.get(&node).is_some_and(|last| (1..last.report.answered).contains(&report.answered));
-        report.disks.iter_mut().for_each(|disk| disk.is_unchecked |= went_back);
+        for disk in report.disks.iter_mut().filter(|_| went_back) {
+            (disk.is_unchecked, disk.awaits_audit) = (true, true);
+        }
         self.reports.nodes.insert(node, Arc::new(ReceivedReport { received: now, report }));
         let places = self.work.as_ref().and_then(|work| work.get(&node)).cloned().unwrap_or_default();
         Ok(ReportAnswer { places, is_planned: self.work.is_some(), went_back, ..ReportAnswer::default() })

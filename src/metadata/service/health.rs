@@ -39,6 +39,8 @@ record! {
         10 => pub is_unchecked: bool,
         /// Whether the disk is unchecked, and was not even compared with the disks that answer.
         11 => pub awaits_audit: bool,
+        /// The opening of the disk that the report is about. It changes with each start of the node; 0 if unknown.
+        12 => pub opening: u64,
     }
 }
 
@@ -191,8 +193,18 @@ record! {
         15 => pub is_unchecked: bool,
         /// Whether the disk is being drained, and a metadata member of `cairn server` still keeps its files there.
         16 => pub holds_metadata: bool,
-        /// As in the disk's report.
+        /// As in the disk's report. Also set while a new leader waits for the first report.
         17 => pub awaits_audit: bool,
+        /// As in the disk's report.
+        18 => pub opening: u64,
+    }
+}
+
+impl DiskHealth {
+    /// Returns whether the disk could be an old copy of itself, with losses that no count shows yet. `opening` is the
+    /// one that its node names now, or 0 if unknown. After a quick restart, the summary is still about an earlier one.
+    pub fn may_be_old_copy(&self, opening: u64) -> bool {
+        self.awaits_audit || (self.opening != opening && self.opening != 0 && opening != 0)
     }
 }
 

@@ -211,6 +211,7 @@ fn disk_report(status: &DiskStatus) -> DiskReport {
         free_bytes: status.free_bytes + status.used_bytes.saturating_sub(status.live_bytes),
         used_bytes: status.live_bytes,
         fragments: status.fragments,
+        opening: status.opening,
         ..DiskReport::default()
     }
 }

@@ -1,7 +1,7 @@
 //! The commands of `cairn admin`, performed by the first gateway. The simulated gateway has no admin port, so a signed
 //! request goes directly to its `AdminApi`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -113,9 +113,11 @@ impl DiskControl for Orders {
         }
     }
 
-    async fn working_disks(&self) -> BTreeSet<DiskId> {
+    async fn working_disks(&self) -> BTreeMap<DiskId, u64> {
         let machines = self.machines.lock();
-        machines.iter().flat_map(Machine::bays).filter(|bay| bay.is_served).filter_map(|bay| bay.drive.disk).collect()
+        let served = machines.iter().flat_map(Machine::bays).filter(|bay| bay.is_served);
+        // The bays do not know the openings of their disks.
+        served.filter_map(|bay| Some((bay.drive.disk?, 0))).collect()
     }
 
     async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError> {

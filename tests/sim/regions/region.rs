@@ -1,7 +1,7 @@
 //! One region, with the parts of `cairn server` on one simulated node: metadata, one disk, a gateway with its admin
 //! API, and a replicator. Regions call each other over TLS, as real ones do.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -108,7 +108,7 @@ impl DiskControl for NoDiskCommands {
         unreachable!("the operator of regions leaves the disks alone")
     }
 
-    async fn working_disks(&self) -> BTreeSet<DiskId> {
+    async fn working_disks(&self) -> BTreeMap<DiskId, u64> {
         unreachable!("the operator of regions leaves the disks alone")
     }
 

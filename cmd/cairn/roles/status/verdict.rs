@@ -4,7 +4,7 @@
 //! those seconds another node might have stopped, and the summary would wrongly allow a second node to stop. The
 //! summary only tells which of the working disks have been compared with the others since they were opened.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,15 +68,17 @@ impl ClusterStatus {
         let (summary, counts, map, shard_map, is_restoring) = stored?;
         let shards = shard_map.shards.iter().map(|shard| shard.id).chain([ShardId::ROOT]).collect();
         let table = PlacementTable::new(Arc::new(map));
-        let audited = summary.as_ref().map(audited_disks).unwrap_or_default();
+        let audited = summary.map(|summary| audited_disks(&summary, &responses)).unwrap_or_default();
         Ok(Survey { responses, shards, table, counts, audited, is_restoring }.verdict(leaving))
     }
 }
 
 /// Returns the disks that have been compared with the others since they were opened. Any other disk might be an old
 /// copy of itself.
-fn audited_disks(summary: &Health) -> BTreeSet<DiskId> {
-    let audited = summary.disks.iter().filter(|disk| disk.missing_since.is_none() && !disk.awaits_audit);
+fn audited_disks(summary: &Health, responses: &Responses) -> BTreeSet<DiskId> {
+    let openings: BTreeMap<DiskId, u64> = responses.working_disks().map(|disk| (disk.disk, disk.opening)).collect();
+    let present = summary.disks.iter().filter(|disk| disk.missing_since.is_none());
+    let audited = present.filter(|disk| openings.get(&disk.disk).is_some_and(|now| !disk.may_be_old_copy(*now)));
     audited.map(|disk| disk.disk).collect()
 }
 
