@@ -25,8 +25,12 @@ use super::support::{Cluster, on_cluster};
 impl Cluster {
     /// Cuts `client` off from the shard of the bucket, and returns that shard. Healers and fillers use this client.
     async fn silence_shard(&mut self) -> ShardId {
+        self.cut_off_shard(Unanswered::Everything).await
+    }
+
+    async fn cut_off_shard(&mut self, unanswered: Unanswered) -> ShardId {
         let (directory, silent) = (Directory::new(), self.shard().await);
-        directory.put(NodeId(1), Arc::new(WithSilentShard { node: self.metadata.service(), silent }));
+        directory.put(NodeId(1), Arc::new(WithSilentShard { node: self.metadata.service(), silent, unanswered }));
         self.base.client = MetadataClient::new(self.context.clone(), directory);
         silent
     }
@@ -122,10 +126,32 @@ fn an_old_copy_of_a_disk_awaits_its_audit_while_a_silent_shard_cannot_record_the
     });
 }
 
-/// A metadata node that answers no command and no query for one shard.
+#[test]
+fn disks_that_went_back_together_await_their_audit_while_their_losses_cannot_be_recorded() {
+    on_cluster(55, |mut cluster| async move {
+        cluster.put("a", 2).await;
+        for disk in 1..=3 {
+            cluster.forget_blobs(disk, &cluster.blobs_on(disk).await[1..]).await;
+        }
+        cluster.cut_off_shard(Unanswered::Commands).await;
+        cluster.heal().await;
+        cluster.sleep(5 * MINUTE).await;
+        let health = cluster.health().await;
+        assert!(health.disks.iter().any(|disk| disk.disk == DiskId(2) && disk.awaits_audit), "{health:?}");
+    });
+}
+
+#[derive(PartialEq)]
+enum Unanswered {
+    Everything,
+    Commands,
+}
+
+/// A metadata node that is silent about one shard.
 struct WithSilentShard {
     node: Arc<dyn MetadataService>,
     silent: ShardId,
+    unanswered: Unanswered,
 }
 
 impl WithSilentShard {
@@ -141,7 +167,8 @@ impl MetadataService for WithSilentShard {
     }
 
     async fn query(&self, shard: ShardId, query: Arc<Query>, until: Instant) -> Result<Answered, ServiceError> {
-        self.node_for(shard)?.query(shard, query, until).await
+        let node = if self.unanswered == Unanswered::Commands { &self.node } else { self.node_for(shard)? };
+        node.query(shard, query, until).await
     }
 
     async fn oldest_reads(&self, until: Instant) -> Result<BTreeMap<ShardId, LogIndex>, ServiceError> {

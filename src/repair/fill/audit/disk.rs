@@ -370,10 +370,12 @@ impl<'a> DiskAudit<'a> {
         own.iter().any(|(group, digest)| digest.fragments < expected[group])
     }
 
-    /// Takes the result of comparing all blobs with the disks; `None` if that comparison did not take place.
+    /// Takes the result of comparing all blobs with the disks; `None` if that comparison has failed.
     pub(super) fn note_verified(&mut self, verified: Option<&VerifiedRedundancy>) {
         self.progress.is_verified =
             verified.is_some_and(|verified| verified.unrecorded == 0 && !verified.disks_down.contains(&self.disk));
-        self.is_complete &= self.progress.is_verified;
+        if !self.progress.is_verified {
+            self.fail();
+        }
     }
 }

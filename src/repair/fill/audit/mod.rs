@@ -187,14 +187,15 @@ impl Filler {
         }
         let clock = &self.context.clock;
         // Restored metadata names many fragments that are gone or have moved. `check-restore` deals with these.
-        let mut verified = None;
-        if !self.client.has_unfinished_restore(clock.now() + SHARD_CALL_MAX).await? {
-            tracing::warn!("disks have fewer fragments than the metadata counts: comparing all blobs with the disks");
-            let (context, client, services) = (self.context.clone(), self.client.clone(), self.peers.services.clone());
-            let collector = Collector::new(context, client, services, CollectorSettings::default());
-            verified = collector.verify_redundancy(clock.now() + SWEEP_TURN_MAX).await.ok();
-            clock.sleep(COUNTS_WAIT_MAX).await;
+        if self.client.has_unfinished_restore(clock.now() + SHARD_CALL_MAX).await? {
+            short.into_iter().for_each(|audit| audit.is_complete = false);
+            return Ok(());
         }
+        tracing::warn!("disks have fewer fragments than the metadata counts: comparing all blobs with the disks");
+        let (context, client, services) = (self.context.clone(), self.client.clone(), self.peers.services.clone());
+        let collector = Collector::new(context, client, services, CollectorSettings::default());
+        let verified = collector.verify_redundancy(clock.now() + SWEEP_TURN_MAX).await.ok();
+        clock.sleep(COUNTS_WAIT_MAX).await;
         short.into_iter().for_each(|audit| audit.note_verified(verified.as_ref()));
         Ok(())
     }
