@@ -193,7 +193,7 @@ record! {
         15 => pub is_unchecked: bool,
         /// Whether the disk is being drained, and a metadata member of `cairn server` still keeps its files there.
         16 => pub holds_metadata: bool,
-        /// As in the disk's report. Also set while a new leader waits for the first report.
+        /// As in the disk's report.
         17 => pub awaits_audit: bool,
         /// As in the disk's report.
         18 => pub opening: u64,

@@ -109,15 +109,6 @@ impl<'a> Disks<'a> {
         self.report(disk).is_some_and(|report| report.is_readable && report.is_unchecked)
     }
 
-    /// Returns whether a disk may be present, and is not known to have been compared with the others.
-    pub(super) fn awaits_audit(&self, disk: &MemberDisk) -> bool {
-        match self.presence(disk.disk) {
-            Presence::Here => self.report(disk.disk).is_some_and(|report| report.awaits_audit),
-            Presence::Unknown => disk.row.state != DiskState::Removed,
-            Presence::Missing => false,
-        }
-    }
-
     pub(super) fn any_unchecked(&self) -> bool {
         self.all().any(|disk| self.is_unchecked(disk.disk))
     }

@@ -93,7 +93,7 @@ impl Summary<'_> {
             left_bytes: places.iter().filter_map(|(name, _)| self.left.get(name)).sum(),
             successors: self.successors(disk.disk),
             is_unchecked: self.disks.is_unchecked(disk.disk),
-            awaits_audit: self.disks.awaits_audit(disk),
+            awaits_audit: report.is_some_and(|report| report.is_readable && report.awaits_audit),
             opening: report.map_or(0, |report| report.opening),
             hangs_briefly: self.disks.hangs_briefly(disk.disk),
             holds_metadata: self.map.is_draining(disk.disk) && self.holds_metadata(disk),
