@@ -118,7 +118,14 @@ fn has_changes_of(source: &Bucket, row: &VersionRow, copy: &VersionRow) -> bool 
 
 /// Checks the buckets after all changes have been delivered.
 pub(super) async fn check_end(stage: &Stage) {
-    let (east, west, archive) = (list(&stage.east).await, list(&stage.west).await, list(&stage.archive).await);
+    let (mut east, mut west, archive) = (list(&stage.east).await, list(&stage.west).await, list(&stage.archive).await);
+    // A lost change may have set a lock to the value that it had. Then only the stamp differs, which a comparison does
+    // not see. Clients never repeat tags or an ACL, so the stamps of those must still be equal.
+    if stage.history.lock().has_cut_feed {
+        for state in east.values_mut().chain(west.values_mut()) {
+            (state.stamps.retention, state.stamps.legal_hold) = Default::default();
+        }
+    }
     for name in east.keys().chain(west.keys()) {
         assert_eq!(east.get(name), west.get(name), "G2 convergence is broken: east and west differ in {name:?}");
     }

@@ -116,6 +116,7 @@ impl<'a> Timeline<'a> {
             for news in client.news(shard, deadline()).await? {
                 let through = news.feed.head.sequence - self.random.below(news.feed.rows());
                 let cut = CommandBody::CutFeed(CutFeed { bucket: news.bucket, through });
+                self.stage.history.lock().has_cut_feed = true;
                 client.submit(Route::Shard(shard), cut, deadline()).await?;
             }
         }

@@ -21,6 +21,8 @@ pub(super) struct History {
     pub(super) buckets: BTreeMap<BucketAddress, BucketHistory>,
     /// Number of batches that have reached a destination.
     pub(super) batches: u64,
+    /// Whether a feed has lost rows, so that only a comparison could deliver their changes.
+    pub(super) has_cut_feed: bool,
 }
 
 #[derive(Clone, Debug)]
