@@ -110,6 +110,11 @@ impl<'a> DiskAudit<'a> {
         self.filler.audits.change(self.disk, self.entry.ticket, doubted);
     }
 
+    /// Treats the disk like one that has just been opened, because it has lost fragments that no count shows yet.
+    pub(super) fn distrust(&self) {
+        self.filler.audits.change(self.disk, self.entry.ticket, |_| Standing::New);
+    }
+
     fn is_regular(&self) -> bool {
         self.entry.standing == Standing::Checked
     }

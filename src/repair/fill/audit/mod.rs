@@ -34,7 +34,8 @@ use crate::{Collector, CollectorSettings};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Standing {
-    /// The disk was opened, and no audit has compared it with the disks that answer and recorded its losses.
+    /// The disk was opened or is short of fragments, and no audit has compared it with the disks that answer and
+    /// recorded its losses.
     New,
     /// An audit could not be completed, for example because another disk is down, or is recording losses.
     InDoubt,
@@ -107,8 +108,8 @@ impl Audits {
 }
 
 impl Filler {
-    /// Returns whether the first audit of a disk is still to come or under way. Until it ends, [`Filler::backlog`] may
-    /// miss lost fragments of the disk.
+    /// Returns whether a disk may have losses that no audit has recorded yet, because it was just opened or is short of
+    /// fragments. Meanwhile, [`Filler::backlog`] may miss lost fragments of the disk.
     pub fn awaits_audit(&self, disk: &DiskStatus) -> bool {
         self.audits.standing(disk) == Standing::New
     }
@@ -192,9 +193,11 @@ impl Filler {
             return Ok(());
         }
         tracing::warn!("disks have fewer fragments than the metadata counts: comparing all blobs with the disks");
+        short.iter().for_each(|audit| audit.distrust());
         let (context, client, services) = (self.context.clone(), self.client.clone(), self.peers.services.clone());
         let collector = Collector::new(context, client, services, CollectorSettings::default());
-        let verified = collector.verify_redundancy(clock.now() + SWEEP_TURN_MAX).await.ok();
+        let verified = collector.verify_redundancy(clock.now() + SWEEP_TURN_MAX).await;
+        let verified = verified.inspect_err(|error| tracing::warn!(%error, "the comparison of all blobs failed")).ok();
         clock.sleep(COUNTS_WAIT_MAX).await;
         short.into_iter().for_each(|audit| audit.note_verified(verified.as_ref()));
         Ok(())
