@@ -215,6 +215,8 @@ pub(super) fn deliveries<S: CatalogRead>(
 ) -> Result<Vec<Delivery>, ReadError> {
     let Some(feed) = &share.feed else { return Ok(Vec::new()) };
     let mark = version.feed.unwrap_or_default();
+    let may_hide = feed.readers.len() > 1 && version.stamps.as_ref().is_some_and(|stamps| stamps.may_hide_a_change());
+    let is_in = |gap: Gap| may_include(gap, mark) || (may_hide && mark.sequence > gap.last);
     let state_of = |id: ReaderId| {
         if mark.sequence <= feed.trimmed.sequence && feed.gaps == 0 && feed.set_aside == 0 {
             return Ok(DeliveryState::Completed);
@@ -230,7 +232,7 @@ pub(super) fn deliveries<S: CatalogRead>(
         Ok(match set_aside {
             Some(row) if row.has_failed() => DeliveryState::Failed,
             Some(_) => DeliveryState::Pending,
-            None if reader.gap.is_some_and(|gap| may_include(gap, mark)) => DeliveryState::Pending,
+            None if reader.gap.is_some_and(is_in) => DeliveryState::Pending,
             None => DeliveryState::Completed,
         })
     };

@@ -26,6 +26,14 @@ impl Stamps {
     pub fn newest(&self) -> VersionOrder {
         self.tags.max(self.acl).max(self.retention).max(self.legal_hold)
     }
+
+    /// Returns whether the version's last feed row can hide a change that the feed has lost. A change that arrives from
+    /// one destination gets a row for the other destinations. This row takes nothing to the first destination, which
+    /// may still lack an earlier change of another attribute.
+    pub fn may_hide_a_change(&self) -> bool {
+        let stamps = [self.tags, self.acl, self.retention, self.legal_hold];
+        stamps.into_iter().filter(|stamp| *stamp != VersionOrder::default()).count() > 1
+    }
 }
 
 record! {

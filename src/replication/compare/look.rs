@@ -22,6 +22,8 @@ pub(super) struct Finding {
     pub(super) candidate: Candidate,
     pub(super) verdict: Judgement,
     pub(super) delivery: LastChange,
+    /// Whether a repair must send the version's attributes even if the version is in flight.
+    pub(super) may_stay_behind: bool,
     /// Why the difference exists or remains, if that is known.
     pub(super) reason: Option<String>,
     pub(super) is_repaired: bool,
@@ -93,6 +95,7 @@ impl Comparison {
             };
             Finding {
                 verdict: evidence.verdict(),
+                may_stay_behind: evidence.may_stay_behind(),
                 candidate,
                 delivery: own.delivery,
                 reason,

@@ -209,7 +209,9 @@ impl Comparison {
         }
         let counts = Counts { different_bodies, skipped_replicas: progress.tally.skipped_replicas };
         self.note_findings(&readers, Findings { destination, differs, must_fetch_back }, counts).await?;
-        if progress.tally.unequal == 0 {
+        // While a gap is open, a version in flight can lack a change that is older than `covers_until`.
+        let is_in_doubt = progress.tally.in_flight > 0 && readers.iter().any(|(_, reader)| reader.row.gap.is_some());
+        if progress.tally.unequal == 0 && !is_in_doubt {
             self.note(&readers, ComparisonNote::ProvenEqual(UnixMillis(covers_until))).await?;
         }
         progress.is_done = true;

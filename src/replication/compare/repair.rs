@@ -59,6 +59,7 @@ impl Comparison {
                 {
                     to_ship.push(finding);
                 }
+                Judgement::InFlight if finding.may_stay_behind => to_ship.push(finding),
                 Judgement::Differs(_, Remedy::FetchBack) => to_fetch.push(finding),
                 Judgement::Differs(_, Remedy::RemoveReplica) => self.remove_replica(&finding.candidate.name).await?,
                 Judgement::Differs(_, Remedy::Ship | Remedy::Keep) | Judgement::Same | Judgement::InFlight => {}

@@ -116,6 +116,15 @@ impl Evidence<'_> {
         }
     }
 
+    /// Returns whether the replica lacks a change that the feed might never bring, even if the version is in flight.
+    pub(super) fn may_stay_behind(&self) -> bool {
+        let (Exported::Version(own), Exported::Version(replica)) = (self.source, self.destination) else {
+            return false;
+        };
+        own.row.stamps.as_ref().is_some_and(|stamps| stamps.may_hide_a_change())
+            && VersionState::of(own.row.clone()).has_newer_change_than(&VersionState::of(replica.row.clone()))
+    }
+
     fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Judgement {
         let is_restored = self.is_recovering && own.feed.is_some_and(|mark| mark.restored);
         let (own, replica) = (VersionState::of(own.clone()), VersionState::of(replica.clone()));

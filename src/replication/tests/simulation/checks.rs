@@ -82,7 +82,13 @@ pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: 
     passed.retain(|name, row| {
         let sequence = row.feed.as_ref().map_or(0, |mark| mark.sequence);
         let is_set_aside = set_aside.iter().any(|change| change.key == name.key && change.order == name.order);
-        let is_in_gap = reader.gap.is_some_and(|gap| (gap.first..=gap.last).contains(&sequence));
+        // A change that came from the destination gives the version a later sequence number, and sends nothing there.
+        let stamps = row.stamps.as_deref().cloned().unwrap_or_default();
+        let was_changed_there = [stamps.tags, stamps.acl, stamps.retention, stamps.legal_hold]
+            .iter()
+            .any(|stamp| stamp.region == region_of(&destination.address));
+        let is_in_gap =
+            reader.gap.is_some_and(|gap| gap.first <= sequence && (sequence <= gap.last || was_changed_there));
         sequence <= reader.cursor(lane_of(&name.key)).sequence && !is_set_aside && !is_in_gap
     });
     let copies = read_rows(destination, &view_of(destination).await?, history).await?;
@@ -92,7 +98,7 @@ pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: 
             Some(replica) => replica.source == destination.address,
             None => covers_existing || history.written[name].promised_to.contains(&destination.address),
         };
-        let is_delivered = copies.get(name).is_some_and(|copy| has_changes_of(source, row, copy));
+        let is_delivered = copies.get(name).is_some_and(|copy| has_changes_of(source, row, copy, history.has_cut_feed));
         assert!(
             is_delivered || !is_promised,
             "G1 is broken: {name:?} counts as delivered to {:?}\nsource: {row:?}\ndestination: {:?}\n{reader:?}",
@@ -104,11 +110,14 @@ pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: 
 }
 
 /// Clients of `source` may have changed `row`. Returns whether `copy` has these changes or later ones. A retention is
-/// not judged here, because an earlier compliance retention may win against it.
-fn has_changes_of(source: &Bucket, row: &VersionRow, copy: &VersionRow) -> bool {
+/// not judged here, because an earlier compliance retention may win against it. After a cut, an equal legal hold is
+/// enough, as in [`check_end`].
+fn has_changes_of(source: &Bucket, row: &VersionRow, copy: &VersionRow, has_cut_feed: bool) -> bool {
+    let is_held = |row: &VersionRow| row.meta.lock.as_ref().is_some_and(|lock| lock.legal_hold);
+    let skips_hold = has_cut_feed && is_held(row) == is_held(copy);
     let stamps = |row: &VersionRow| {
         let stamps = row.stamps.as_deref().cloned().unwrap_or_default();
-        [stamps.tags, stamps.acl, stamps.legal_hold]
+        [stamps.tags, stamps.acl, if skips_hold { Default::default() } else { stamps.legal_hold }]
     };
     stamps(row)
         .into_iter()

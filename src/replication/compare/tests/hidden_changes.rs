@@ -1,0 +1,75 @@
+//! The feed loses a change, and then the destination changes the same version. The source passes that second change on
+//! to its other destination, so the version has a new feed row. But this row is never sent to where it came from.
+
+use cairn_catalog::command::{AclChange, AdvanceReader, CommandBody, CursorMove, CutFeed, VersionChange};
+use cairn_catalog::limits::LANES;
+use cairn_catalog::query::{DeliveryState, LookupTarget};
+use cairn_catalog::rows::{ReaderId, VersionName, VersionState};
+use cairn_metadata::Route;
+use cairn_objects::UpdateRequest;
+use cairn_types::UnixMillis;
+use cairn_types::s3::VersionSelector;
+
+use super::{mend, reader, replicated, verify};
+use crate::tests::support::{Bucket, World, changed, in_two_regions};
+
+/// Returns east, west, and the version whose new ACL west lacks.
+async fn hide_a_lost_change(world: &World) -> (Bucket, Bucket, VersionName) {
+    let (east, west) = world.two_way().await;
+    let archive = world.west.bucket("archive").await;
+    archive.accept(&east).await;
+    east.add_rule(&archive).await;
+    let name = replicated(&east, &west, "a").await;
+    let changes = vec![VersionChange::Acl(AclChange { acl: Some("grants".into()), ..AclChange::default() })];
+    let (key, target) = (name.key.clone(), VersionSelector::Ordered(name.order));
+    let update = UpdateRequest { key, target, changes, decided: None };
+    east.objects().update(&east.local().await.view, update).await.unwrap();
+    let (shard, listed) = reader(&east).await;
+    let cut = CommandBody::CutFeed(CutFeed { bucket: listed.bucket, through: listed.head.sequence });
+    east.objects().metadata().submit(Route::Shard(shard), cut, east.cluster.deadline()).await.unwrap();
+
+    west.tag(&name, "blue").await;
+    west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap();
+    assert_eq!(east.row(&name).await.unwrap().meta.tags[0].1, "blue");
+    (east, west, name)
+}
+
+/// Moves the cursors for `destination` past all changes, as a replicator does if it has nothing to send.
+async fn skip_changes(source: &Bucket, destination: &Bucket) {
+    let (shard, listed) = reader(source).await;
+    let cursors = (0..LANES).map(|lane| CursorMove { lane, to: listed.head }).collect();
+    let (bucket, reader) = (listed.bucket, ReaderId::of(&destination.address));
+    let advance = AdvanceReader { bucket, reader, cursors, ..AdvanceReader::default() };
+    source.objects().metadata().advance_reader(shard, advance, source.cluster.deadline()).await.unwrap();
+}
+
+async fn delivery(source: &Bucket, destination: &Bucket, name: &VersionName) -> DeliveryState {
+    let read = source.open(&name.key, LookupTarget::Latest).await;
+    read.deliveries().iter().find(|delivery| delivery.reader == ReaderId::of(&destination.address)).unwrap().state
+}
+
+#[test]
+fn a_lost_change_is_sent_although_a_later_change_from_the_destination_looks_in_flight() {
+    in_two_regions(async |world| {
+        let (east, west, name) = hide_a_lost_change(&world).await;
+        assert_eq!(verify(&east, &west).await.in_flight, 1);
+        let (bucket, deadline) = (east.local().await.view.id, east.cluster.deadline());
+        let readers = east.objects().metadata().readers_of(bucket, deadline).await.unwrap();
+        assert!(readers.iter().all(|(_, reader)| reader.row.proven_equal_at == UnixMillis(0)), "{readers:?}");
+        assert_eq!(mend(&east, &west).await.unequal, 0);
+        assert_eq!(VersionState::of(west.row(&name).await.unwrap()).meta.acl, Some("grants".into()));
+    });
+}
+
+#[test]
+fn a_lost_change_stays_pending_although_the_cursor_has_passed_a_later_change_from_the_destination() {
+    in_two_regions(async |world| {
+        let (east, west, name) = hide_a_lost_change(&world).await;
+        let newer = replicated(&east, &west, "b").await;
+        skip_changes(&east, &west).await;
+        assert_eq!(delivery(&east, &west, &name).await, DeliveryState::Pending);
+        assert_eq!(delivery(&east, &west, &newer).await, DeliveryState::Completed);
+        mend(&east, &west).await;
+        assert_eq!(delivery(&east, &west, &name).await, DeliveryState::Completed);
+    });
+}
