@@ -297,8 +297,9 @@ pub(super) async fn accept_loss(by: &Administrator, disks: &BTreeSet<DiskId>, ac
     let Loss { blobs, recoverable, has_unaudited_disks } = by.lost_without(disks).await?;
     if blobs > accepted && has_unaudited_disks {
         return Err(AdminError::Refused(format!(
-            "up to {blobs} blobs might be lost for good, because disks that have just been opened are still being \
-             compared with the others: try again later. To accept the risk, pass --lose {blobs}"
+            "up to {blobs} blobs might be lost for good, because disks that have just been opened or have lost \
+             fragments are still being compared with the others: try again later. To accept the risk, pass \
+             --lose {blobs}"
         )));
     }
     if blobs > accepted {

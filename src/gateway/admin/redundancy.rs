@@ -39,7 +39,7 @@ pub(super) struct Loss {
     pub(super) blobs: u64,
     /// How many of these blobs could be read again if all other missing disks returned.
     pub(super) recoverable: u64,
-    /// Whether disks count as missing only because they have not been compared with the others since they were opened.
+    /// Whether disks count as missing only because an audit has yet to find or record their losses.
     pub(super) has_unaudited_disks: bool,
 }
 

@@ -38,11 +38,13 @@ pub(super) struct Ledger<'a> {
     client: &'a MetadataClient,
     /// Shards that did not answer. They are not asked again in this pass.
     silent: BTreeSet<ShardId>,
+    /// Whether a loss was found, and the catalog could not record it.
+    pub(super) has_unrecorded_loss: bool,
 }
 
 impl<'a> Ledger<'a> {
     pub(super) fn new(peers: &'a Peers, client: &'a MetadataClient) -> Self {
-        Self { peers, client, silent: BTreeSet::new() }
+        Self { peers, client, silent: BTreeSet::new(), has_unrecorded_loss: false }
     }
 
     /// Returns each blob with the verdict of its shard, or with `None` if the shard gave none. Leaves out blobs for
@@ -117,8 +119,9 @@ impl<'a> Ledger<'a> {
             lost = lost.into_iter().zip(there).filter(|(_, there)| !there).map(|(blob, _)| blob).collect();
         }
         let marks: Vec<_> = lost.iter().map(|blob| self.tell(blob, index, MarkDegraded).boxed()).collect();
-        futures::stream::iter(marks).buffer_unordered(NOTES_AT_ONCE).try_collect::<()>().await?;
-        Ok(Recorded { losses: lost.len(), ..recorded })
+        let marked = futures::stream::iter(marks).buffer_unordered(NOTES_AT_ONCE).try_collect::<()>().await;
+        self.has_unrecorded_loss |= marked.is_err();
+        marked.map(|()| Recorded { losses: lost.len(), ..recorded })
     }
 
     /// Tells the catalog that a fragment is missing, or that it is back.

@@ -144,18 +144,21 @@ fn disks_that_went_back_together_await_their_audit_while_their_losses_cannot_be_
 
 #[test]
 fn a_checked_disk_that_turns_out_short_awaits_its_audit_while_its_losses_cannot_be_recorded() {
-    on_cluster(56, |mut cluster| async move {
-        cluster.put("a", 2).await;
-        cluster.cut_off_shard(Unanswered::Commands).await;
-        cluster.heal().await;
-        cluster.wait_for_zero().await;
-        for disk in 1..=3 {
-            cluster.forget_blobs(disk, &cluster.blobs_on(disk).await[1..]).await;
-        }
-        cluster.sleep(AUDIT_INTERVAL.as_secs() + 5 * MINUTE).await;
-        let health = cluster.health().await;
-        assert!(health.disks.iter().any(|disk| disk.disk == DiskId(2) && disk.awaits_audit), "{health:?}");
-    });
+    // The lists show the loss of one disk. Only the counts show the loss of all three.
+    for short in [2..=2, 1..=3] {
+        on_cluster(56, |mut cluster| async move {
+            cluster.put("a", 2).await;
+            cluster.cut_off_shard(Unanswered::Commands).await;
+            cluster.heal().await;
+            cluster.wait_for_zero().await;
+            for disk in short {
+                cluster.forget_blobs(disk, &cluster.blobs_on(disk).await[1..]).await;
+            }
+            cluster.sleep(AUDIT_INTERVAL.as_secs() + 5 * MINUTE).await;
+            let health = cluster.health().await;
+            assert!(health.disks.iter().any(|disk| disk.disk == DiskId(2) && disk.awaits_audit), "{health:?}");
+        });
+    }
 }
 
 #[derive(PartialEq)]

@@ -91,6 +91,7 @@ impl<'a> DiskAudit<'a> {
         }
         self.filler.audits.change(self.disk, self.entry.ticket, |standing| match standing {
             _ if self.is_complete => Standing::Checked,
+            _ if self.ledger.has_unrecorded_loss => Standing::New,
             // A regular audit that cannot reach every disk gives no reason for doubt.
             Standing::Checked => Standing::Checked,
             Standing::New if self.is_partial || self.silent.contains(&self.disk) => Standing::New,
