@@ -22,6 +22,7 @@ use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
 
 use super::repair::Resend;
+use super::verdict::Loss;
 use super::{Comparison, ComparisonOptions, Counts, Progress, Tally, deadline};
 use crate::limits::{
     COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, OVERFLOW_PAUSE,
@@ -96,16 +97,20 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
         return Err(await_new_configuration(shipper).await);
     }
     let is_recovering = readers.iter().any(|(_, reader)| has_lost_versions(&reader.row, marks.source));
+    let loss = match readers.iter().any(|(_, reader)| reader.row.marks != marks) {
+        true => Loss::Recovery,
+        false => gaps().next().map_or(Loss::None, |_| Loss::Gap),
+    };
     let comparison = Comparison {
         shipper: shipper.clone(),
         counterpart: replication.counterpart(source, &route.destination),
         options: ComparisonOptions { repair: true, ..ComparisonOptions::default() },
         is_recovered: is_recovering,
         is_recovering,
+        loss,
         retries_failures: false,
         may_fetch_bodies: false,
     };
-    let has_lost_changes = gaps().next().is_some() || readers.iter().any(|(_, reader)| reader.row.marks != marks);
 
     let mut resume = Resume::of(shipper, &readers, marks, comparison.destination_id().await?);
     let mut progress = Progress { cursor: resume.cursor.raw.to_vec(), ..Progress::default() };
@@ -129,7 +134,7 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
         if resume.cursor.is_end() {
             resume.cursor = VersionCursor::start();
             resume.stage = match resume.stage {
-                Stage::OwnVersions if has_lost_changes => Stage::ChangedReplicas,
+                Stage::OwnVersions if loss != Loss::None => Stage::ChangedReplicas,
                 Stage::ChangedReplicas => Stage::RemovedReplicas,
                 Stage::OwnVersions | Stage::RemovedReplicas | Stage::Done => Stage::Done,
             };

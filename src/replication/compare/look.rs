@@ -22,8 +22,8 @@ pub(super) struct Finding {
     pub(super) candidate: Candidate,
     pub(super) verdict: Judgement,
     pub(super) delivery: LastChange,
-    /// Whether a repair must send the version's attributes even if the version is in flight.
-    pub(super) may_stay_behind: bool,
+    /// What the destination lacks, if a repair must send the version although it is in flight.
+    pub(super) doubted: Option<DifferenceKind>,
     /// Why the difference exists or remains, if that is known.
     pub(super) reason: Option<String>,
     pub(super) is_repaired: bool,
@@ -83,7 +83,7 @@ impl Comparison {
                 destination_address: &route.destination,
                 source: &own.state,
                 destination: &destination,
-                is_leaving: own.delivery == LastChange::InFlight,
+                is_leaving: own.delivery.is_in_flight(),
                 is_returning: touched.returning.contains(&candidate.name),
                 is_kept_local: touched.kept_local.contains(&candidate.name),
                 recovered_with_removals_since: (self.is_recovered || self.options.fetch_back).then_some(since),
@@ -91,11 +91,11 @@ impl Comparison {
             };
             let reason = match &own.delivery {
                 LastChange::Failed { reason, .. } => Some(reason.clone()),
-                LastChange::InFlight | LastChange::Passed => None,
+                LastChange::Ahead | LastChange::SetAside | LastChange::Passed => None,
             };
             Finding {
                 verdict: evidence.verdict(),
-                may_stay_behind: evidence.may_stay_behind(),
+                doubted: evidence.doubted_delivery(self.loss).filter(|_| own.delivery == LastChange::Ahead),
                 candidate,
                 delivery: own.delivery,
                 reason,

@@ -12,8 +12,8 @@
 //!
 //! # Invariants
 //! A comparison never restores a version that has a removal row on either side. It removes a replica only if the source
-//! has a removal row for it. A change that the replicator has not delivered yet is never reported as a difference.
-//! A finding about bodies stays until a deep comparison has read all bodies again.
+//! has a removal row for it. A change that the replicator has not delivered yet is reported as a difference only if
+//! the destination refuses it. A finding about bodies stays until a deep comparison has read all bodies again.
 //!
 //! # Cancel safety
 //! Every step can be cancelled and repeated. A [`Progress`] always has the results for exactly the versions before its
@@ -50,6 +50,7 @@ pub use self::removals::compare_replicas;
 use self::scan::{Candidate, Stretch};
 pub use self::tally::{Difference, Tally};
 pub use self::verdict::DifferenceKind;
+use self::verdict::Loss;
 use crate::Replication;
 use crate::coverage::count_skipped_replicas;
 use crate::limits::{COMPARED_BYTES_AT_ONCE, COMPARED_VERSIONS_AT_ONCE, COMPARISON_STEP, SITE_CATALOG_WAIT_MAX};
@@ -114,6 +115,7 @@ pub struct Comparison {
     is_recovered: bool,
     /// Whether the background comparison after that recovery is still unfinished.
     is_recovering: bool,
+    loss: Loss,
     /// Whether a repair also resends the changes that the replicator has set aside as failed.
     retries_failures: bool,
     /// Whether a repair may replace a body that the source cannot read by the destination's copy.
@@ -157,6 +159,7 @@ impl Comparison {
             options,
             is_recovered,
             is_recovering,
+            loss: Loss::None,
             retries_failures: true,
             may_fetch_bodies: true,
         }))

@@ -30,14 +30,15 @@ pub(super) struct Resend {
 
 impl Resend {
     fn of(finding: &Finding) -> Self {
-        let event = match finding.verdict {
-            Judgement::Differs(DifferenceKind::Missing, _) => FeedEvent::Published,
-            Judgement::Differs(DifferenceKind::NotRemoved, _) => FeedEvent::Removed,
+        let kind = if let Judgement::Differs(kind, _) = finding.verdict { Some(kind) } else { finding.doubted };
+        let event = match kind {
+            Some(DifferenceKind::Missing) => FeedEvent::Published,
+            Some(DifferenceKind::NotRemoved) => FeedEvent::Removed,
             _ => FeedEvent::Changed,
         };
         let set_aside = match finding.delivery {
             LastChange::Failed { sequence, .. } => Some(sequence),
-            LastChange::InFlight | LastChange::Passed => None,
+            LastChange::Ahead | LastChange::SetAside | LastChange::Passed => None,
         };
         Self { name: finding.candidate.name.clone(), event, size: finding.candidate.size, set_aside }
     }
@@ -59,7 +60,7 @@ impl Comparison {
                 {
                     to_ship.push(finding);
                 }
-                Judgement::InFlight if finding.may_stay_behind => to_ship.push(finding),
+                Judgement::InFlight if finding.doubted.is_some() => to_ship.push(finding),
                 Judgement::Differs(_, Remedy::FetchBack) => to_fetch.push(finding),
                 Judgement::Differs(_, Remedy::RemoveReplica) => self.remove_replica(&finding.candidate.name).await?,
                 Judgement::Differs(_, Remedy::Ship | Remedy::Keep) | Judgement::Same | Judgement::InFlight => {}
@@ -75,7 +76,11 @@ impl Comparison {
         for (finding, outcome) in to_ship.into_iter().chain(to_fetch).zip(outcomes) {
             finding.reason = None;
             match (outcome, finding.verdict) {
-                (ShipOutcome::Refused(failure), _) => finding.reason = Some(failure.to_string()),
+                (ShipOutcome::Refused(failure), verdict) => {
+                    finding.reason = Some(failure.to_string());
+                    finding.verdict = finding.doubted.map_or(verdict, |kind| Judgement::Differs(kind, Remedy::Ship));
+                }
+                (_, Judgement::InFlight) => {}
                 (ShipOutcome::Delivered { .. }, Judgement::Differs(DifferenceKind::Missing, _)) => {
                     finding.is_repaired = true
                 }

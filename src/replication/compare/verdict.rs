@@ -29,6 +29,18 @@ pub(super) struct Evidence<'a> {
     pub(super) is_recovering: bool,
 }
 
+/// The loss that a comparison must make up for. After a loss, a version can look in flight and yet never be sent:
+/// - Its last row came from the destination, and serves only the other destinations.
+/// - Its removal was cut from the feed, in the same millisecond as the row at which the cursor now stands.
+/// - The destination acknowledged it before a recovery, and the stored cursor has not caught up with that.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Loss {
+    None,
+    Gap,
+    /// The metadata of one of the two clusters was recovered.
+    Recovery,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Judgement {
     /// Both sides have the version in the same state, or neither has it.
@@ -116,13 +128,19 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns whether the replica lacks a change that the feed might never bring, even if the version is in flight.
-    pub(super) fn may_stay_behind(&self) -> bool {
-        let (Exported::Version(own), Exported::Version(replica)) = (self.source, self.destination) else {
-            return false;
+    /// Returns what the destination lacks of a version that is on its way, if the feed cannot be trusted to bring it.
+    pub(super) fn doubted_delivery(&self, loss: Loss) -> Option<DifferenceKind> {
+        let Judgement::Differs(kind, Remedy::Ship) = (Self { is_leaving: false, ..*self }).verdict() else {
+            return None;
         };
-        own.row.stamps.as_ref().is_some_and(|stamps| stamps.may_hide_a_change())
-            && VersionState::of(own.row.clone()).has_newer_change_than(&VersionState::of(replica.row.clone()))
+        // After a mere gap, the row of a version that was never changed can only be its creation, which will be sent.
+        // Sending it here too would double the traffic of a backlog.
+        let is_plainly_new = matches!(self.source, Exported::Version(own) if own.row.stamps.is_none());
+        match loss {
+            Loss::None => None,
+            Loss::Gap if is_plainly_new => None,
+            Loss::Gap | Loss::Recovery => Some(kind),
+        }
     }
 
     fn on_both_sides(&self, own: &VersionRow, replica: &VersionRow) -> Judgement {

@@ -16,13 +16,21 @@ use crate::limits::COMPARED_VERSIONS_AT_ONCE;
 /// The state of delivery of a version's last change, for one reader.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum LastChange {
-    /// The reader has not reached the change, or is still sending it.
-    InFlight,
+    /// The reader's cursor has not passed the change.
+    Ahead,
+    /// The change is large or slow, and is being sent apart from the others.
+    SetAside,
     /// The destination has refused the change, and the reader tries again from time to time.
     Failed { reason: String, sequence: u64 },
     /// The reader will not send the change any more. It has delivered the change, or the feed dropped the change before
     /// it was read.
     Passed,
+}
+
+impl LastChange {
+    pub(crate) fn is_in_flight(&self) -> bool {
+        matches!(self, Self::Ahead | Self::SetAside)
+    }
 }
 
 /// The present state of a version in the reader's bucket, and the state of its delivery.
@@ -118,8 +126,8 @@ impl<'a> Cursors<'a> {
                 Some(SetAsideRow { reason: SetAsideReason::Failed(reason), sequence, .. }) => {
                     LastChange::Failed { reason: reason.clone(), sequence: *sequence }
                 }
-                Some(_) => LastChange::InFlight,
-                None if is_ahead => LastChange::InFlight,
+                Some(_) => LastChange::SetAside,
+                None if is_ahead => LastChange::Ahead,
                 None => LastChange::Passed,
             };
             Ok(Tracked { state, delivery, reader_added: row.added, removal_rows_since: reader.removal_rows_since })

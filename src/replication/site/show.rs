@@ -18,7 +18,7 @@ use super::calls::{
     DigestRanges, Digests, Entries, Exports, FingerprintRange, Held, Listed, Parts, PartsFrom, Piece, SiteAnswer,
     VersionItem,
 };
-use super::delivery::{Cursors, LastChange};
+use super::delivery::Cursors;
 use super::error::with_causes;
 use super::{ReplicationRight, SiteError, StoredVersions};
 use crate::limits::{CALL_ENTRIES_MAX, CALL_HEAD_BYTES, PIECE_BYTES};
@@ -113,7 +113,7 @@ impl Visit<'_> {
                     Exported::Removed(row) => row.sent_by.is_none() && route.selection.selects_removal(&name.key, row),
                     Exported::Absent => false,
                 };
-                held[position] = goes_back && tracked.delivery == LastChange::InFlight;
+                held[position] = goes_back && tracked.delivery.is_in_flight();
                 kept_local[position] = !goes_back && matches!(state, Exported::Removed(row) if row.sent_by.is_none());
             }
         }

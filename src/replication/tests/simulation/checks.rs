@@ -87,8 +87,8 @@ pub(super) async fn audit_route(source: &Bucket, destination: &Bucket, history: 
         let was_changed_there = [stamps.tags, stamps.acl, stamps.retention, stamps.legal_hold]
             .iter()
             .any(|stamp| stamp.region == region_of(&destination.address));
-        let is_in_gap =
-            reader.gap.is_some_and(|gap| gap.first <= sequence && (sequence <= gap.last || was_changed_there));
+        let may_be_hidden = was_changed_there && stamps.may_hide_a_change() && row.replica.is_none();
+        let is_in_gap = reader.gap.is_some_and(|gap| gap.first <= sequence && (sequence <= gap.last || may_be_hidden));
         sequence <= reader.cursor(lane_of(&name.key)).sequence && !is_set_aside && !is_in_gap
     });
     let copies = read_rows(destination, &view_of(destination).await?, history).await?;

@@ -70,6 +70,8 @@ enum Mishap {
 struct Packet {
     from: ClusterId,
     to: ClusterId,
+    /// The service that was called. If another one has replaced it meanwhile, the connection is broken.
+    site: Option<Arc<dyn LinkService>>,
     head: Bytes,
     body: Bytes,
 }
@@ -158,6 +160,9 @@ impl Wan {
 
     async fn answer(&self, packet: Packet) -> Reply {
         let site = self.state.lock().sites.get(&packet.to).cloned().ok_or(LinkError::NotLinked)?;
+        if packet.site.is_some_and(|called| !Arc::ptr_eq(&called, &site)) {
+            return Err(broken());
+        }
         site.serve(&Region { cluster: packet.from, ..Region::default() }, packet.head, whole_body(packet.body)).await
     }
 
@@ -173,7 +178,8 @@ impl Wan {
 impl Link for WanLink {
     async fn call(&self, to: ClusterId, _service: &'static str, head: Bytes, body: LinkBody) -> Reply {
         let body = body.try_collect::<Vec<Bytes>>().await?.concat().into();
-        let (wan, packet) = (&self.wan, Packet { from: self.from, to, head, body });
+        let site = self.wan.state.lock().sites.get(&to).cloned();
+        let (wan, packet) = (&self.wan, Packet { from: self.from, to, site, head, body });
         match wan.draw_mishap() {
             None => wan.send(packet, Duration::ZERO).await,
             Some(Mishap::CallLost) => Err(broken()),

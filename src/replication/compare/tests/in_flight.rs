@@ -1,19 +1,28 @@
-//! The feed loses a change, and then the destination changes the same version. The source passes that second change on
-//! to its other destination, so the version has a new feed row. But this row is never sent to where it came from.
+//! Versions that look in flight after a loss, although the replicator will never send them.
 
-use cairn_catalog::command::{AclChange, AdvanceReader, CommandBody, CursorMove, CutFeed, VersionChange};
+use cairn_catalog::command::{
+    AclChange, AdvanceReader, CommandBody, ComparisonNote, CursorMove, CutFeed, Mended, VersionChange,
+};
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{DeliveryState, LookupTarget};
-use cairn_catalog::rows::{ReaderId, VersionName, VersionState};
+use cairn_catalog::rows::{ReaderId, RecoveryMarks, VersionName, VersionState};
 use cairn_metadata::Route;
 use cairn_objects::UpdateRequest;
-use cairn_types::UnixMillis;
 use cairn_types::s3::VersionSelector;
+use cairn_types::{ConfigVersion, UnixMillis};
 
-use super::{mend, reader, replicated, verify};
+use super::{REPAIR, comparison, mend, open_gap, reader, replicated, verify};
 use crate::tests::support::{Bucket, World, changed, in_two_regions};
 
-/// Returns east, west, and the version whose new ACL west lacks.
+/// Drops all rows of the feed.
+async fn cut_feed(bucket: &Bucket) {
+    let (shard, listed) = reader(bucket).await;
+    let cut = CommandBody::CutFeed(CutFeed { bucket: listed.bucket, through: listed.head.sequence });
+    bucket.objects().metadata().submit(Route::Shard(shard), cut, bucket.cluster.deadline()).await.unwrap();
+}
+
+/// Lets east's feed lose a new ACL, and then lets west tag the same version. East passes the tag on to its other
+/// destination, so the version has a new feed row. But this row is never sent to west.
 async fn hide_a_lost_change(world: &World) -> (Bucket, Bucket, VersionName) {
     let (east, west) = world.two_way().await;
     let archive = world.west.bucket("archive").await;
@@ -24,9 +33,7 @@ async fn hide_a_lost_change(world: &World) -> (Bucket, Bucket, VersionName) {
     let (key, target) = (name.key.clone(), VersionSelector::Ordered(name.order));
     let update = UpdateRequest { key, target, changes, decided: None };
     east.objects().update(&east.local().await.view, update).await.unwrap();
-    let (shard, listed) = reader(&east).await;
-    let cut = CommandBody::CutFeed(CutFeed { bucket: listed.bucket, through: listed.head.sequence });
-    east.objects().metadata().submit(Route::Shard(shard), cut, east.cluster.deadline()).await.unwrap();
+    cut_feed(&east).await;
 
     west.tag(&name, "blue").await;
     west.shipper(&east).await.ship(&[changed(&name)]).await.unwrap();
@@ -71,5 +78,35 @@ fn a_lost_change_stays_pending_although_the_cursor_has_passed_a_later_change_fro
         assert_eq!(delivery(&east, &west, &newer).await, DeliveryState::Completed);
         mend(&east, &west).await;
         assert_eq!(delivery(&east, &west, &name).await, DeliveryState::Completed);
+    });
+}
+
+#[test]
+fn a_removal_is_sent_although_it_was_the_last_row_of_a_cut() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let name = replicated(&east, &west, "a").await;
+        east.remove(&name).await;
+        cut_feed(&east).await;
+        east.put("b", b"body").await;
+        mend(&east, &west).await;
+        assert!(west.row(&name).await.is_none());
+    });
+}
+
+#[test]
+fn a_new_version_is_left_to_the_replicator_unless_the_destination_may_have_acknowledged_and_forgotten_it() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        let name = east.put("a", b"body").await;
+        open_gap(&east).await;
+        assert_eq!(mend(&east, &west).await.in_flight, 1);
+        assert!(west.row(&name).await.is_none(), "the body would travel twice");
+
+        let marks = RecoveryMarks { source: 0, destination: 5 };
+        let note = ComparisonNote::Mended(Mended { config_version: ConfigVersion(1), marks, equal: false });
+        comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();
+        mend(&east, &west).await;
+        assert_eq!(west.get(&name).await, b"body");
     });
 }
