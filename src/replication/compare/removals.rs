@@ -134,8 +134,9 @@ impl Comparison {
 }
 
 fn is_unsent_removal(finding: &Finding) -> bool {
-    finding.verdict == Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship)
-        && finding.delivery == LastChange::Passed
+    let is_missed = finding.verdict == Judgement::Differs(DifferenceKind::NotRemoved, Remedy::Ship)
+        && finding.delivery == LastChange::Passed;
+    is_missed || finding.doubted == Some(DifferenceKind::NotRemoved)
 }
 
 fn is_removed_only_at_source(finding: &Finding) -> bool {

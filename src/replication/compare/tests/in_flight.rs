@@ -12,7 +12,8 @@ use cairn_types::s3::VersionSelector;
 use cairn_types::{ConfigVersion, UnixMillis};
 
 use super::{REPAIR, comparison, mend, open_gap, reader, replicated, verify};
-use crate::tests::support::{Bucket, World, changed, in_two_regions};
+use crate::rules::NewRule;
+use crate::tests::support::{Bucket, World, changed, created, in_two_regions, rule_to};
 
 /// Drops all rows of the feed.
 async fn cut_feed(bucket: &Bucket) {
@@ -108,5 +109,22 @@ fn a_new_version_is_left_to_the_replicator_unless_the_destination_may_have_ackno
         comparison(&east, &west, REPAIR).await.note(&[reader(&east).await], note).await.unwrap();
         mend(&east, &west).await;
         assert_eq!(west.get(&name).await, b"body");
+    });
+}
+
+#[test]
+fn a_purged_key_stays_hidden_although_the_removal_of_its_marker_looks_in_flight() {
+    in_two_regions(async |world| {
+        let (east, west) = world.one_way().await;
+        east.add(NewRule { removals: false, ..rule_to(&west) }).await;
+        let (version, marker) = (replicated(&east, &west, "purged").await, east.hide("purged").await);
+        east.shipper(&west).await.ship(&[created(&marker)]).await.unwrap();
+        east.remove(&version).await;
+        east.remove(&marker).await;
+        skip_changes(&east, &west).await;
+        open_gap(&east).await;
+        east.put("other", b"body").await;
+        mend(&east, &west).await;
+        assert_eq!(west.latest(&marker.key).await, marker);
     });
 }
