@@ -5,8 +5,9 @@
 use std::time::Duration;
 
 use cairn_catalog::command::{CommandBody, CutFeed, OpenGap};
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::GapCause;
-use cairn_metadata::Route;
+use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Context, Instant};
 use futures::future::join_all;
@@ -117,7 +118,11 @@ impl<'a> Timeline<'a> {
                 let through = news.feed.head.sequence - self.random.below(news.feed.rows());
                 let cut = CommandBody::CutFeed(CutFeed { bucket: news.bucket, through });
                 self.stage.history.lock().has_cut_feed = true;
-                client.submit(Route::Shard(shard), cut, deadline()).await?;
+                match client.submit(Route::Shard(shard), cut, deadline()).await {
+                    // The feed may be that of the bucket which the setup has deleted.
+                    Ok(_) | Err(MetadataError::Refused(Refusal::UnknownBucket)) => {}
+                    Err(error) => return Err(error.into()),
+                }
             }
         }
         Ok(())

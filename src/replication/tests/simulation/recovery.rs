@@ -42,12 +42,13 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
     log("east is recovered");
     stage.regions[0].recover_from(copy).await;
     stage.east.cluster = stage.regions[0].gateway.clone();
-    let forgotten_deletes = stage.history.lock().of(&stage.east.address).forget_since(remembered);
+    let mut forgotten_deletes = stage.history.lock().of(&stage.east.address).forget_since(remembered);
     stage.regions[0].replace_replicator(0).await;
     stage.run_clients(random.fork(), clock.now() + PHASE).await;
     stage.wan.change(|conditions| conditions.mishaps = 0);
     clock.sleep(LATE_MAX).await;
-    for (source, destination) in stage.routes() {
+    // A version that is fetched back from the archive must still travel to west, so wait for each route twice.
+    for (source, destination) in stage.routes().repeat(2) {
         wait_until_in_step(source, destination, Duration::from_millis(500)).await;
     }
 
@@ -59,7 +60,12 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
     // not notice that. So ignore the stamps.
     east.values_mut().chain(west.values_mut()).for_each(|state| state.stamps = Stamps::default());
     // East has forgotten some deletes, and so has those versions again. A comparison reports them, and neither removes
-    // them nor sends them to west.
+    // them nor sends them to west. It also keeps a removed delete marker that hides such a version.
+    for (older, (name, state)) in east.keys().zip(east.iter().skip(1)) {
+        if state.is_marker() && name.key == older.key && forgotten_deletes.contains(older) && !west.contains_key(name) {
+            forgotten_deletes.extend(stage.history.lock().doomed.get(name).cloned());
+        }
+    }
     for name in east.keys().chain(west.keys()).filter(|name| !forgotten_deletes.contains(name)) {
         assert_eq!(east.get(name), west.get(name), "G2 convergence is broken: east and west differ in {name:?}");
     }
