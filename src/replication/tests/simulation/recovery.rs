@@ -9,6 +9,7 @@ use cairn_runtime::Context;
 use cairn_runtime::sim::{Random, log, seeds};
 
 use super::checks::{audit_bucket, list};
+use super::history::region_of;
 use super::link::LATE_MAX;
 use super::{Stage, on_stage, wait_until_in_step};
 
@@ -60,8 +61,10 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
     // not notice that. So ignore the stamps.
     east.values_mut().chain(west.values_mut()).for_each(|state| state.stamps = Stamps::default());
     // East has forgotten some deletes, and so has those versions again. A comparison reports them, and neither removes
-    // them nor sends them to west. It also keeps a removed delete marker that hides such a version.
-    for (older, (name, state)) in east.keys().zip(east.iter().skip(1)) {
+    // them nor sends them to west. It also keeps a removed delete marker above such a version. West's comparison sees
+    // only the versions that west has written.
+    let of_west: Vec<_> = east.iter().filter(|(name, _)| name.order.region == region_of(&stage.west.address)).collect();
+    for (&(older, _), &(name, state)) in of_west.iter().zip(of_west.iter().skip(1)) {
         if state.is_marker() && name.key == older.key && forgotten_deletes.contains(older) && !west.contains_key(name) {
             forgotten_deletes.extend(stage.history.lock().doomed.get(name).cloned());
         }
