@@ -95,7 +95,7 @@ impl GatewaySettings {
         Ok(Self {
             region: region.to_owned(),
             addressing: Addressing::default(),
-            auth: AuthSettings { region: region.to_owned(), sigv2: SigV2::default() },
+            auth: AuthSettings { region: region.to_owned(), sigv2: SigV2::default(), sigv2_url_lifetime_max: None },
             connections_max: CONNECTIONS_DEFAULT,
             limits: ClientLimits::default(),
             encrypt_all: EncryptAll::default(),
@@ -121,6 +121,13 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_sigv2(mut self, sigv2: SigV2) -> Self {
         self.auth.sigv2 = sigv2;
+        self
+    }
+
+    /// Limits the remaining lifetime of presigned URLs with Signature Version 2.
+    #[must_use]
+    pub fn with_sigv2_url_lifetime_max(mut self, max: Option<Duration>) -> Self {
+        self.auth.sigv2_url_lifetime_max = max;
         self
     }
 

@@ -115,7 +115,7 @@ pub const XML_TEXT_BYTES_MAX: usize = 8 * KIB as usize;
 
 /// Largest difference between the time in a request and our clock, in either direction (S3's limit).
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(15 * 60);
-/// Longest validity of a presigned URL, in seconds (S3's limit: 7 days).
+/// Longest validity of a SigV4 presigned URL, in seconds (S3's limit: 7 days).
 pub const PRESIGNED_EXPIRES_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
 /// Default size of the cache for signing keys. A signing key takes about 500 bytes, and each access key needs one per
 /// day and region.

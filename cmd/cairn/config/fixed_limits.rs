@@ -34,7 +34,11 @@ pub(super) fn section() -> String {
         row("keys in one DeleteObjects", &cairn_s3::limits::DELETE_OBJECTS_MAX, PROTOCOL),
         row("grants of an ACL", &cairn_s3::limits::ACL_GRANTS_MAX, PROTOCOL),
         row("CORS rules of a bucket", &cairn_s3::limits::CORS_RULES_MAX, PROTOCOL),
-        row("seconds for which a presigned URL is valid", &cairn_s3::limits::PRESIGNED_EXPIRES_SECONDS_MAX, PROTOCOL),
+        row(
+            "seconds for which a presigned URL with signature version 4 is valid",
+            &cairn_s3::limits::PRESIGNED_EXPIRES_SECONDS_MAX,
+            PROTOCOL,
+        ),
         row("policies attached to a user", &cairn_gateway::limits::POLICIES_PER_USER_MAX, PROTOCOL),
         row(
             "prefixes excluded from versioning",

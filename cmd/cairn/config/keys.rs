@@ -161,8 +161,15 @@ const KEYS: &[Key] = &[
             "allow-sigv2",
             S3,
             "true or false",
-            "whether the Authorization header may use signature version 2; presigned URLs may always use it",
+            "whether the Authorization header may use signature version 2; presigned URLs may use it regardless",
         ),
+    ),
+    one(
+        "sigv2-url-lifetime-max",
+        S3,
+        "duration",
+        "longest time for which a presigned URL with signature version 2 may still be valid when it is used; `0s` \
+         refuses all such URLs; without it there is no limit, as on AWS",
     ),
     with_default(
         "false",

@@ -49,8 +49,9 @@ pub(crate) struct S3Settings {
     pub(crate) domains: Vec<String>,
     pub(crate) path_style: bool,
     pub(crate) virtual_style: bool,
-    /// Whether the `Authorization` header may use signature version 2. Presigned URLs may always use it.
+    /// Whether the `Authorization` header may use signature version 2. Presigned URLs may use it regardless.
     pub(crate) allow_sigv2: bool,
+    pub(crate) sigv2_url_lifetime_max: Option<Duration>,
     pub(crate) data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
     pub(crate) insecure_sse_c: InsecureSseC,
@@ -368,6 +369,12 @@ impl<'a> Reader<'a> {
             Some(text) => self.faults.ok_or_add("connections-max", value::number(text, 16)),
             None => Some(self.memory.connections()),
         };
+        let sigv2_url_lifetime_max = match self.resolved.one("sigv2-url-lifetime-max") {
+            Some(text) => {
+                self.faults.ok_or_add("sigv2-url-lifetime-max", value::duration(text, Duration::ZERO)).map(Some)
+            }
+            None => Some(None),
+        };
         let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
         let access_log_buffer_bytes = self.required("access-log-buffer-size", |text| value::size(text, MIB, GIB));
         Some(S3Settings {
@@ -380,6 +387,7 @@ impl<'a> Reader<'a> {
             path_style: path_style?,
             virtual_style: virtual_style?,
             allow_sigv2: allow_sigv2?,
+            sigv2_url_lifetime_max: sigv2_url_lifetime_max?,
             data_path: data_path?,
             insecure_sse_c: insecure_sse_c?,
             limits: limits?,

@@ -285,6 +285,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
     let checked = GatewaySettings::new(region)?
         .with_addressing(settings.domains.iter().cloned(), styles)?
         .with_sigv2(sigv2)
+        .with_sigv2_url_lifetime_max(settings.sigv2_url_lifetime_max)
         .with_encrypt_all(settings.data_path.encrypt_all)
         .with_insecure_sse_c(settings.insecure_sse_c)
         .with_limits(settings.limits)

@@ -2,7 +2,7 @@
 //! them.
 
 use std::convert::Infallible;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::Arc;
 
@@ -10,7 +10,8 @@ use bytes::Bytes;
 use cairn_runtime::Clock;
 use cairn_runtime::net::BoxStream;
 use cairn_runtime::select::{Either, select};
-use http::{Request, Response};
+use http::header::EXPECT;
+use http::{Request, Response, Version};
 use http_body::Body;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -38,8 +39,15 @@ pub(crate) async fn serve_connection<F, B>(
     let shared = Arc::new(ConnectionState::default());
     let gate = Gate::new(stream, Arc::clone(&shared), clock, limits);
     let service = service_fn(move |request| {
+        let continuing = expects_continue_without_body(&request).then(|| Arc::clone(&shared));
         let answer = handler(Arc::clone(&shared), request);
-        async move { Ok::<_, Infallible>(answer.await) }
+        async move {
+            if let Some(shared) = continuing {
+                shared.owe_continue();
+                poll_fn(|context| shared.poll_continued(context)).await;
+            }
+            Ok::<_, Infallible>(answer.await)
+        }
     });
     // hyper's own timeout is off, because the gate enforces all timeouts. With `half_close`, a client that closes only
     // its sending side still gets its answer.
@@ -62,6 +70,14 @@ pub(crate) async fn serve_connection<F, B>(
     if let Err(error) = ended {
         tracing::debug!(%error, "connection ended");
     }
+}
+
+/// Returns whether a request waits for a `100 Continue` that hyper does not send. AWS also sends it for an empty body.
+/// Without it, botocore 1.41 misreads the answer to its next request on the connection.
+fn expects_continue_without_body(request: &Request<Incoming>) -> bool {
+    request.body().is_end_stream()
+        && request.version() == Version::HTTP_11
+        && request.headers().get(EXPECT).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"))
 }
 
 #[cfg(test)]

@@ -3,8 +3,10 @@
 //! and identify a request by that number.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::task::{Context as PollContext, Poll};
 
 use cairn_s3::S3Error;
+use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 
 #[derive(Default)]
@@ -23,6 +25,9 @@ pub(crate) struct ConnectionState {
     /// Whether the connection stays open after a request with a chunked body. Normally it is closed, because the gate
     /// cannot tell where such a body ends. If it stays open, the gate passes later requests to hyper unchecked.
     outlasts_chunks: AtomicBool,
+    /// Whether the gate must write `100 Continue` before the next answer.
+    owes_continue: AtomicBool,
+    continued: AtomicWaker,
 }
 
 impl ConnectionState {
@@ -58,6 +63,26 @@ impl ConnectionState {
 
     pub(super) fn outlasts_chunks(&self) -> bool {
         self.outlasts_chunks.load(Ordering::Acquire)
+    }
+
+    /// Asks the gate to write `100 Continue` once hyper has written all earlier answers.
+    pub(super) fn owe_continue(&self) {
+        self.owes_continue.store(true, Ordering::Release);
+    }
+
+    pub(super) fn owes_continue(&self) -> bool {
+        self.owes_continue.load(Ordering::Acquire)
+    }
+
+    pub(super) fn note_continued(&self) {
+        self.owes_continue.store(false, Ordering::Release);
+        self.continued.wake();
+    }
+
+    /// Waits until the gate has written the `100 Continue` that it owes.
+    pub(super) fn poll_continued(&self, context: &mut PollContext<'_>) -> Poll<()> {
+        self.continued.register(context.waker());
+        if self.owes_continue() { Poll::Pending } else { Poll::Ready(()) }
     }
 
     /// Counts a request that has reached the handler, and returns its number.

@@ -27,6 +27,7 @@ use crate::settings::ClientLimits;
 const SUBSTITUTE_GET: &[u8] = b"GET / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
 /// The substitute for a refused request with the method `HEAD`, whose answer must have no body.
 const SUBSTITUTE_HEAD: &[u8] = b"HEAD / HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
+const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 /// Read size for the rest of an incomplete head, and for input that is discarded.
 const PIECE_BYTES: usize = 4_096;
 
@@ -52,6 +53,8 @@ pub(super) struct Gate<S> {
     lingering: StallTimer,
     /// Bytes discarded by `poll_linger`.
     discarded: u64,
+    /// Bytes of [`CONTINUE`] that `poll_continue` has written so far.
+    continue_bytes: usize,
 }
 
 /// The kind of input that comes next.
@@ -81,6 +84,7 @@ impl<S> Gate<S> {
             writing: stall_timer(),
             lingering: stall_timer(),
             discarded: 0,
+            continue_bytes: 0,
         }
     }
 
@@ -309,6 +313,20 @@ impl<S: AsyncWrite + Unpin> Gate<S> {
             Poll::Pending => Poll::Pending,
         }
     }
+
+    /// Writes the `100 Continue` that the connection owes. Call it only between two answers.
+    fn poll_continue(&mut self, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
+        while self.continue_bytes < CONTINUE.len() {
+            let written = Pin::new(&mut self.stream).poll_write(context, &CONTINUE[self.continue_bytes..]);
+            match ready!(self.poll_written(context, written))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                bytes => self.continue_bytes += bytes,
+            }
+        }
+        self.continue_bytes = 0;
+        self.shared.note_continued();
+        Poll::Ready(Ok(()))
+    }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gate<S> {
@@ -331,6 +349,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gate<S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<io::Result<()>> {
+        // hyper flushes only after it has written its whole buffer, so the previous answer is complete.
+        if self.shared.owes_continue() {
+            ready!(self.poll_continue(context))?;
+        }
         let flushed = Pin::new(&mut self.stream).poll_flush(context);
         self.poll_written(context, flushed)
     }

@@ -60,7 +60,7 @@ impl Serve for UploadPart {
 /// Returns the checks for the part's bytes. If the upload was created with a checksum algorithm, the part must use it.
 fn body_checks(part: &UploadPart, upload: &UploadRow) -> Result<BodyChecks, S3Error> {
     let required = upload_checksum(upload.checksum.as_ref());
-    if let Some(required) = required {
+    if let Some(required) = required.filter(|_| part.checksum.is_some() || !part.is_checksum_open) {
         required.check_part(part.checksum.map(|sent| sent.algorithm()))?;
     }
     let required_algorithm = required.map(|required| required.algorithm());

@@ -6,9 +6,7 @@
 use http::{HeaderMap, Method};
 use sha2::{Digest, Sha256};
 
-use super::refusal;
 use super::scope::Scope;
-use crate::error::S3Error;
 
 /// The only algorithm that is accepted for SigV4 signatures.
 pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -98,22 +96,6 @@ impl<'a> SignedHeaders<'a> {
 
     pub(super) fn covers(&self, name: &str) -> bool {
         self.sorted.binary_search(&name).is_ok()
-    }
-
-    /// Returns whether any header in the list is missing from the request. Honest clients never sign such a list.
-    pub(super) fn names_absent_header(&self, headers: &HeaderMap) -> bool {
-        self.names().any(|name| !headers.contains_key(name))
-    }
-
-    /// Checks that `host` and all `x-amz-*` headers are signed.
-    ///
-    /// # Errors
-    ///
-    /// `AccessDenied` with the names of the unsigned headers.
-    pub(super) fn check_coverage(&self, headers: &HeaderMap) -> Result<(), S3Error> {
-        let present = headers.keys().map(|name| name.as_str()).filter(|name| name.starts_with("x-amz-"));
-        let unsigned: Vec<&str> = ["host"].into_iter().chain(present).filter(|name| !self.covers(name)).collect();
-        if unsigned.is_empty() { Ok(()) } else { Err(refusal::headers_not_signed(&unsigned)) }
     }
 }
 

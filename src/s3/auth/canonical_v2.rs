@@ -6,7 +6,10 @@ use cairn_types::BucketName;
 
 use super::encoding::decode_component;
 use super::query_parameters::QueryParameters;
+use super::refusal;
+use crate::error::S3Error;
 use crate::head::RequestHead;
+use crate::header::{HeaderInQuery, is_amz};
 use crate::operation::control_path;
 
 /// Query parameters that are covered by a SigV2 signature.
@@ -102,6 +105,13 @@ impl StringToSign<'_> {
         slashes.iter().filter_map(|slash| self.to_bytes(slash)).collect()
     }
 
+    /// Refuses an unknown query parameter with an error that names it.
+    pub(super) fn check_parameters(&self) -> Result<(), S3Error> {
+        let mut names = self.query.iter().map(|parameter| parameter.name.as_ref());
+        let unknown = names.find(|name| !SIGNED.contains(name) && !self.allows_unsigned(name));
+        unknown.map_or(Ok(()), |name| Err(refusal::parameter_not_signed(name)))
+    }
+
     fn to_bytes(&self, slash: &str) -> Option<Vec<u8>> {
         let mut out = self.head.method.as_str().as_bytes().to_vec();
         for name in ["content-md5", "content-type"] {
@@ -126,8 +136,10 @@ impl StringToSign<'_> {
 
     /// Returns the value of a header that a presigned URL carries as a query parameter.
     fn in_query(&self, name: &str) -> Option<Vec<u8>> {
-        let value = self.presigned.then(|| self.query.exactly_once(name)).flatten()?;
-        Some(decode_component(value).trim_ascii().to_vec())
+        // Taking the first of several is safe: `RequestHeaders` refuses parameters that differ.
+        let parameter =
+            self.query.iter().find(|parameter| self.presigned && parameter.name.eq_ignore_ascii_case(name))?;
+        Some(decode_component(parameter.value.as_deref()?).trim_ascii().to_vec())
     }
 
     fn push_amz_headers(&self, out: &mut Vec<u8>) {
@@ -167,7 +179,7 @@ impl StringToSign<'_> {
         let mut separator = b'?';
         for parameter in self.query.iter() {
             if !SIGNED.contains(&parameter.name.as_ref()) {
-                self.check_unsigned(&parameter.name)?;
+                self.allows_unsigned(&parameter.name).then_some(())?;
                 continue;
             }
             out.push(separator);
@@ -185,12 +197,15 @@ impl StringToSign<'_> {
         Some(())
     }
 
-    /// Checks a parameter that is not listed in `SIGNED`, and returns `Some` if it is allowed. Two kinds are allowed:
-    /// the parameters in `UNSIGNED`, and headers that a presigned URL carries in its query. The second kind is signed
-    /// together with the real headers.
-    fn check_unsigned(&self, name: &str) -> Option<()> {
-        let as_header = is_amz(name) || matches!(name, "content-md5" | "content-type");
-        (UNSIGNED.contains(&name) || self.presigned && as_header).then_some(())
+    /// Returns whether a parameter is allowed although it is not listed in `SIGNED`. A header in the query of a
+    /// presigned URL is as safe as the real header: SigV2 signs both or neither.
+    fn allows_unsigned(&self, name: &str) -> bool {
+        match HeaderInQuery::of(name) {
+            Some(HeaderInQuery::Ignored) => true,
+            Some(HeaderInQuery::Binding | HeaderInQuery::Fallback) => self.presigned,
+            // `metadata` makes a listing show more, so the holder of a URL must not add it.
+            None => UNSIGNED.contains(&name) || (name == "metadata" && !self.presigned),
+        }
     }
 }
 
@@ -201,8 +216,4 @@ fn hides_parameter(value: &[u8]) -> bool {
     let pieces = value.split(|byte| *byte == b'&').skip(1);
     let mut names = pieces.filter_map(|piece| piece.split(|byte| *byte == b'=').next());
     names.any(|name| SIGNED.iter().any(|signed| signed.as_bytes() == name))
-}
-
-fn is_amz(name: &str) -> bool {
-    name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-amz-"))
 }

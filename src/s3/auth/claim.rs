@@ -31,6 +31,8 @@ pub struct SignedClaim {
     pub(super) access_key: String,
     pub(super) session_token: Option<String>,
     pub(super) facts: SignatureFacts,
+    /// A hash that the body must have, although the signature does not cover the body.
+    pub(super) unsigned_hash: Option<[u8; 32]>,
     pub(super) proof: Proof,
 }
 
@@ -48,7 +50,8 @@ impl Claim {
     /// unknown `x-amz-content-sha256` value. `AuthorizationHeaderMalformed` or `AuthorizationQueryParametersError` if
     /// the credentials are malformed, or are for the wrong region, service or day. `AccessDenied` for a missing date,
     /// unsigned headers, or a URL that has expired or is not yet valid. `RequestTimeTooSkewed` if the client's clock is
-    /// too far off. `InvalidRequest` if SigV2 is used where it is disabled, or if `x-amz-content-sha256` is missing.
+    /// too far off. `InvalidRequest` if SigV2 is used where it is disabled, or if a body lacks `x-amz-content-sha256`.
+    /// `SignatureDoesNotMatch` if a signed header is missing, or if SigV2 does not cover a parameter.
     pub fn parse(head: &RequestHead<'_>, settings: &AuthSettings, context: &ClaimContext<'_>) -> Result<Self, S3Error> {
         let query = QueryParameters::parse(head.query)?;
         let signed = match Mechanism::of(head, &query)? {
@@ -87,8 +90,8 @@ impl AnonymousClaim {
     fn parse(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<Self, S3Error> {
         // A session token without a signature means that the client intended to sign the request. Do not treat it as
         // anonymous.
-        if headers.contains_key("x-amz-security-token") {
-            return Err(refusal::denied("Access Denied"));
+        if header_v4::has_value(headers, "x-amz-security-token") {
+            return Err(refusal::denied("Access Denied").element("Header", "x-amz-security-token"));
         }
         let mode = query.payload_mode(headers)?.unwrap_or(PayloadMode::Unsigned);
         let body = BodyProof::without_key(mode).ok_or_else(|| S3Error::new(S3ErrorCode::AccessDenied))?;
@@ -126,7 +129,7 @@ impl SignedClaim {
             Proof::V4(proof) => {
                 let scope = proof.scope.clone();
                 let chain = keys.checked(&self.access_key, &scope, secret, |key| proof.verify(key))?;
-                BodyProof::with_chain(self.facts.payload, chain)
+                BodyProof::with_chain(self.unsigned_hash.map_or(self.facts.payload, PayloadMode::Signed), chain)
             }
             Proof::V2(proof) => {
                 proof.verify(secret)?;

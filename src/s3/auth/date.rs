@@ -2,7 +2,7 @@
 
 use cairn_types::{UnixMillis, civil_from_unix_days};
 
-use crate::header::parse_http_date;
+use crate::header::parse_date;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct RequestTime {
@@ -34,19 +34,9 @@ impl RequestTime {
         Some(Self { seconds: days * 86_400 + hour * 3_600 + minute * 60 + second })
     }
 
-    /// Reads a value of `x-amz-date` or `Date`: ISO 8601 basic format or an HTTP date. The zone of an HTTP date may
-    /// also be `+0000` or `-0000` instead of `GMT`, because some clients format the date with an e-mail library.
+    /// Reads a value of `x-amz-date` or `Date`. A date at or before the Unix epoch is treated as missing.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let text = text.trim();
-        Self::parse_iso(text).or_else(|| {
-            let local = text.strip_suffix(" +0000").or_else(|| text.strip_suffix(" -0000"));
-            let time = match local {
-                Some(local) => parse_http_date(&format!("{local} GMT")),
-                None => parse_http_date(text),
-            };
-            // A date at or before the Unix epoch is treated as missing.
-            time.filter(|time| time.0 > 0).map(Self::from_millis)
-        })
+        Self::parse_iso(text.trim()).or_else(|| parse_date(text).filter(|time| time.0 > 0).map(Self::from_millis))
     }
 
     /// Formats as `YYYYMMDDTHHMMSSZ`.

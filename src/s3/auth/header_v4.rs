@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use http::HeaderMap;
+use sha2::{Digest, Sha256};
 
 use super::canonical::SignedHeaders;
 use super::claim::Proof;
@@ -14,6 +15,7 @@ use super::v4_proof::{V4Parts, V4Proof, check_scope_day, parse_credential};
 use super::{AuthScheme, AuthSettings, ClaimContext, Service, SignatureFacts, SignedClaim};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
+use crate::header::has_body;
 use crate::payload::PayloadMode;
 
 /// The components of the header. Each must appear exactly once.
@@ -41,20 +43,23 @@ pub(super) fn parse(
     refusal::check_skew(time, context.now)?;
     let (mode, payload) = payload(head.headers, context.service)?;
     let signature = components.signature.to_owned();
-    let query = query.canonical_without(None);
-    let parts = V4Parts { scope: credential.scope, date, signature, signed, query, payload };
-    let proof = V4Proof::new(head, parts)?;
+    let mut queries = vec![Cow::Owned(query.canonical_without(None))];
+    // curl 7.88 signs the query as it sends it: unsorted, and `?acl` without `=`.
+    queries.extend(head.query.filter(|sent| *sent != queries[0]).map(Cow::Borrowed));
+    let parts = V4Parts { scope: credential.scope, date, signature, signed, queries, payload };
+    let proof = V4Proof::new(head, query, parts)?;
     Ok(SignedClaim {
         access_key: credential.access_key,
         session_token: session_token(head.headers)?,
         facts: SignatureFacts { scheme: AuthScheme::HeaderV4, signed_at: Some(time.to_millis()), payload: mode },
+        unsigned_hash: None,
         proof: Proof::V4(proof),
     })
 }
 
 /// Reads the time of a signed request from `x-amz-date`, falling back to the `date` header.
 pub(super) fn request_time(headers: &HeaderMap) -> Result<RequestTime, S3Error> {
-    let name = if headers.contains_key("x-amz-date") { "x-amz-date" } else { "date" };
+    let name = if has_value(headers, "x-amz-date") { "x-amz-date" } else { "date" };
     let mut values = headers.get_all(name).iter();
     let value = values.next().filter(|_| values.next().is_none());
     let text = value.and_then(|value| value.to_str().ok());
@@ -63,10 +68,15 @@ pub(super) fn request_time(headers: &HeaderMap) -> Result<RequestTime, S3Error> 
 
 /// Reads the session token from its header, which may appear only once.
 pub(super) fn session_token(headers: &HeaderMap) -> Result<Option<String>, S3Error> {
-    let mut values = headers.get_all("x-amz-security-token").iter();
+    let mut values = headers.get_all("x-amz-security-token").iter().filter(|value| !value.is_empty());
     let Some(value) = values.next() else { return Ok(None) };
     let text = value.to_str().ok().filter(|_| values.next().is_none());
     text.map(|text| Some(text.trim().to_owned())).ok_or_else(|| S3Error::new(S3ErrorCode::InvalidToken))
+}
+
+/// Returns whether a header is present and not empty.
+pub(super) fn has_value(headers: &HeaderMap, name: &str) -> bool {
+    headers.get_all(name).iter().any(|value| !value.is_empty())
 }
 
 /// Returns how the body is verified, and the text that stands for the body in the canonical request.
@@ -75,6 +85,10 @@ fn payload(headers: &HeaderMap, service: Service) -> Result<(PayloadMode, Cow<'_
         (Some(mode), _) => Ok((mode, PayloadMode::header_text(headers).into())),
         (None, Service::Query { body_sha256, .. }) => {
             Ok((PayloadMode::Signed(body_sha256), hex::encode(body_sha256).into()))
+        }
+        (None, Service::S3) if !has_body(headers) => {
+            let hash: [u8; 32] = Sha256::digest(b"").into();
+            Ok((PayloadMode::Signed(hash), hex::encode(hash).into()))
         }
         (None, Service::S3) => Err(S3Error::with_message(
             S3ErrorCode::InvalidRequest,

@@ -91,6 +91,7 @@ fn claim(
         access_key,
         session_token: fields.security_token.map(str::to_owned),
         facts: SignatureFacts { scheme, signed_at, payload: PayloadMode::Unsigned },
+        unsigned_hash: None,
         proof,
     }
 }

@@ -19,6 +19,8 @@ use crate::payload::PayloadMode;
 const REQUIRED: [&str; 6] =
     ["X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"];
 
+const CONTENT_HASH: &str = "x-amz-content-sha256";
+
 /// Returns whether any of the `REQUIRED` parameters is present. An incomplete set is a malformed signature, not an
 /// anonymous request.
 pub(super) fn is_claimed(query: &QueryParameters<'_>) -> bool {
@@ -53,15 +55,17 @@ pub(super) fn parse(
         .ok_or_else(|| refusal::query_parameters("X-Amz-SignedHeaders is mal-formed"))?;
     check_scope_day(&credential.scope, &date, place)?;
     check_lifetime(time, expires, context.now)?;
-    let (mode, payload) = payload(head.headers, query, context.service)?;
-    let canonical_query = query.canonical_without(Some("X-Amz-Signature"));
-    let parts =
-        V4Parts { scope: credential.scope, date, signature, signed, query: canonical_query, payload: payload.into() };
+    let is_hash_signed = signed.covers(CONTENT_HASH);
+    let (mode, payload) = payload(is_hash_signed.then_some(head.headers), query, context.service)?;
+    let unsigned_hash = if is_hash_signed { None } else { unsigned_hash(head.headers, mode)? };
+    let queries = vec![query.canonical_without(Some("X-Amz-Signature")).into()];
+    let parts = V4Parts { scope: credential.scope, date, signature, signed, queries, payload: payload.into() };
     Ok(SignedClaim {
         access_key: credential.access_key,
-        session_token: token(head.headers, query)?,
+        session_token: session_token(head.headers, query)?,
         facts: SignatureFacts { scheme: AuthScheme::QueryV4, signed_at: Some(time.to_millis()), payload: mode },
-        proof: Proof::V4(V4Proof::new(head, parts)?),
+        unsigned_hash,
+        proof: Proof::V4(V4Proof::new(head, query, parts)?),
     })
 }
 
@@ -110,10 +114,12 @@ fn check_lifetime(time: RequestTime, expires: u64, now: UnixMillis) -> Result<()
 /// Returns how the body is verified, and the text that stands for the body in the canonical request. A presigned URL
 /// leaves its body unsigned, unless the body's hash is in the query or in a signed header.
 fn payload(
-    headers: &HeaderMap,
+    signed_headers: Option<&HeaderMap>,
     query: &QueryParameters<'_>,
     service: Service,
 ) -> Result<(PayloadMode, String), S3Error> {
+    let no_headers = HeaderMap::new();
+    let headers = signed_headers.unwrap_or(&no_headers);
     match (query.payload_mode(headers)?, service) {
         (Some(mode), _) => {
             let in_query = query.hoisted("X-Amz-Content-Sha256")?;
@@ -124,10 +130,21 @@ fn payload(
     }
 }
 
-fn token(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<Option<String>, S3Error> {
-    match query.hoisted("X-Amz-Security-Token")? {
-        None => header_v4::session_token(headers),
-        Some(_) if headers.contains_key("x-amz-security-token") => Err(S3Error::new(S3ErrorCode::InvalidToken)),
-        token => Ok(token),
+/// Returns the hash in an `x-amz-content-sha256` that the user of a URL has added. `signed` is the mode that the signer
+/// chose, and the header must not change it in any other way.
+fn unsigned_hash(headers: &HeaderMap, signed: PayloadMode) -> Result<Option<[u8; 32]>, S3Error> {
+    match PayloadMode::from_headers(headers)? {
+        Some(PayloadMode::Signed(hash)) if signed == PayloadMode::Unsigned => Ok(Some(hash)),
+        Some(sent) if sent != signed => Err(refusal::headers_not_signed(&[CONTENT_HASH])),
+        Some(_) | None => Ok(None),
+    }
+}
+
+/// Reads the session token of a presigned URL of either version. An empty token is no token.
+pub(super) fn session_token(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<Option<String>, S3Error> {
+    let in_query = query.hoisted("X-Amz-Security-Token")?.filter(|token| !token.is_empty());
+    match (in_query, header_v4::session_token(headers)?) {
+        (Some(one), Some(other)) if one != other => Err(S3Error::new(S3ErrorCode::InvalidToken)),
+        (in_query, in_header) => Ok(in_query.or(in_header)),
     }
 }

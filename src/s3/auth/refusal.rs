@@ -82,6 +82,16 @@ pub(super) fn signature_does_not_match() -> S3Error {
     S3Error::new(S3ErrorCode::SignatureDoesNotMatch)
 }
 
+pub(super) fn signed_header_is_missing(name: &str) -> S3Error {
+    signature_does_not_match().element("Header", name)
+}
+
+/// Returns the error for a query parameter that anybody could have added to a request with a SigV2 signature.
+pub(super) fn parameter_not_signed(name: &str) -> S3Error {
+    let words = format!("Signature version 2 does not cover the query parameter {name}. Remove it, or use version 4.");
+    S3Error::with_message(S3ErrorCode::SignatureDoesNotMatch, words)
+}
+
 /// Checks that the request's signing time is within 15 minutes of our clock ([`CLOCK_SKEW_MAX`]).
 pub(super) fn check_skew(time: RequestTime, now: UnixMillis) -> Result<(), S3Error> {
     let ours = RequestTime::from_millis(now);

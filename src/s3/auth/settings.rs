@@ -1,5 +1,7 @@
 //! Settings and circumstances that decide which signatures are accepted.
 
+use std::time::Duration;
+
 use cairn_types::UnixMillis;
 
 use crate::address::Addressing;
@@ -21,6 +23,8 @@ pub struct AuthSettings {
     /// The region's name. Clients may also sign for `us-east-1` or for an empty region, as clients of other clouds do.
     pub region: String,
     pub sigv2: SigV2,
+    /// The longest remaining lifetime of a SigV2 presigned URL. `None` allows any, as AWS does.
+    pub sigv2_url_lifetime_max: Option<Duration>,
 }
 
 impl AuthSettings {

@@ -3,17 +3,18 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use cairn_types::UnixMillis;
 use hmac::{Hmac, KeyInit, Mac};
 use http::HeaderMap;
 use sha1::Sha1;
 
 use super::canonical_v2::StringToSign;
 use super::claim::Proof;
-use super::date::RequestTime;
 use super::query_parameters::QueryParameters;
 use super::secret::equal_in_constant_time;
 use super::{
-    AuthScheme, AuthSettings, ClaimContext, SecretKey, Service, SigV2, SignatureFacts, SignedClaim, header_v4, refusal,
+    AuthScheme, AuthSettings, ClaimContext, SecretKey, Service, SigV2, SignatureFacts, SignedClaim, header_v4,
+    query_v4, refusal,
 };
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
@@ -67,19 +68,31 @@ pub(super) fn parse_query(
     let end: u64 = expires
         .parse()
         .map_err(|_| refusal::denied(format!("Invalid date (should be seconds since epoch): {expires}")))?;
-    if RequestTime::from_millis(context.now).seconds > end {
-        return Err(refusal::denied("Request has expired")
-            .element("Expires", expires)
-            .element("ServerTime", context.now.to_string()));
-    }
+    check_lifetime(end, settings, context.now)?;
     let bucket = context.addressing.host_bucket(head)?;
     let signed = StringToSign { head, query, bucket: bucket.as_ref(), date: &expires, presigned: true };
+    signed.check_parameters()?;
     Ok(SignedClaim {
         access_key,
-        session_token: token(head.headers, query)?,
+        session_token: query_v4::session_token(head.headers, query)?,
         facts: SignatureFacts { scheme: AuthScheme::QueryV2, signed_at: None, payload: payload(head.headers, query)? },
+        unsigned_hash: None,
         proof: Proof::V2(V2Proof { strings_to_sign: signed.alternatives(), signature }),
     })
+}
+
+/// Checks the parameter `Expires`. A URL does not say when it was made, so only its remaining lifetime can be limited.
+fn check_lifetime(end: u64, settings: &AuthSettings, now: UnixMillis) -> Result<(), S3Error> {
+    let words = match (end.checked_sub(now.seconds()), settings.sigv2_url_lifetime_max) {
+        (None, _) => "Request has expired".to_owned(),
+        (Some(left), Some(max)) if left > max.as_secs() || max.is_zero() => format!(
+            "Expires is too far ahead: sigv2-url-lifetime-max allows {} seconds. Shorten the lifetime, or use signature \
+             version 4.",
+            max.as_secs()
+        ),
+        (Some(_), _) => return Ok(()),
+    };
+    Err(refusal::denied(words).element("Expires", end.to_string()).element("ServerTime", now.to_string()))
 }
 
 pub(super) fn parse_header(
@@ -98,16 +111,18 @@ pub(super) fn parse_header(
     }
     refusal::check_skew(header_v4::request_time(head.headers)?, context.now)?;
     // If there is an x-amz-date header, the date line of the signed text stays empty.
-    let date = match head.headers.contains_key("x-amz-date") {
+    let date = match header_v4::has_value(head.headers, "x-amz-date") {
         true => "",
         false => head.headers.get("date").and_then(|value| value.to_str().ok()).unwrap_or_default(),
     };
     let bucket = context.addressing.host_bucket(head)?;
     let signed = StringToSign { head, query, bucket: bucket.as_ref(), date, presigned: false };
+    signed.check_parameters()?;
     Ok(SignedClaim {
         access_key: access_key.to_owned(),
         session_token: header_v4::session_token(head.headers)?,
         facts: SignatureFacts { scheme: AuthScheme::HeaderV2, signed_at: None, payload: payload(head.headers, query)? },
+        unsigned_hash: None,
         proof: Proof::V2(V2Proof { strings_to_sign: signed.alternatives(), signature: signature.to_owned() }),
     })
 }
@@ -129,12 +144,4 @@ fn payload(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<PayloadMo
         return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, words));
     }
     Ok(mode)
-}
-
-fn token(headers: &HeaderMap, query: &QueryParameters<'_>) -> Result<Option<String>, S3Error> {
-    match query.hoisted("x-amz-security-token")? {
-        None => header_v4::session_token(headers),
-        Some(_) if headers.contains_key("x-amz-security-token") => Err(S3Error::new(S3ErrorCode::InvalidToken)),
-        token => Ok(token),
-    }
 }

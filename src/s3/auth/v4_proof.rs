@@ -4,10 +4,11 @@ use std::borrow::Cow;
 
 use super::canonical::{CanonicalRequest, SignedHeaders};
 use super::encoding::{canonical_path, canonical_path_of_slashes};
+use super::query_parameters::QueryParameters;
 use super::refusal::{self, Place};
 use super::scope::{Credential, Scope};
 use super::secret::equal_in_constant_time;
-use super::{AuthSettings, ChunkChain, Service, SigningKey};
+use super::{AuthSettings, ChunkChain, Service, SigningKey, signed_headers};
 use crate::error::S3Error;
 use crate::head::RequestHead;
 
@@ -19,17 +20,19 @@ pub(super) struct V4Proof {
     pub(super) signature: String,
     /// The texts that the client may have signed. There are several if the client did not encode the path canonically:
     /// some clients sign the path exactly as they send it, and some sign an encoded slash as `/`. Every text names the
-    /// same object key, so accepting any of them is safe.
+    /// same object key, so accepting any of them is safe. The same holds for the query, and for headers that proxies
+    /// change.
     pub(super) strings_to_sign: Vec<String>,
 }
 
-/// The inputs for a `V4Proof` besides the request head. `query` is already sorted and encoded as signatures require.
+/// The inputs for a `V4Proof` besides the request head.
 pub(super) struct V4Parts<'a> {
     pub(super) scope: Scope,
     pub(super) date: String,
     pub(super) signature: String,
     pub(super) signed: SignedHeaders<'a>,
-    pub(super) query: String,
+    /// The spellings of the query that the client may have signed.
+    pub(super) queries: Vec<Cow<'a, str>>,
     /// The hash of the body, or a literal such as `UNSIGNED-PAYLOAD`.
     pub(super) payload: Cow<'a, str>,
 }
@@ -39,28 +42,25 @@ impl V4Proof {
     ///
     /// # Errors
     ///
-    /// `AccessDenied` for unsigned headers, `InvalidURI` for a malformed percent escape.
-    pub(super) fn new(head: &RequestHead<'_>, parts: V4Parts<'_>) -> Result<Self, S3Error> {
-        parts.signed.check_coverage(head.headers)?;
-        // If a header listed in `SignedHeaders` is missing, it was removed after signing. In the signed text, a missing
-        // header looks like an empty one, so the signature could still match. To prevent that, leave `strings_to_sign`
-        // empty, which makes `verify` fail.
-        let paths = match parts.signed.names_absent_header(head.headers) {
-            true => Vec::new(),
-            false => paths(head.path)?,
-        };
-        let string_to_sign = |path: &Cow<'_, str>| {
-            let request = CanonicalRequest {
-                method: head.method,
-                path,
-                query: &parts.query,
-                headers: head.headers,
-                signed: &parts.signed,
-                payload: &parts.payload,
-            };
-            request.string_to_sign(&parts.date, &parts.scope)
-        };
-        let strings_to_sign = paths.iter().map(string_to_sign).collect();
+    /// `AccessDenied` for unsigned headers, `SignatureDoesNotMatch` for missing ones, `InvalidURI` for a malformed
+    /// percent escape.
+    pub(super) fn new(
+        head: &RequestHead<'_>,
+        query: &QueryParameters<'_>,
+        parts: V4Parts<'_>,
+    ) -> Result<Self, S3Error> {
+        let (method, signed, payload) = (head.method, &parts.signed, &parts.payload);
+        signed_headers::check_coverage(signed, head.headers, query)?;
+        let paths = paths(head.path)?;
+        let mut strings_to_sign = Vec::new();
+        for headers in &signed_headers::as_signed(signed, head.headers, query)? {
+            for path in &paths {
+                strings_to_sign.extend(parts.queries.iter().map(|query| {
+                    let request = CanonicalRequest { method, path, query, headers, signed, payload };
+                    request.string_to_sign(&parts.date, &parts.scope)
+                }));
+            }
+        }
         Ok(Self { scope: parts.scope, date: parts.date, signature: parts.signature, strings_to_sign })
     }
 

@@ -4,8 +4,7 @@ use cairn_types::s3::ChecksumAlgorithm;
 use http::HeaderMap;
 
 use super::ChecksumValue;
-use super::choice::single;
-use crate::checksum::parse_checksum_algorithm;
+use super::choice::algorithm_in;
 use crate::error::{S3Error, S3ErrorCode};
 
 /// A checksum that a client sends before or after the body.
@@ -26,8 +25,7 @@ impl BodyChecksum {
     /// `x-amz-sdk-checksum-algorithm` that does not match the checksum sent.
     pub fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, S3Error> {
         let found = Self::sent(headers)?;
-        let Some(announced) = single(headers, "x-amz-sdk-checksum-algorithm")? else { return Ok(found) };
-        let announced = parse_checksum_algorithm(announced)?;
+        let Some(announced) = algorithm_in(headers, "x-amz-sdk-checksum-algorithm")? else { return Ok(found) };
         match found {
             Some(checksum) if checksum.algorithm() == announced => Ok(found),
             Some(_) => Err(invalid("Value for x-amz-sdk-checksum-algorithm header is invalid.")),

@@ -52,7 +52,7 @@ impl UploadChecksum {
     /// `InvalidRequest` for a type without an algorithm, a repeated header, an unknown name or an unsupported
     /// combination of algorithm and type.
     pub fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, S3Error> {
-        let algorithm = single(headers, "x-amz-checksum-algorithm")?.map(parse_checksum_algorithm).transpose()?;
+        let algorithm = algorithm_in(headers, "x-amz-checksum-algorithm")?;
         let kind = single(headers, "x-amz-checksum-type")?.map(parse_checksum_type).transpose()?;
         match (algorithm, kind) {
             (None, None) => Ok(None),
@@ -99,8 +99,13 @@ impl UploadChecksum {
     }
 }
 
+/// Reads a header that names an algorithm.
+pub(super) fn algorithm_in(headers: &HeaderMap, name: &'static str) -> Result<Option<ChecksumAlgorithm>, S3Error> {
+    single(headers, name)?.map(parse_checksum_algorithm).transpose().map_err(|error| error.element("Header", name))
+}
+
 /// Returns the text of a header that may appear only once.
-pub(super) fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>, S3Error> {
+fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>, S3Error> {
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next() else { return Ok(None) };
     let text = value.to_str().ok().filter(|_| values.next().is_none());

@@ -5,7 +5,7 @@ use cairn_types::s3::ETag;
 
 use super::ETagMatch;
 use crate::error::{S3Error, S3ErrorCode};
-use crate::header::{RequestHeaders, parse_date, parse_http_date};
+use crate::header::{RequestHeaders, parse_date};
 
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ReadConditions {
@@ -27,7 +27,7 @@ pub enum UnmetCondition {
 impl ReadConditions {
     /// Reads the conditions of a GET or HEAD. Ignores malformed dates, as HTTP demands.
     pub(crate) fn of_read(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
-        let date = |name| Ok::<_, S3Error>(headers.text(name)?.and_then(parse_http_date));
+        let date = |name| Ok::<_, S3Error>(headers.text(name)?.and_then(parse_date));
         Ok(Self {
             if_match: etags(headers, "if-match")?,
             if_none_match: etags(headers, "if-none-match")?,
@@ -143,7 +143,7 @@ mod tests {
     }
 
     fn object() -> (ETag, UnixMillis) {
-        let modified = super::parse_http_date(MODIFIED).expect("date");
+        let modified = super::parse_date(MODIFIED).expect("date");
         (ETag::new("e"), UnixMillis(modified.0 + 500))
     }
 

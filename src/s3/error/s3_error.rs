@@ -59,6 +59,12 @@ impl S3Error {
         Self::with_message(S3ErrorCode::NotImplemented, "This operation is not implemented")
     }
 
+    /// Creates a `NotImplemented` for a query parameter.
+    pub fn not_implemented_parameter(name: &str) -> Self {
+        let message = format!("This operation is not implemented with the query parameter {name:?}");
+        Self::with_message(S3ErrorCode::NotImplemented, message)
+    }
+
     /// Creates a `MethodNotAllowed`. `allow` lists the allowed methods, for the header `Allow`.
     pub fn method_not_allowed(method: &str, resource_type: &'static str, allow: &'static str) -> Self {
         Self::new(S3ErrorCode::MethodNotAllowed)
@@ -105,12 +111,26 @@ impl S3Error {
     /// Writes the body of the response.
     pub fn to_xml(&self, ids: RequestIds<'_>) -> String {
         let mut xml = XmlWriter::without_namespace("Error");
-        xml.text("Code", self.code.as_str()).text("Message", &self.message);
+        xml.text("Code", self.code.as_str()).remark("Message", &self.message_with_culprit());
         for (name, text) in self.elements() {
-            xml.text(name, text);
+            if *name == "Key" {
+                xml.text(name, text)
+            } else {
+                xml.remark(name, text)
+            };
         }
         xml.optional("Resource", self.resource_path()).text("RequestId", ids.request_id).text("HostId", ids.host_id);
         xml.finish()
+    }
+
+    /// Returns the message, and makes sure that it names the refused header or parameter. Most clients show only the
+    /// message, not the other elements.
+    fn message_with_culprit(&self) -> Cow<'_, str> {
+        let mut elements = self.elements().iter();
+        match elements.find(|(name, _)| matches!(*name, "ArgumentName" | "Header" | "HeadersNotSigned")) {
+            Some((_, culprit)) if !self.message.contains(culprit) => format!("{} ({culprit})", self.message).into(),
+            Some(_) | None => self.message.as_ref().into(),
+        }
     }
 
     fn details_mut(&mut self) -> &mut Details {

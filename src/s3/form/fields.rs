@@ -88,7 +88,7 @@ impl FormFields {
             credential: self.get("x-amz-credential"),
             date: self.get("x-amz-date"),
             signature: self.get("x-amz-signature"),
-            security_token: self.get("x-amz-security-token"),
+            security_token: self.get("x-amz-security-token").filter(|token| !token.is_empty()),
             access_key_v2: self.get("awsaccesskeyid"),
             signature_v2: self.get("signature"),
         }

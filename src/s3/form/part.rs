@@ -61,12 +61,13 @@ impl PartHead {
             let (name, value) = line.split_once(':')?;
             name.trim().eq_ignore_ascii_case("content-disposition").then_some(value)
         });
-        let rest = disposition.and_then(|value| value.trim().strip_prefix("form-data")).ok_or_else(malformed)?;
+        let kind = disposition.and_then(|value| value.trim().split_at_checked("form-data".len()));
+        let (_, rest) = kind.filter(|(kind, _)| kind.eq_ignore_ascii_case("form-data")).ok_or_else(malformed)?;
         let (mut name, mut file_name) = (None, None);
         let mut rest = rest.trim_start();
         while let Some(parameter) = rest.strip_prefix(';') {
             let (key, value, after) = split_parameter(parameter).ok_or_else(malformed)?;
-            match key {
+            match key.to_ascii_lowercase().as_str() {
                 "name" if name.is_none() => name = Some(value),
                 "filename" if file_name.is_none() => file_name = Some(value),
                 "name" | "filename" => return Err(malformed()),

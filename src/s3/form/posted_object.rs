@@ -49,10 +49,11 @@ impl PostedObject {
     pub fn parse(bucket: BucketName, fields: &FormFields) -> Result<Self, S3Error> {
         let key = parse_key(fields.key()?.into_bytes())?;
         let headers = headers_of(fields)?;
-        if fields.get("tagging").is_some() && headers.contains_key("x-amz-tagging") {
+        let tagging = fields.get("tagging").filter(|text| !text.is_empty());
+        if tagging.is_some() && headers.contains_key("x-amz-tagging") {
             return Err(repeated_header("x-amz-tagging"));
         }
-        let tags = fields.get("tagging").map(|text| TagSet::parse_document(TagHolder::Object, text.as_bytes()));
+        let tags = tagging.map(|text| TagSet::parse_document(TagHolder::Object, text.as_bytes()));
         let (put, expected_bucket_owner) = PutObject::of_form(bucket, key, &headers, tags.transpose()?)?;
         let payer = fields.get("x-amz-request-payer").map(str::trim);
         Ok(Self {

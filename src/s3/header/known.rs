@@ -44,7 +44,7 @@ pub(crate) fn check_header_names(headers: &RequestHeaders<'_>) -> Result<Vec<Str
                 return Err(S3Error::not_implemented_header(name));
             }
         } else if INTERNAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
-            return Err(S3ErrorCode::AccessDenied.into());
+            return Err(S3Error::new(S3ErrorCode::AccessDenied).element("Header", name));
         } else if is_refused(name) {
             return Err(S3Error::not_implemented_header(name));
         } else if name.starts_with("x-amz-") && !has(HEADERS_HARMLESS, name) {

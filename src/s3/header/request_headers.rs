@@ -1,13 +1,15 @@
 //! All headers of a request, including those in the query of a presigned URL.
 //!
-//! SDKs "hoist" headers into presigned URLs: `PUT /b/k?x-amz-acl=private` means the same as the header
-//! `x-amz-acl: private`. Operations read both through [`RequestHeaders`].
+//! Operations read headers only through [`RequestHeaders`], so that all of them see the same values.
 
 use std::borrow::Cow;
 
+use cairn_types::s3::ChecksumAlgorithm;
 use http::HeaderMap;
-use http::header::{HeaderName, HeaderValue};
+use http::header::{CONTENT_LENGTH, HeaderName, HeaderValue, TRANSFER_ENCODING};
 
+use super::HeaderInQuery;
+use crate::checksum::ChecksumHasher;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::HEADER_SECTION_BYTES_MAX;
 use crate::query::Query;
@@ -16,40 +18,85 @@ use crate::query::Query;
 /// value wherever it is read.
 pub(crate) const OPTIONAL_SPACE: [char; 2] = [' ', '\t'];
 
-/// The headers of a request. They are borrowed, and are copied only if headers from the query must be added to them.
+/// The header with which an SDK announces the algorithm of its checksum.
+const SDK_ALGORITHM: &str = "x-amz-sdk-checksum-algorithm";
+
+/// The headers of a request. They are borrowed, and are copied only if a header must be added or removed.
 #[derive(Clone, Debug)]
-pub(crate) struct RequestHeaders<'a>(Cow<'a, HeaderMap>);
+pub(crate) struct RequestHeaders<'a> {
+    merged: Cow<'a, HeaderMap>,
+    is_checksum_open: bool,
+}
 
 impl<'a> RequestHeaders<'a> {
-    /// Merges the real headers and the headers from the query. If a header is in both, the two values must be equal. A
-    /// value in the query is refused if a real header could not carry it, for example because it has a line break.
+    /// Merges the real headers and the headers from the query, and leaves out empty optional headers. A value in the
+    /// query is refused if a real header could not carry it, for example because it has a line break.
     pub(crate) fn new(sent: &'a HeaderMap, query: &Query) -> Result<Self, S3Error> {
-        // The 4 extra bytes of each header are `: ` and the line end.
-        let size: usize = sent.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
-        if size > HEADER_SECTION_BYTES_MAX {
-            return Err(S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge)
-                .element("MaxSizeAllowed", HEADER_SECTION_BYTES_MAX.to_string()));
-        }
-        let mut headers = Cow::Borrowed(sent);
-        for (name, text) in query.iter().filter(|(name, _)| is_hoisted(name)) {
-            let (name, value) = hoisted(name, text)?;
-            if !headers.contains_key(&name) {
-                headers.to_mut().insert(name, value);
-            } else if !headers.get_all(&name).iter().eq([&value]) {
-                let message = format!("{name} is given both as a header and in the query");
-                return Err(S3Error::invalid_argument(name.as_str(), text, message));
+        let mut headers = Self { merged: Cow::Borrowed(sent), is_checksum_open: false };
+        for (name, text) in query.iter() {
+            match HeaderInQuery::of(name) {
+                Some(HeaderInQuery::Fallback) if sent.contains_key(name) => {}
+                Some(HeaderInQuery::Binding | HeaderInQuery::Fallback) => headers.add_from_query(name, text)?,
+                Some(HeaderInQuery::Ignored) | None => {}
             }
         }
-        Ok(Self(headers))
+        headers.check_size()?;
+        headers.remove_empty();
+        Ok(headers)
+    }
+
+    fn add_from_query(&mut self, parameter: &str, text: &str) -> Result<(), S3Error> {
+        let (name, value) = hoisted(parameter, text)?;
+        let is_repeated = self.merged.get_all(&name).iter().eq([&value]);
+        // The signer of a URL does not know the body. The JavaScript SDK v3 adds the checksum of an empty one.
+        if name == SDK_ALGORITHM || (has_body(&self.merged) && is_checksum_of_nothing(&name, &value)) {
+            self.is_checksum_open = true;
+            if is_repeated {
+                self.merged.to_mut().remove(&name);
+            }
+        } else if !self.merged.contains_key(&name) {
+            self.merged.to_mut().insert(name, value);
+        } else if !is_repeated {
+            let message = format!("{name} has different values in the query and in a header or another parameter");
+            return Err(S3Error::invalid_argument(name.as_str(), text, message));
+        }
+        Ok(())
+    }
+
+    fn check_size(&self) -> Result<(), S3Error> {
+        // The 4 extra bytes of each header are `: ` and the line end.
+        let sizes = || self.merged.iter().map(|(name, value)| (name.as_str().len() + value.len() + 4, name.as_str()));
+        if sizes().map(|(bytes, _)| bytes).sum::<usize>() <= HEADER_SECTION_BYTES_MAX {
+            return Ok(());
+        }
+        let (_, longest) = sizes().max().unwrap_or_default();
+        Err(S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge)
+            .element("MaxSizeAllowed", HEADER_SECTION_BYTES_MAX.to_string())
+            .element("Header", longest))
+    }
+
+    fn remove_empty(&mut self) {
+        let is_empty = |name: &&HeaderName| self.merged.get_all(*name).iter().all(HeaderValue::is_empty);
+        let candidates = self.merged.iter().filter(|(_, value)| value.is_empty()).map(|(name, _)| name);
+        let empty: Vec<HeaderName> =
+            candidates.filter(is_empty).filter(|name| is_absent_if_empty(name.as_str())).cloned().collect();
+        for name in empty {
+            self.merged.to_mut().remove(name);
+        }
     }
 
     pub(crate) fn all(&self) -> &HeaderMap {
-        &self.0
+        &self.merged
+    }
+
+    /// Returns whether a presigned URL asks for a checksum, but its signer could not know the value.
+    pub(crate) fn is_checksum_open(&self) -> bool {
+        self.is_checksum_open
     }
 
     /// Returns the value of a header. A header that was sent twice is refused.
     pub(crate) fn bytes(&self, name: &'static str) -> Result<Option<&[u8]>, S3Error> {
-        let mut values = self.0.get_all(name).iter();
+        let mut values = self.merged.get_all(name).iter();
         let first = values.next();
         if values.next().is_some() {
             return Err(S3Error::invalid_argument(name, "", format!("{name} was given more than once")));
@@ -70,15 +117,30 @@ impl<'a> RequestHeaders<'a> {
     }
 
     pub(crate) fn has(&self, name: &'static str) -> bool {
-        self.0.contains_key(name)
+        self.merged.contains_key(name)
     }
 }
 
-/// Returns whether a query parameter is a hoisted header: `x-amz-*`, `content-md5` or `content-type`. Clients hoist the
-/// last two only into SigV2 presigned URLs.
-pub(crate) fn is_hoisted(name: &str) -> bool {
-    let is_amz = name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-amz-"));
-    is_amz || matches!(name, "content-md5" | "content-type")
+/// Returns whether the headers announce a body of at least one byte, or of unknown length.
+pub(crate) fn has_body(headers: &HeaderMap) -> bool {
+    let is_zero = |length: &HeaderValue| length.as_bytes().trim_ascii().iter().all(|digit| *digit == b'0');
+    headers.contains_key(TRANSFER_ENCODING) || !headers.get_all(CONTENT_LENGTH).iter().all(is_zero)
+}
+
+/// Returns whether a header without a value means the same as no header. There are three exceptions:
+///
+/// - User metadata may be empty.
+/// - A copy or a rename without its source would overwrite the object with no bytes.
+/// - An empty digest would leave a body unchecked that the client wants checked. AWS refuses it too.
+pub(crate) fn is_absent_if_empty(name: &str) -> bool {
+    !name.starts_with("x-amz-meta-")
+        && !matches!(name, "x-amz-copy-source" | "x-amz-rename-source" | "content-md5")
+        && ChecksumAlgorithm::from_header_name(name).is_none()
+}
+
+fn is_checksum_of_nothing(name: &HeaderName, value: &HeaderValue) -> bool {
+    let algorithm = ChecksumAlgorithm::from_header_name(name.as_str());
+    algorithm.is_some_and(|algorithm| *value == ChecksumHasher::of(algorithm, b"").to_base64())
 }
 
 fn hoisted(name: &str, text: &str) -> Result<(HeaderName, HeaderValue), S3Error> {
@@ -112,21 +174,31 @@ mod tests {
         let joined = RequestHeaders::new(&sent, &query).expect("good");
         assert_eq!(joined.text("x-amz-meta-a"), Ok(Some("1")));
         assert_eq!(joined.text("x-amz-storage-class"), Ok(Some("STANDARD")));
-        let query = Query::parse(Some("content-type=image%2Fpng&content-language=de")).expect("query");
+        let query = Query::parse(Some("Content-Type=image%2Fpng&content-language=de&Range=x")).expect("query");
         let joined = RequestHeaders::new(&sent, &query).expect("good");
         assert_eq!(joined.text("content-type"), Ok(Some("image/png")));
-        assert_eq!(joined.text("content-language"), Ok(None));
+        assert_eq!(joined.text("content-language"), Ok(Some("de")));
+        assert_eq!(joined.text("range"), Ok(None));
     }
 
     #[test]
     fn contradictions_and_line_breaks_are_refused() {
         let sent = headers(&[("x-amz-acl", "private")]);
-        let twice = headers(&[("content-type", "image/png"), ("content-type", "text/html")]);
-        let query = Query::parse(Some("content-type=image%2Fpng")).expect("query");
-        assert!(RequestHeaders::new(&twice, &query).is_err(), "the second header contradicts the query");
-        for query in ["x-amz-acl=public-read", "x-amz-meta-a=b%0d%0aevil", "x-amz-%20=1"] {
+        for query in
+            ["x-amz-acl=public-read", "x-amz-meta-a=b%0d%0aevil", "x-amz-%20=1", "content-type=a&Content-Type=b"]
+        {
             let query = Query::parse(Some(query)).expect("query");
             assert_eq!(RequestHeaders::new(&sent, &query).expect_err("bad").code, S3ErrorCode::InvalidArgument);
+        }
+    }
+
+    #[test]
+    fn a_header_replaces_a_description_in_the_query_but_not_a_guard() {
+        let sent = headers(&[("content-type", "text/html"), ("content-md5", "a"), ("x-amz-acl", "")]);
+        let joined = |query| RequestHeaders::new(&sent, &Query::parse(Some(query)).expect("query"));
+        assert_eq!(joined("Content-Type=image%2Fpng").expect("good").text("content-type"), Ok(Some("text/html")));
+        for query in ["Content-MD5=b", "x-amz-acl=public-read"] {
+            assert_eq!(joined(query).expect_err(query).code, S3ErrorCode::InvalidArgument);
         }
     }
 

@@ -115,8 +115,10 @@ pub(crate) fn read_storage_class(headers: &RequestHeaders<'_>) -> Result<Option<
 /// Parses the name of a class. An unknown name gets `InvalidStorageClass`. As in AWS, the same error is returned for
 /// classes such as `EXPRESS_ONEZONE`, which exist only for special types of bucket.
 fn parse_storage_class(text: &str) -> Result<StorageClass, S3Error> {
-    StorageClass::from_name(text)
-        .ok_or_else(|| S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text))
+    StorageClass::from_name(text).ok_or_else(|| {
+        let error = S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text);
+        error.element("Header", "x-amz-storage-class")
+    })
 }
 
 #[cfg(test)]

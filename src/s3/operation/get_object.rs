@@ -11,7 +11,7 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::condition::ReadConditions;
 use crate::encryption::CustomerKey;
 use crate::error::{S3Error, S3ErrorCode};
-use crate::header::{format_http_date, parse_http_date, write_standard_headers};
+use crate::header::{format_http_date, parse_date, write_standard_headers};
 use crate::range::{ByteRange, PartNumber, RequestRange};
 use crate::response::checksum_fields::{checksum_headers, part_checksum_header};
 use crate::response::{IntoResponse, ObjectFacts, PartFacts, Response, ResponseBody, ResponseHead};
@@ -148,7 +148,7 @@ pub enum IfRange {
 
 impl IfRange {
     fn parse(text: &str) -> Option<Self> {
-        parse_http_date(text).map(Self::Date).or_else(|| ETag::parse(text).map(Self::Tag))
+        parse_date(text).map(Self::Date).or_else(|| ETag::parse(text).map(Self::Tag))
     }
 
     /// Returns whether the object meets the condition, so that the range applies.

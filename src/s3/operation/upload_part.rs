@@ -25,6 +25,9 @@ pub struct UploadPart {
     pub content_md5: Option<ContentMd5>,
     /// Expected checksum of the body, sent in a header or in a trailer after the body.
     pub checksum: Option<BodyChecksum>,
+    /// Whether the part may come without the checksum that its upload demands. The signer of a presigned URL cannot
+    /// know the value, so the gateway computes it.
+    pub is_checksum_open: bool,
     /// The upload's encryption settings, if the client sends them again. A customer's key (SSE-C) must be repeated with
     /// every part.
     pub encryption: RequestedEncryption,
@@ -48,6 +51,7 @@ impl S3Operation for UploadPart {
             upload_id: request.upload_id(),
             content_md5: ContentMd5::from_headers(request.headers.all())?,
             checksum: BodyChecksum::from_headers(request.headers.all())?,
+            is_checksum_open: request.headers.is_checksum_open(),
             encryption: RequestedEncryption::of_headers(request.headers),
         })
     }

@@ -43,7 +43,7 @@ impl PayloadPlan {
     ) -> Result<Self, S3Error> {
         let announced = matches!(sent, Some(BodyChecksum::Trailer(_)));
         if announced != proof.has_trailer() {
-            return Err(S3Error::new(S3ErrorCode::MalformedTrailerError));
+            return Err(S3Error::new(S3ErrorCode::MalformedTrailerError).element("Header", "x-amz-trailer"));
         }
         let checksum = match (sent, fallback_algorithm) {
             (Some(sent), _) => ChecksumPlan::Sent(sent),
@@ -78,8 +78,9 @@ impl PayloadPlan {
 }
 
 fn decoded_len(headers: &HeaderMap) -> Result<u64, S3Error> {
-    declared_len(headers, "x-amz-decoded-content-length")?
-        .ok_or_else(|| S3Error::new(S3ErrorCode::MissingContentLength))
+    declared_len(headers, "x-amz-decoded-content-length")?.ok_or_else(|| {
+        S3Error::new(S3ErrorCode::MissingContentLength).element("Header", "x-amz-decoded-content-length")
+    })
 }
 
 fn declared_len(headers: &HeaderMap, name: &'static str) -> Result<Option<u64>, S3Error> {

@@ -12,9 +12,9 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 /// Writes elements in the order of the calls, and escapes their text.
 ///
-/// XML 1.0 has no way to write some control characters. The replacement character U+FFFD is written instead. To get
-/// object keys with such characters, a client must ask for `encoding-type=url`. Names of elements are not escaped,
-/// because they are constants in our code.
+/// XML 1.0 forbids most control characters. As in AWS, they are written as references such as `&#x1;`, so that a key
+/// never turns into another key. Strict parsers refuse such a document: their clients ask for `encoding-type=url`. Names
+/// of elements are not escaped, because they are constants in our code.
 #[derive(Debug)]
 pub struct XmlWriter {
     text: String,
@@ -86,6 +86,12 @@ impl XmlWriter {
         self
     }
 
+    /// Writes an element with text for people, which even a strict parser can read: U+FFFD replaces each character that
+    /// XML 1.0 forbids.
+    pub fn remark(&mut self, name: &'static str, text: &str) -> &mut Self {
+        self.text(name, &text.replace(|letter| !is_allowed(letter), "\u{fffd}"))
+    }
+
     /// Writes an element if there is text for it.
     pub fn optional(&mut self, name: &'static str, text: Option<&str>) -> &mut Self {
         if let Some(text) = text {
@@ -150,10 +156,17 @@ pub(crate) fn escape_into(out: &mut String, text: &str) {
             '"' => out.push_str("&quot;"),
             // Escape a carriage return, because a parser would read a raw one as a line feed.
             '\r' => out.push_str("&#13;"),
-            '\t' | '\n' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'.. => out.push(letter),
-            _ => out.push('\u{fffd}'),
+            // No parser reads a reference to NUL, and no key contains NUL.
+            '\0' => out.push('\u{fffd}'),
+            _ if is_allowed(letter) => out.push(letter),
+            _ => write!(out, "&#x{:x};", u32::from(letter)).expect("writing to a string does not fail"),
         }
     }
+}
+
+/// Returns whether XML 1.0 allows a character.
+fn is_allowed(letter: char) -> bool {
+    matches!(letter, '\t' | '\n' | '\r' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..)
 }
 
 #[cfg(test)]
@@ -182,12 +195,12 @@ mod tests {
     fn no_control_byte_is_written_raw() {
         let mut xml = XmlWriter::new("R");
         xml.key("K", "a\u{1}\u{8}\u{b}\r\u{1f}\u{fffe}", KeyEncoding::Plain);
-        assert!(xml.finish().contains("<K>a\u{fffd}\u{fffd}\u{fffd}&#13;\u{fffd}\u{fffd}</K>"));
+        assert!(xml.finish().contains("<K>a&#x1;&#x8;&#xb;&#13;&#x1f;&#xfffe;</K>"));
     }
 
     proptest! {
         #[test]
-        fn written_text_reads_back(texts in proptest::collection::vec("\\PC{0,20}|[ -~\\n\\t\\r]{0,20}", 0..8)) {
+        fn written_text_reads_back(texts in proptest::collection::vec("\\PC{0,20}|[\\x01-\\x7f]{0,20}", 0..8)) {
             let mut xml = XmlWriter::new("R");
             for text in &texts {
                 xml.text("A", text);

@@ -96,6 +96,25 @@ fn requests_of_a_connection_are_answered_in_order() {
 }
 
 #[test]
+fn an_empty_body_gets_100_continue_between_the_answers() {
+    sim::run(1, |context| async move {
+        // The answers are longer than the pipe, so some of them wait in hyper's buffer.
+        let request = head("/a", "content-length: 0\r\nexpect: 100-Continue\r\n");
+        let (client, _stop) = connect(&context);
+        let (mut reading, mut writing) = tokio::io::split(client);
+        context.tasks.spawn("client", OnExit::Ignore, async move {
+            writing.write_all(&request.repeat(300)).await.unwrap();
+            writing.shutdown().await.unwrap();
+        });
+        context.clock.sleep(Duration::from_secs(1)).await;
+        let mut answers = String::new();
+        reading.read_to_string(&mut answers).await.unwrap();
+        let answer = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 7\r\n\r\n0 bytes";
+        assert_eq!(answers, answer.repeat(300));
+    });
+}
+
+#[test]
 fn a_refused_head_is_answered_with_its_error_and_ends_the_connection() {
     sim::run(2, |context| async move {
         let bad = head("/b", "content-length: 5\r\ntransfer-encoding: chunked\r\n");

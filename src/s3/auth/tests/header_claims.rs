@@ -139,7 +139,7 @@ fn a_signed_header_that_is_absent_does_not_match() {
 
 #[test]
 fn the_payload_header_must_be_there_and_known() {
-    let missing = Request::get().signed().without("x-amz-content-sha256");
+    let missing = Request::get().with("content-length", "1").signed().without("x-amz-content-sha256");
     assert_eq!(missing.code(), S3ErrorCode::InvalidRequest);
     let unknown = Request::get().signed().set("x-amz-content-sha256", "SIGNED");
     assert_eq!(unknown.code(), S3ErrorCode::InvalidArgument);

@@ -40,6 +40,8 @@ const QUERIES: &[&str] = &[
     "x-amz-meta-a=%201",
     "x-amz-tagging=a%3D1",
     "content-type=image/png",
+    "Content-Type=text/html",
+    "X-Amz-Acl=public-read",
     "x-amz-account-id=1",
 ];
 
@@ -89,7 +91,7 @@ fn changes() -> impl Strategy<Value = Change> {
         1 => select(QUERIES).prop_map(Change::AddParameter),
         1 => index().prop_map(Change::RepeatParameter),
         1 => select(HEADERS).prop_map(|(name, value)| Change::AddHeader(name, value)),
-        1 => (select(HEADERS), select(&["public-read", "text/html"][..]))
+        1 => (select(HEADERS), select(&["public-read", "text/html", ""][..]))
             .prop_map(|((name, _), value)| Change::AddHeader(name, value)),
         2 => select(&["\t", "  ", " \t"][..]).prop_map(Change::Respace),
     ]

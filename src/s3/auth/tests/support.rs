@@ -26,7 +26,7 @@ pub(crate) fn signer() -> Signer {
 }
 
 pub(crate) fn settings() -> AuthSettings {
-    AuthSettings { region: "eu-central-1".to_owned(), sigv2: SigV2::Everywhere }
+    AuthSettings { region: "eu-central-1".to_owned(), sigv2: SigV2::Everywhere, sigv2_url_lifetime_max: None }
 }
 
 /// A request on its way from client to server.

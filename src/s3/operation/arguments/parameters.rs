@@ -82,7 +82,7 @@ impl RequestParameters<'_> {
         let number = text.parse().ok().filter(|_| is_account_id);
         number
             .map(|number| Some(AccountId { number }))
-            .ok_or_else(|| S3ErrorCode::InvalidBucketOwnerAWSAccountID.into())
+            .ok_or_else(|| S3Error::new(S3ErrorCode::InvalidBucketOwnerAWSAccountID).element("Header", name))
     }
 }
 

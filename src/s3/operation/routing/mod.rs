@@ -20,9 +20,9 @@ use self::route::RouteRequest;
 use super::arguments::{BucketConfiguration, RequestParameters};
 use super::{Operation, S3Operation};
 use crate::address::{Addressing, Namespace, Resource, request_host};
-use crate::error::S3Error;
+use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
-use crate::header::{RequestHeaders, check_header_names, is_hoisted};
+use crate::header::{RequestHeaders, check_header_names, is_header_name};
 use crate::names::{OPERATIONS_NOT_BUILT, PARAMETERS_NOT_BUILT, PARAMETERS_READ, SUB_RESOURCES, has};
 use crate::query::Query;
 
@@ -47,7 +47,8 @@ impl S3Request {
     pub fn parse(head: &RequestHead<'_>, addressing: &Addressing) -> Result<Self, S3Error> {
         let request = Self::parse_any(head, addressing)?;
         if has(OPERATIONS_NOT_BUILT, request.operation.name()) {
-            return Err(S3Error::not_implemented_operation());
+            let message = format!("The operation {} is not implemented", request.operation.name());
+            return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
         }
         if let Operation::PutObject(put) = &request.operation {
             put.refuse_lock_without_checksum()?;
@@ -153,7 +154,7 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
     let is_read = matches!(*method, Method::GET | Method::HEAD);
     let is_object = matches!(resource, Resource::Object { .. });
     let mut found: Option<&str> = None;
-    for (name, value) in query.iter().filter(|(name, _)| !is_hoisted(name)) {
+    for (name, value) in query.iter().filter(|(name, _)| !is_header_name(name)) {
         if has(SUB_RESOURCES, name) {
             if let Some(first) = found.replace(name) {
                 let message = format!("Conflicting query string parameters: {first}, {name}");
@@ -163,12 +164,12 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
             // SDKs send the name of their operation in `x-id`. Refuse an unsupported name, so that the request is not
             // mistaken for a different operation.
             if !is_served(value) {
-                return Err(S3Error::not_implemented_operation());
+                return Err(S3Error::not_implemented_parameter(&format!("x-id={value}")));
             }
         } else if !has(PARAMETERS_READ, name) {
             let is_ignored = is_read && (is_object || !value.is_empty()) && !has(PARAMETERS_NOT_BUILT, name);
             if !is_ignored {
-                return Err(S3Error::not_implemented_operation());
+                return Err(S3Error::not_implemented_parameter(name));
             }
         }
     }
@@ -198,7 +199,7 @@ fn no_route(request: RouteRequest<'_>, path: &RequestPath) -> S3Error {
     let is_object_get = *method == Method::GET && matches!(resource, Resource::Object { .. });
     match request.parameters.version_id() {
         Err(malformed) if is_object_get => malformed,
-        _ => S3Error::not_implemented_operation(),
+        _ => S3Error::not_implemented_parameter(request.sub_resource.unwrap_or_default()),
     }
 }
 

@@ -3,7 +3,7 @@
 use http::Method;
 
 use crate::error::S3Error;
-use crate::header::is_hoisted;
+use crate::header::is_header_name;
 use crate::operation::arguments::{BucketConfiguration, RequestParameters};
 
 /// The method, the sub-resource and the query parameters of an operation. For example, the route of `UploadPart` is
@@ -102,7 +102,7 @@ impl S3Route {
             Some(("versionId", _)) => {
                 Err(S3Error::invalid_argument("versionId", "", "This operation does not accept a version-id."))
             }
-            Some(_) => Err(S3Error::not_implemented_operation()),
+            Some((name, _)) => Err(S3Error::not_implemented_parameter(name)),
         }
     }
 
@@ -111,8 +111,8 @@ impl S3Route {
             // SDKs send the operation's name in `x-id`. `id` selects one of several configurations of the same kind.
             "x-id" => true,
             "id" if sub_resource.and_then(BucketConfiguration::from_name).is_some_and(|kind| kind.has_ids()) => true,
-            // A "hoisted" parameter is a header that a presigned URL carries in its query, such as `x-amz-acl`.
-            _ => sub_resource == Some(name) || is_hoisted(name) || self.parameters.contains(&name),
+            // A presigned URL can carry headers in its query, such as `x-amz-acl`.
+            _ => sub_resource == Some(name) || is_header_name(name) || self.parameters.contains(&name),
         }
     }
 
