@@ -31,6 +31,11 @@ pub const PROXY_HEADER_BYTES_MAX: usize = 4 * KIB as usize;
 /// most 64 MiB.
 pub const ADMIN_CONNECTIONS_MAX: usize = 256;
 
+/// Objects that one listing with `metadata=true` looks up at the same time. A page of 1,000 takes 63 round trips.
+pub const LISTED_METADATA_LOOKUPS_MAX: usize = 16;
+/// Size of the metadata after which such a listing ends its page. Metadata and tags of 1,000 objects can take 20 MiB.
+pub const LISTED_METADATA_BYTES_MAX: usize = MIB as usize;
+
 /// How long a connection may be idle between two requests.
 pub const IDLE_MAX: Duration = Duration::from_secs(75);
 /// Longest time from the first byte of a request head to its last.

@@ -7,7 +7,7 @@
 use crate::address::form_decode;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{BUCKET_TAGS_MAX, OBJECT_TAGS_MAX, TAG_ELEMENTS_MAX, TAG_KEY_UNITS_MAX, TAG_VALUE_UNITS_MAX};
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, missing, too_many, unexpected};
 
 /// The kind of resource that has tags. Buckets may have more tags than objects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -121,11 +121,11 @@ impl TagSet {
         while let Some(name) = document.next_child()? {
             match name.as_str() {
                 "TagSet" if pairs.is_none() => pairs = Some(parse_tags(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        Self::new(holder, pairs.ok_or_else(malformed)?)
+        Self::new(holder, pairs.ok_or_else(|| missing("TagSet"))?)
     }
 
     /// Writes the document of `GetObjectTagging` and `GetBucketTagging`.
@@ -161,8 +161,11 @@ impl TagSet {
 pub(crate) fn parse_tags(document: &mut Document<'_>) -> Result<Vec<(String, String)>, S3Error> {
     let mut pairs = Vec::new();
     while let Some(name) = document.next_child()? {
-        if name != "Tag" || pairs.len() == TAG_ELEMENTS_MAX {
-            return Err(malformed());
+        if name != "Tag" {
+            return Err(unexpected(&name));
+        }
+        if pairs.len() == TAG_ELEMENTS_MAX {
+            return Err(too_many("Tag", TAG_ELEMENTS_MAX));
         }
         pairs.push(parse_tag(document)?);
     }
@@ -175,10 +178,10 @@ pub(crate) fn parse_tag(document: &mut Document<'_>) -> Result<(String, String),
         match name.as_str() {
             "Key" if key.is_none() => key = Some(document.text()?),
             "Value" if value.is_none() => value = Some(document.text()?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    key.zip(value).ok_or_else(malformed)
+    Ok((key.ok_or_else(|| missing("Key"))?, value.ok_or_else(|| missing("Value"))?))
 }
 
 const NAME: &str = "x-amz-tagging";

@@ -23,9 +23,10 @@ NPM_DIRECTORY = CACHE / "npm"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
+OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
 
 # Each of these tables maps a command to its Debian package.
-CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "openssl": "openssl"}
+CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "curl": "curl", "openssl": "openssl"}
 CONTAINER_RUNTIME = {
     "/usr/sbin/runc": "runc",
     "/usr/lib/cni/bridge": "containernetworking-plugins",
@@ -84,11 +85,11 @@ def main(parts):
 
 
 def install_sdks():
-    """Installs the SDKs for JavaScript, Go and Java, and MinIO's mc. Returns error texts."""
+    """Installs the SDKs for JavaScript, Go and Java, an old boto3, and MinIO's mc. Returns error texts."""
     failed = install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
-    return failed + install_mc()
+    return failed + install_old_boto3() + install_mc()
 
 
 def install_kubernetes():
@@ -124,6 +125,19 @@ def become_root():
     if sudo and subprocess.run([sudo, "-n", "true"], check=False, capture_output=True).returncode == 0:
         return [sudo, "-n"]
     return None
+
+
+def install_old_boto3():
+    """Installs the packages of requirements-old.txt in a folder of their own. Returns error texts."""
+    wanted, stamp = HERE / "requirements-old.txt", OLD_BOTO3_DIRECTORY / "requirements.installed"
+    if stamp.is_file() and filecmp.cmp(stamp, wanted, shallow=False):
+        return []
+    shutil.rmtree(OLD_BOTO3_DIRECTORY, ignore_errors=True)
+    pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", OLD_BOTO3_DIRECTORY]
+    if not succeeds([*pip, "-r", wanted], HERE):
+        return ["the old boto3 could not be installed"]
+    shutil.copy(wanted, stamp)
+    return []
 
 
 def install_mc():

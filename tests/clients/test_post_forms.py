@@ -265,9 +265,9 @@ BAD_FORMS = {
     "no expiration": (*POLICY_REFUSED, lambda s, b: with_policy(s, document([KEY], expiration=None))),
     "EXPIRATION": (*POLICY_REFUSED, lambda s, b: with_policy(s, document([KEY], expiration=None, EXPIRATION="2099"))),
     "no date": (*POLICY_REFUSED, lambda s, b: with_policy(s, document([KEY], expiration="tomorrow"))),
-    "a date of Python": (
+    "a date without a zone": (
         *POLICY_REFUSED,
-        lambda s, b: with_policy(s, document([KEY], expiration="2099-11-29 04:17:03.123456+00:00")),
+        lambda s, b: with_policy(s, document([KEY], expiration="2099-11-29 04:17:03.123456")),
     ),
     "no conditions": (*POLICY_REFUSED, lambda s, b: with_policy(s, document(None))),
     "empty condition": (*POLICY_REFUSED, lambda s, b: with_policy(s, document([{}]))),

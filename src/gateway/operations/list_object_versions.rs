@@ -12,6 +12,7 @@ use cairn_types::{UnixMillis, VersionId};
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
+use crate::steps::listed_metadata::{ListedObject, add_metadata};
 use crate::steps::listing;
 
 impl Serve for ListObjectVersions {
@@ -36,15 +37,18 @@ impl Serve for ListObjectVersions {
         let objects = exchange.gateway.objects();
         let query = listing::request(&self.scope, position(&self), self.max_keys);
         let page = retry_on_change!(bucket, |view| objects.list_versions(&view, query.clone()))?;
-        let is_truncated = page.next.is_some();
+        let mut is_truncated = page.next.is_some();
         let owners = Owners::of(exchange, page.entries.iter().map(|version| &version.owner).collect()).await;
-        let entries = listing::merged(
+        let mut entries = listing::merged(
             page.entries,
             page.prefixes,
             |version| version.key.as_bytes(),
             |version| VersionListEntry::Version(entry(version, &owners)),
             VersionListEntry::CommonPrefix,
         );
+        if self.with_metadata {
+            is_truncated |= add_metadata(exchange, &self.bucket, &mut entries, object_of).await?;
+        }
         Ok(ListObjectVersionsOutput { request: self, entries, is_truncated }.into())
     }
 }
@@ -82,6 +86,14 @@ fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
         owner,
         checksum,
         storage_class: listed.class,
+        metadata: None,
     };
     VersionEntry::Object { version_id, is_latest, object }
+}
+
+fn object_of(entry: &mut VersionListEntry) -> Option<ListedObject<'_>> {
+    match entry {
+        VersionListEntry::Version(VersionEntry::Object { version_id, object, .. }) => Some((object, Some(*version_id))),
+        VersionListEntry::Version(VersionEntry::DeleteMarker { .. }) | VersionListEntry::CommonPrefix(_) => None,
+    }
 }

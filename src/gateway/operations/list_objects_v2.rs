@@ -3,10 +3,12 @@
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{ListObjectsV2, ListObjectsV2Output};
+use cairn_s3::response::ListEntry;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::steps::listed_metadata::{ListedObject, add_metadata};
 use crate::steps::listing;
 
 impl Serve for ListObjectsV2 {
@@ -31,9 +33,19 @@ impl Serve for ListObjectsV2 {
         let objects = exchange.gateway.objects();
         let query = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
         let page = retry_on_change!(bucket, |view| objects.list_objects(&view, query.clone()))?;
-        let is_truncated = page.next.is_some();
+        let mut is_truncated = page.next.is_some();
         let owners = if self.fetch_owner { Some(listing::owners_of(exchange, &page).await) } else { None };
-        let entries = listing::object_entries(page, owners.as_ref());
+        let mut entries = listing::object_entries(page, owners.as_ref());
+        if self.with_metadata {
+            is_truncated |= add_metadata(exchange, &self.bucket, &mut entries, object_of).await?;
+        }
         Ok(ListObjectsV2Output { request: self, entries, is_truncated }.into())
+    }
+}
+
+fn object_of(entry: &mut ListEntry) -> Option<ListedObject<'_>> {
+    match entry {
+        ListEntry::Object(object) => Some((object, None)),
+        ListEntry::CommonPrefix(_) => None,
     }
 }

@@ -77,6 +77,7 @@ fn object_entry(listed: ListedObject, owners: Option<&Owners>) -> ObjectEntry {
         owner: owners.map(|owners| owners.show(&summary.owner)),
         checksum: listed_checksum(summary.checksums.first()),
         storage_class: summary.class,
+        metadata: None,
     }
 }
 

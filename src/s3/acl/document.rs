@@ -5,7 +5,7 @@ use cairn_types::s3::Permission;
 use super::{RequestedGrant, RequestedGrantee};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::ACL_GRANTS_MAX;
-use crate::xml::{Document, malformed};
+use crate::xml::{Document, malformed, missing, too_many, unexpected};
 
 /// An ACL from a document.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ impl AccessControlPolicy {
     /// group.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
         Self::read(body).map_err(|error| match error.code {
-            S3ErrorCode::MalformedXML => S3ErrorCode::MalformedACLError.into(),
+            S3ErrorCode::MalformedXML => S3Error::with_message(S3ErrorCode::MalformedACLError, error.message),
             _ => error,
         })
     }
@@ -39,12 +39,14 @@ impl AccessControlPolicy {
             match name.as_str() {
                 "Owner" if owner.is_none() => owner = Some(parse_owner(&mut document)?),
                 "AccessControlList" if grants.is_none() => grants = Some(parse_grants(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        let (owner, grants) = owner.zip(grants).ok_or_else(malformed)?;
-        Ok(Self { owner, grants })
+        Ok(Self {
+            owner: owner.ok_or_else(|| missing("Owner"))?,
+            grants: grants.ok_or_else(|| missing("AccessControlList"))?,
+        })
     }
 }
 
@@ -54,20 +56,20 @@ fn parse_owner(document: &mut Document<'_>) -> Result<String, S3Error> {
         match name.as_str() {
             "ID" if id.is_none() => id = Some(document.text()?.trim().to_owned()),
             "DisplayName" if display_name.is_none() => display_name = Some(document.text()?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    id.filter(|id| !id.is_empty()).ok_or_else(malformed)
+    id.filter(|id| !id.is_empty()).ok_or_else(|| missing("ID"))
 }
 
 fn parse_grants(document: &mut Document<'_>) -> Result<Vec<RequestedGrant>, S3Error> {
     let mut grants = Vec::new();
     while let Some(name) = document.next_child()? {
         if name != "Grant" {
-            return Err(malformed());
+            return Err(unexpected(&name));
         }
         if grants.len() == ACL_GRANTS_MAX {
-            return Err(S3ErrorCode::MalformedACLError.into());
+            return Err(too_many("Grant", ACL_GRANTS_MAX));
         }
         grants.push(parse_grant(document)?);
     }
@@ -79,14 +81,14 @@ fn parse_grant(document: &mut Document<'_>) -> Result<RequestedGrant, S3Error> {
     while let Some(name) = document.next_child()? {
         match name.as_str() {
             "Grantee" if grantee.is_none() => grantee = Some(parse_grantee(document)?),
-            "Permission" if permission.is_none() => {
-                permission = Some(Permission::from_name(document.text()?.trim()).ok_or_else(malformed)?);
-            }
-            _ => return Err(malformed()),
+            "Permission" if permission.is_none() => permission = Some(document.value(Permission::from_name)?),
+            _ => return Err(unexpected(&name)),
         }
     }
-    let (grantee, permission) = grantee.zip(permission).ok_or_else(malformed)?;
-    Ok(RequestedGrant { grantee, permission })
+    Ok(RequestedGrant {
+        grantee: grantee.ok_or_else(|| missing("Grantee"))?,
+        permission: permission.ok_or_else(|| missing("Permission"))?,
+    })
 }
 
 fn parse_grantee(document: &mut Document<'_>) -> Result<RequestedGrantee, S3Error> {
@@ -99,10 +101,12 @@ fn parse_grantee(document: &mut Document<'_>) -> Result<RequestedGrantee, S3Erro
                 let text = document.text()?.trim().to_owned();
                 named = Some((name, text));
             }
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    let (name, text) = named.filter(|(_, text)| !text.is_empty()).ok_or_else(malformed)?;
+    let (name, text) = named
+        .filter(|(_, text)| !text.is_empty())
+        .ok_or_else(|| malformed("Grantee", "needs <ID>, <EmailAddress> or <URI>"))?;
     match name.as_str() {
         "ID" => Ok(RequestedGrantee::Canonical(text)),
         "EmailAddress" => Ok(RequestedGrantee::Email(text)),

@@ -28,10 +28,11 @@ fn canned_acls_are_known_by_name() {
     for canned in CannedAcl::ALL {
         assert_eq!(of_headers(&[("x-amz-acl", canned.as_str())]), Ok(RequestedAcl::Canned(canned)));
     }
-    for other in ["", "open", "PRIVATE", "public-read, private"] {
+    for other in ["open", "PRIVATE", "public-read, private"] {
         assert_eq!(of_headers(&[("x-amz-acl", other)]), Err(S3ErrorCode::InvalidArgument), "{other}");
     }
     assert_eq!(of_headers(&[]), Ok(RequestedAcl::Unspecified));
+    assert_eq!(of_headers(&[("x-amz-acl", "")]), Ok(RequestedAcl::Unspecified));
 }
 
 #[test]

@@ -43,7 +43,7 @@ pub(super) fn parse(
     refusal::check_skew(time, context.now)?;
     let (mode, payload) = payload(head.headers, context.service)?;
     let signature = components.signature.to_owned();
-    let mut queries = vec![Cow::Owned(query.canonical_without(None))];
+    let mut queries: Vec<Cow<'_, str>> = vec![query.canonical_without(None).into()];
     // curl 7.88 signs the query as it sends it: unsorted, and `?acl` without `=`.
     queries.extend(head.query.filter(|sent| *sent != queries[0]).map(Cow::Borrowed));
     let parts = V4Parts { scope: credential.scope, date, signature, signed, queries, payload };

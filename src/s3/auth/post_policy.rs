@@ -65,6 +65,7 @@ fn parse_v4(fields: &PostPolicyFields<'_>, settings: &AuthSettings) -> Result<Si
         date: date.to_owned(),
         signature: required(fields.signature, "X-Amz-Signature")?.to_owned(),
         strings_to_sign: vec![policy.to_owned()],
+        missing_header: None,
     };
     Ok(claim(credential.access_key, fields, AuthScheme::PostV4, Some(time.to_millis()), Proof::V4(proof)))
 }

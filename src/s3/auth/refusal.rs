@@ -83,7 +83,8 @@ pub(super) fn signature_does_not_match() -> S3Error {
 }
 
 pub(super) fn signed_header_is_missing(name: &str) -> S3Error {
-    signature_does_not_match().element("Header", name)
+    let words = format!("{} The signed header {name} is missing.", S3ErrorCode::SignatureDoesNotMatch.message());
+    S3Error::with_message(S3ErrorCode::SignatureDoesNotMatch, words)
 }
 
 /// Returns the error for a query parameter that anybody could have added to a request with a SigV2 signature.

@@ -5,7 +5,6 @@
 
 use std::borrow::Cow;
 
-use http::header::{ACCEPT_ENCODING, CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TE, TRANSFER_ENCODING};
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use super::canonical::SignedHeaders;
@@ -13,6 +12,7 @@ use super::query_parameters::QueryParameters;
 use super::refusal;
 use crate::error::S3Error;
 use crate::header::{has_body, is_absent_if_empty, is_hoisted};
+use crate::limits::QUERY_PARAMETERS_MAX;
 use crate::names::{HEADERS_HARMLESS, has};
 
 /// Headers that need no entry in `SignedHeaders`. The signed text has the date and the body's hash in other places. A
@@ -21,12 +21,12 @@ const CHECKED_ELSEWHERE: [&str; 4] =
     ["x-amz-content-sha256", "x-amz-date", "x-amz-decoded-content-length", "x-amz-security-token"];
 
 /// Headers that proxies replace, with the values that clients sign. Each value adds a text to hash.
-const REPLACED_BY_PROXIES: [(HeaderName, &[&str]); 2] =
-    [(ACCEPT_ENCODING, &["identity", "gzip"]), (CONNECTION, &["keep-alive", "Keep-Alive", "close"])];
+const REPLACED_BY_PROXIES: [(&str, &[&str]); 2] =
+    [("accept-encoding", &["identity", "gzip"]), ("connection", &["keep-alive", "Keep-Alive", "close"])];
 
 /// Headers that proxies remove, with the only value that clients send.
-const REMOVED_BY_PROXIES: [(HeaderName, &str); 3] =
-    [(EXPECT, "100-continue"), (TE, "trailers"), (TRANSFER_ENCODING, "chunked")];
+const REMOVED_BY_PROXIES: [(&str, &str); 3] =
+    [("expect", "100-continue"), ("te", "trailers"), ("transfer-encoding", "chunked")];
 
 /// Checks that the signature covers `host` and every `x-amz-*` header that has a meaning.
 ///
@@ -64,16 +64,17 @@ pub(super) fn as_signed<'a>(
     query: &QueryParameters<'_>,
 ) -> Result<Vec<Cow<'a, HeaderMap>>, S3Error> {
     let mut restored = Cow::Borrowed(headers);
-    for name in signed.names().filter(|name| !headers.contains_key(*name)) {
-        let header = HeaderName::try_from(name).ok().zip(value_of_missing(name, headers, query));
+    for (index, name) in signed.names().filter(|name| !headers.contains_key(*name)).enumerate() {
+        let value = value_of_missing(name, headers, query).filter(|_| index < QUERY_PARAMETERS_MAX);
+        let header = HeaderName::try_from(name).ok().zip(value);
         let (name, value) = header.ok_or_else(|| refusal::signed_header_is_missing(name))?;
-        restored.to_mut().try_insert(name, value).map_err(|_| refusal::signature_does_not_match())?;
+        restored.to_mut().insert(name, value);
     }
     let mut sets = vec![restored];
-    for (name, values) in REPLACED_BY_PROXIES.iter().filter(|(name, _)| signed.covers(name.as_str())) {
+    for (name, values) in REPLACED_BY_PROXIES.into_iter().filter(|(name, _)| signed.covers(name)) {
         add_alternatives(&mut sets, name, values.iter().map(|value| HeaderValue::from_static(value)));
     }
-    add_alternatives(&mut sets, &HOST, host_without_default_port(headers));
+    add_alternatives(&mut sets, "host", host_without_default_port(headers));
     Ok(sets)
 }
 
@@ -82,9 +83,9 @@ fn value_of_missing(name: &str, headers: &HeaderMap, query: &QueryParameters<'_>
     if let Some(value) = value_in_query(name, query) {
         return Some(value);
     }
-    let text = match REMOVED_BY_PROXIES.iter().find(|(known, _)| known == name) {
+    let text = match REMOVED_BY_PROXIES.into_iter().find(|(known, _)| *known == name) {
         Some((_, text)) => text,
-        None if CONTENT_LENGTH == name => (!has_body(headers)).then_some("0")?,
+        None if name == "content-length" => (!has_body(headers)).then_some("0")?,
         // Proxies drop empty headers. The signature matches only if the client has signed an empty value.
         None => is_absent_if_empty(name).then_some("")?,
     };
@@ -99,14 +100,14 @@ fn value_in_query(name: &str, query: &QueryParameters<'_>) -> Option<HeaderValue
 
 /// Returns `example.org` for `Host: example.org:443`. Signers leave out a default port, and some proxies add it.
 fn host_without_default_port(headers: &HeaderMap) -> Option<HeaderValue> {
-    let host = headers.get(HOST)?.as_bytes();
+    let host = headers.get("host")?.as_bytes();
     HeaderValue::from_bytes(host.strip_suffix(b":80").or_else(|| host.strip_suffix(b":443"))?).ok()
 }
 
 /// Adds a copy of every set for each of `values` that the header `name` does not have already.
 fn add_alternatives(
     sets: &mut Vec<Cow<'_, HeaderMap>>,
-    name: &HeaderName,
+    name: &'static str,
     values: impl IntoIterator<Item = HeaderValue>,
 ) {
     let count = sets.len();

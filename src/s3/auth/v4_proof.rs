@@ -23,6 +23,8 @@ pub(super) struct V4Proof {
     /// same object key, so accepting any of them is safe. The same holds for the query, and for headers that proxies
     /// change.
     pub(super) strings_to_sign: Vec<String>,
+    /// A signed header that did not arrive: the likely cause if the signature does not match.
+    pub(super) missing_header: Option<String>,
 }
 
 /// The inputs for a `V4Proof` besides the request head.
@@ -61,7 +63,9 @@ impl V4Proof {
                 }));
             }
         }
-        Ok(Self { scope: parts.scope, date: parts.date, signature: parts.signature, strings_to_sign })
+        let is_missing = |name: &&str| !head.headers.contains_key(*name) && !query.contains(name);
+        let missing_header = signed.names().find(is_missing).map(str::to_owned);
+        Ok(Self { scope: parts.scope, date: parts.date, signature: parts.signature, strings_to_sign, missing_header })
     }
 
     /// Verifies the signature. Returns a `ChunkChain`, which verifies the signatures of the body's chunks.
@@ -71,7 +75,10 @@ impl V4Proof {
             equal_in_constant_time(expected.as_bytes(), self.signature.as_bytes())
         };
         if !self.strings_to_sign.iter().any(matches) {
-            return Err(refusal::signature_does_not_match());
+            return Err(self
+                .missing_header
+                .as_deref()
+                .map_or_else(refusal::signature_does_not_match, refusal::signed_header_is_missing));
         }
         Ok(ChunkChain::new(key, self.date, self.scope, self.signature))
     }

@@ -3,7 +3,7 @@
 use cairn_types::s3::ObjectOwnership;
 
 use crate::error::S3Error;
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, missing, unexpected};
 
 /// Decides who owns an object that was written by an account other than the bucket's owner.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -23,11 +23,11 @@ impl OwnershipControls {
         while let Some(name) = document.next_child()? {
             match name.as_str() {
                 "Rule" if rule.is_none() => rule = Some(parse_rule(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        rule.map(|object_ownership| Self { object_ownership }).ok_or_else(malformed)
+        rule.map(|object_ownership| Self { object_ownership }).ok_or_else(|| missing("Rule"))
     }
 
     /// Writes the document.
@@ -42,13 +42,11 @@ fn parse_rule(document: &mut Document<'_>) -> Result<ObjectOwnership, S3Error> {
     let mut ownership = None;
     while let Some(name) = document.next_child()? {
         match name.as_str() {
-            "ObjectOwnership" if ownership.is_none() => {
-                ownership = Some(ObjectOwnership::from_name(document.text()?.trim()).ok_or_else(malformed)?);
-            }
-            _ => return Err(malformed()),
+            "ObjectOwnership" if ownership.is_none() => ownership = Some(document.value(ObjectOwnership::from_name)?),
+            _ => return Err(unexpected(&name)),
         }
     }
-    ownership.ok_or_else(malformed)
+    ownership.ok_or_else(|| missing("ObjectOwnership"))
 }
 
 /// Reads the value of `x-amz-object-ownership`.

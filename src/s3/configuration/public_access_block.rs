@@ -3,7 +3,7 @@
 use cairn_types::s3::PublicAccessBlock;
 
 use crate::error::S3Error;
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, unexpected};
 
 /// Reads the document. A missing setting counts as `false`.
 ///
@@ -20,11 +20,11 @@ pub fn parse_public_access_block(body: &[u8]) -> Result<PublicAccessBlock, S3Err
             "IgnorePublicAcls" => &mut block.ignore_public_acls,
             "BlockPublicPolicy" => &mut block.block_public_policy,
             "RestrictPublicBuckets" => &mut block.restrict_public_buckets,
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         };
         *switch = document.boolean()?;
         if seen.contains(&name) {
-            return Err(malformed());
+            return Err(unexpected(&name));
         }
         seen.push(name);
     }

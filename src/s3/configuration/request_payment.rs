@@ -1,7 +1,7 @@
 //! The `?requestPayment` document of a bucket.
 
 use crate::error::S3Error;
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, missing, unexpected};
 
 /// The account that pays for requests.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -39,15 +39,14 @@ impl RequestPayment {
         while let Some(name) = document.next_child()? {
             match name.as_str() {
                 "Payer" if payer.is_none() => {
-                    let text = document.text()?;
-                    let known = [Payer::BucketOwner, Payer::Requester].into_iter();
-                    payer = Some(known.into_iter().find(|known| known.as_str() == text.trim()).ok_or_else(malformed)?);
+                    let known = [Payer::BucketOwner, Payer::Requester];
+                    payer = Some(document.value(|text| known.into_iter().find(|known| known.as_str() == text))?);
                 }
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        payer.map(|payer| Self { payer }).ok_or_else(malformed)
+        payer.map(|payer| Self { payer }).ok_or_else(|| missing("Payer"))
     }
 
     /// Writes the document.

@@ -2,7 +2,7 @@
 
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::EXCLUDED_PREFIXES_MAX;
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, invalid_value, unexpected};
 
 /// The versioning state of a bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,7 +47,7 @@ impl VersioningExclusions {
     fn read_prefixes(&mut self, document: &mut Document<'_>) -> Result<(), S3Error> {
         while let Some(name) = document.next_child()? {
             if name != "Prefix" {
-                return Err(malformed());
+                return Err(unexpected(&name));
             }
             let prefix = document.text()?;
             // MinIO's client `mc` sends an empty prefix for a list that ends with a comma. Refuse an empty prefix,
@@ -86,7 +86,10 @@ impl VersioningStatus {
     }
 
     fn parse(text: &str) -> Result<Self, S3Error> {
-        [Self::Enabled, Self::Suspended].into_iter().find(|known| known.as_str() == text).ok_or_else(malformed)
+        [Self::Enabled, Self::Suspended]
+            .into_iter()
+            .find(|known| known.as_str() == text)
+            .ok_or_else(|| invalid_value("Status"))
     }
 }
 
@@ -107,16 +110,16 @@ impl VersioningConfiguration {
                 "MfaDelete" if mfa_delete.is_none() => mfa_delete = Some(document.text()?),
                 "ExcludeFolders" if folders.is_none() => folders = Some(document.boolean()?),
                 "ExcludedPrefixes" => exclusions.read_prefixes(&mut document)?,
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
         match mfa_delete.as_deref().map(str::trim) {
-            None | Some("Disabled") => {}
+            None | Some("Disabled" | "") => {}
             Some("Enabled") => {
                 return Err(S3Error::with_message(S3ErrorCode::NotImplemented, "MFA delete is not implemented"));
             }
-            Some(_) => return Err(malformed()),
+            Some(_) => return Err(invalid_value("MfaDelete")),
         }
         exclusions.folders = folders == Some(true);
         match status {

@@ -6,7 +6,7 @@ use super::rule::Pattern;
 use super::{CorsConfiguration, CorsMethod, CorsRule};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{CORS_PATTERNS_MAX, CORS_RULES_MAX, RULE_ID_CHARS_MAX};
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, invalid_value, missing, too_many, unexpected};
 
 impl CorsConfiguration {
     /// Reads the document.
@@ -21,7 +21,7 @@ impl CorsConfiguration {
         let mut rules = Vec::new();
         while let Some(name) = document.next_child()? {
             if name != "CORSRule" {
-                return Err(malformed());
+                return Err(unexpected(&name));
             }
             if rules.len() == CORS_RULES_MAX {
                 let message = "The number of CORS rules should not exceed allowed limit of 100 rules.";
@@ -30,7 +30,7 @@ impl CorsConfiguration {
             rules.push(CorsRule::parse(&mut document)?);
         }
         document.finish()?;
-        if rules.is_empty() { Err(malformed()) } else { Ok(Self { rules }) }
+        if rules.is_empty() { Err(missing("CORSRule")) } else { Ok(Self { rules }) }
     }
 
     /// Writes the document.
@@ -55,14 +55,14 @@ impl CorsRule {
                 "AllowedHeader" => headers.push(parse_pattern("AllowedHeader", &document.text()?)?),
                 "ExposeHeader" => exposed.push(parse_exposed(&document.text()?)?),
                 "MaxAgeSeconds" if max_age_seconds.is_none() => max_age_seconds = Some(parse_age(&document.text()?)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
             if origins.len().max(methods.len()).max(headers.len()).max(exposed.len()) > CORS_PATTERNS_MAX {
-                return Err(malformed());
+                return Err(too_many(&name, CORS_PATTERNS_MAX));
             }
         }
         if origins.is_empty() || methods.is_empty() {
-            return Err(malformed());
+            return Err(missing(if origins.is_empty() { "AllowedOrigin" } else { "AllowedMethod" }));
         }
         Ok(Self { id, origins, methods, headers, exposed, max_age_seconds })
     }
@@ -98,7 +98,7 @@ fn parse_id(text: String) -> Result<String, S3Error> {
 fn parse_pattern(element: &'static str, text: &str) -> Result<Pattern, S3Error> {
     let text = text.trim();
     if text.is_empty() {
-        return Err(malformed());
+        return Err(missing(element));
     }
     if text.chars().any(char::is_control) {
         return Err(S3Error::invalid_argument(element, text, format!("{element} holds control characters")));
@@ -136,7 +136,7 @@ fn parse_age(text: &str) -> Result<u32, S3Error> {
     let text = text.trim();
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(malformed());
+        return Err(invalid_value("MaxAgeSeconds"));
     }
     let age = text.parse::<i32>().ok().and_then(|age| u32::try_from(age).ok());
     age.ok_or_else(|| S3Error::invalid_argument("MaxAgeSeconds", text, "MaxAgeSeconds is out of range"))

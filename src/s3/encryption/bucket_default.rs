@@ -3,7 +3,7 @@
 use super::KmsLayers;
 use crate::error::S3Error;
 use crate::limits::KEY_ID_BYTES_MAX;
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, invalid_value, missing, unexpected};
 
 /// How new objects are encrypted if the request specifies no encryption.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -50,11 +50,11 @@ impl BucketEncryption {
         while let Some(name) = document.next_child()? {
             match name.as_str() {
                 "Rule" if rule.is_none() => rule = Some(parse_rule(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        rule.filter(|rule| *rule != Self::default()).ok_or_else(malformed)
+        rule.filter(|rule| *rule != Self::default()).ok_or_else(|| missing("Rule"))
     }
 
     /// Writes the document.
@@ -99,7 +99,7 @@ fn parse_rule(document: &mut Document<'_>) -> Result<BucketEncryption, S3Error> 
             }
             "BucketKeyEnabled" if rule.bucket_key.is_none() => rule.bucket_key = Some(document.boolean()?),
             "BlockedEncryptionTypes" if rule.blocked.is_none() => rule.blocked = Some(parse_blocked(document)?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
     Ok(rule)
@@ -111,12 +111,12 @@ fn parse_default(document: &mut Document<'_>) -> Result<DefaultEncryption, S3Err
         match name.as_str() {
             "SSEAlgorithm" if algorithm.is_none() => algorithm = Some(document.text()?),
             "KMSMasterKeyID" if key_id.is_none() => key_id = Some(document.text()?.trim().to_owned()),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
     let key_id = key_id.filter(|id| !id.is_empty());
     if key_id.as_ref().is_some_and(|id| id.len() > KEY_ID_BYTES_MAX) {
-        return Err(malformed());
+        return Err(invalid_value("KMSMasterKeyID"));
     }
     match (algorithm.as_deref().map(str::trim), key_id) {
         (Some("AES256"), None) => Ok(DefaultEncryption::Managed),
@@ -127,7 +127,8 @@ fn parse_default(document: &mut Document<'_>) -> Result<DefaultEncryption, S3Err
         }
         (Some("aws:kms"), key_id) => Ok(DefaultEncryption::Kms { layers: KmsLayers::One, key_id }),
         (Some("aws:kms:dsse"), key_id) => Ok(DefaultEncryption::Kms { layers: KmsLayers::Two, key_id }),
-        (Some(_) | None, _) => Err(malformed()),
+        (Some(_), _) => Err(invalid_value("SSEAlgorithm")),
+        (None, _) => Err(missing("SSEAlgorithm")),
     }
 }
 
@@ -135,11 +136,10 @@ fn parse_blocked(document: &mut Document<'_>) -> Result<BlockedEncryption, S3Err
     let mut blocked = None;
     while let Some(name) = document.next_child()? {
         if name != "EncryptionType" || blocked.is_some() {
-            return Err(malformed());
+            return Err(unexpected(&name));
         }
-        let text = document.text()?;
         let known = [BlockedEncryption::Nothing, BlockedEncryption::CustomerKeys];
-        blocked = Some(known.into_iter().find(|known| known.as_str() == text.trim()).ok_or_else(malformed)?);
+        blocked = Some(document.value(|text| known.into_iter().find(|known| known.as_str() == text))?);
     }
-    blocked.ok_or_else(malformed)
+    blocked.ok_or_else(|| missing("EncryptionType"))
 }

@@ -73,7 +73,7 @@ fn faulty_encryption_headers_are_an_invalid_argument() {
     let des = ("x-amz-server-side-encryption-customer-algorithm", "DES");
     let other_md5 = ("x-amz-server-side-encryption-customer-key-md5", "1B2M2Y8AsgTpgAmY7PhCfg==");
     for pairs in [
-        vec![(ALGORITHM, "")],
+        vec![(ALGORITHM, ""), (KEY_ID, "k")],
         vec![(ALGORITHM, "aes256")],
         vec![(ALGORITHM, "aws:nonsense")],
         vec![(ALGORITHM, "AES256"), (KEY_ID, "k")],

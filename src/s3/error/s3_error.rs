@@ -171,7 +171,7 @@ mod tests {
         let error = S3Error::invalid_argument("marker", "a<b\u{1}", "Bad & wrong").resource("/b/k");
         assert_eq!(
             error.to_xml(RequestIds { request_id: "R1", host_id: "H1" }),
-            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidArgument</Code><Message>Bad &amp; wrong</Message>\
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidArgument</Code><Message>Bad &amp; wrong (marker)</Message>\
              <ArgumentName>marker</ArgumentName><ArgumentValue>a&lt;b\u{fffd}</ArgumentValue><Resource>/b/k</Resource>\
              <RequestId>R1</RequestId><HostId>H1</HostId></Error>"
         );

@@ -6,7 +6,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{RETENTION_DAYS_MAX, RETENTION_YEARS_MAX};
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, invalid_value, malformed, missing, unexpected};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -67,11 +67,15 @@ impl ObjectLockConfiguration {
             match name.as_str() {
                 "ObjectLockEnabled" if enabled.is_none() => enabled = Some(document.text()?.trim() == "Enabled"),
                 "Rule" if rule.is_none() => rule = Some(parse_rule(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        if enabled == Some(true) { Ok(Self { default_retention: rule }) } else { Err(malformed()) }
+        if enabled == Some(true) {
+            Ok(Self { default_retention: rule })
+        } else {
+            Err(malformed("ObjectLockEnabled", "must be Enabled"))
+        }
     }
 
     /// Writes the document.
@@ -95,39 +99,39 @@ fn parse_rule(document: &mut Document<'_>) -> Result<DefaultRetention, S3Error> 
     while let Some(name) = document.next_child()? {
         match name.as_str() {
             "DefaultRetention" if found.is_none() => found = Some(parse_default(document)?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    found.ok_or_else(malformed)
+    found.ok_or_else(|| missing("DefaultRetention"))
 }
 
 fn parse_default(document: &mut Document<'_>) -> Result<DefaultRetention, S3Error> {
     let (mut mode, mut days, mut years) = (None, None, None);
     while let Some(name) = document.next_child()? {
         match name.as_str() {
-            "Mode" if mode.is_none() => {
-                mode = Some(RetentionMode::from_name(document.text()?.trim()).ok_or_else(malformed)?);
-            }
+            "Mode" if mode.is_none() => mode = Some(document.value(RetentionMode::from_name)?),
             "Days" if days.is_none() => days = Some(document.text()?),
             "Years" if years.is_none() => years = Some(document.text()?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    let mode = mode.ok_or_else(malformed)?;
+    let mode = mode.ok_or_else(|| missing("Mode"))?;
     let period = match (days, years) {
-        (Some(days), None) => RetentionPeriod::Days(parse_count(&days, RETENTION_DAYS_MAX)?),
-        (None, Some(years)) => RetentionPeriod::Years(parse_count(&years, RETENTION_YEARS_MAX)?),
-        (Some(_), Some(_)) | (None, None) => return Err(malformed()),
+        (Some(days), None) => RetentionPeriod::Days(parse_count("Days", &days, RETENTION_DAYS_MAX)?),
+        (None, Some(years)) => RetentionPeriod::Years(parse_count("Years", &years, RETENTION_YEARS_MAX)?),
+        (Some(_), Some(_)) | (None, None) => {
+            return Err(malformed("DefaultRetention", "needs either <Days> or <Years>"));
+        }
     };
     Ok(DefaultRetention { mode, period })
 }
 
 /// Reads a positive number up to `max`. Returns `MalformedXML` if the text is not a number.
-fn parse_count(text: &str, max: u32) -> Result<u32, S3Error> {
+fn parse_count(element: &'static str, text: &str, max: u32) -> Result<u32, S3Error> {
     let text = text.trim();
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(malformed());
+        return Err(invalid_value(element));
     }
     if text.starts_with('-') || digits.bytes().all(|byte| byte == b'0') {
         let message = "Default retention period must be a positive integer value.";

@@ -8,7 +8,7 @@ use cairn_types::s3::{Retention, RetentionMode};
 
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, parse_iso_date};
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, missing, unexpected};
 
 const MODE: &str = "x-amz-object-lock-mode";
 const UNTIL: &str = "x-amz-object-lock-retain-until-date";
@@ -102,20 +102,17 @@ pub fn parse_retention(body: &[u8]) -> Result<Option<Retention>, S3Error> {
     let (mut mode, mut until) = (None, None);
     while let Some(name) = document.next_child()? {
         match name.as_str() {
-            "Mode" if mode.is_none() => {
-                mode = Some(RetentionMode::from_name(document.text()?.trim()).ok_or_else(malformed)?);
-            }
-            "RetainUntilDate" if until.is_none() => {
-                until = Some(parse_iso_date(&document.text()?).ok_or_else(malformed)?);
-            }
-            _ => return Err(malformed()),
+            "Mode" if mode.is_none() => mode = Some(document.value(RetentionMode::from_name)?),
+            "RetainUntilDate" if until.is_none() => until = Some(document.value(parse_iso_date)?),
+            _ => return Err(unexpected(&name)),
         }
     }
     document.finish()?;
     match (mode, until) {
         (Some(mode), Some(until)) => Ok(Some(Retention { mode, until })),
         (None, None) => Ok(None),
-        (Some(_), None) | (None, Some(_)) => Err(malformed()),
+        (Some(_), None) => Err(missing("RetainUntilDate")),
+        (None, Some(_)) => Err(missing("Mode")),
     }
 }
 
@@ -174,14 +171,12 @@ impl LegalHold {
         let mut status = None;
         while let Some(name) = document.next_child()? {
             match name.as_str() {
-                "Status" if status.is_none() => {
-                    status = Some(Self::from_name(document.text()?.trim()).ok_or_else(malformed)?);
-                }
-                _ => return Err(malformed()),
+                "Status" if status.is_none() => status = Some(document.value(Self::from_name)?),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        status.ok_or_else(malformed)
+        status.ok_or_else(|| missing("Status"))
     }
 
     /// Writes the document of `GetObjectLegalHold`.

@@ -14,7 +14,7 @@ use crate::limits::{COMPLETE_BODY_BYTES_MAX, PART_NUMBER_MAX};
 use crate::range::PartNumber;
 use crate::response::checksum_fields::checksum_elements;
 use crate::response::{IntoResponse, Response};
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, invalid_value, missing, too_many};
 
 /// Turns the parts of an upload into an object. The body lists the parts ([`CompletedPart::parse_list`]).
 #[derive(Clone, PartialEq, Debug)]
@@ -101,20 +101,20 @@ impl CompletedPart {
     /// - `InvalidRequest` for a malformed checksum.
     pub fn parse_list(body: &[u8]) -> Result<Vec<Self>, S3Error> {
         if body.is_empty() {
-            return Err(malformed());
+            return Err(missing("CompleteMultipartUpload"));
         }
         let mut document = Document::open(body, "CompleteMultipartUpload")?;
         let mut parts: Vec<Self> = Vec::new();
         while let Some(name) = document.next_child()? {
             match name.as_str() {
-                "Part" if parts.len() == usize::from(PART_NUMBER_MAX) => return Err(malformed()),
+                "Part" if parts.len() == usize::from(PART_NUMBER_MAX) => return Err(too_many("Part", parts.len())),
                 "Part" => parts.push(Self::parse(&mut document)?),
                 _ => document.skip()?,
             }
         }
         document.finish()?;
         if parts.is_empty() {
-            return Err(malformed());
+            return Err(missing("Part"));
         }
         match parts.windows(2).find(|pair| pair[0].number >= pair[1].number) {
             Some([_, part]) => Err(S3Error::new(S3ErrorCode::InvalidPartOrder)
@@ -133,13 +133,16 @@ impl CompletedPart {
                 other => match ChecksumAlgorithm::ALL.into_iter().find(|known| known.element_name() == other) {
                     Some(algorithm) => {
                         let text = document.text()?;
-                        checksum = Some(ChecksumValue::parse_header(algorithm, text.as_bytes())?);
+                        // Clients that serialise every field send empty elements for the other algorithms.
+                        if !text.trim().is_empty() {
+                            checksum = Some(ChecksumValue::parse_header(algorithm, text.as_bytes())?);
+                        }
                     }
                     None => document.skip()?,
                 },
             }
         }
-        let (number, etag) = number.zip(etag).ok_or_else(malformed)?;
+        let (number, etag) = (number.ok_or_else(|| missing("PartNumber"))?, etag.ok_or_else(|| missing("ETag"))?);
         Ok(Self { number, etag, checksum })
     }
 }
@@ -149,7 +152,7 @@ impl CompletedPart {
 fn parse_number(text: &str) -> Result<PartNumber, S3Error> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(malformed());
+        return Err(invalid_value("PartNumber"));
     }
     PartNumber::parse(text)
 }

@@ -13,7 +13,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::response::{IntoResponse, Response};
 use crate::tagging::{TagHolder, TagSet, parse_tags};
-use crate::xml::{Document, malformed};
+use crate::xml::{Document, unexpected};
 
 /// Creates a bucket. The body may hold its region and its tags ([`CreateBucketConfiguration::parse`]).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -87,7 +87,7 @@ impl CreateBucketConfiguration {
     ///
     /// `MalformedXML`; `NotImplemented` for a directory bucket (a special type at AWS); the errors of [`TagSet::new`].
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
-        if body.is_empty() {
+        if body.trim_ascii().is_empty() {
             return Ok(Self::default());
         }
         let mut document = Document::open(body, "CreateBucketConfiguration")?;
@@ -96,8 +96,11 @@ impl CreateBucketConfiguration {
             match name.as_str() {
                 "LocationConstraint" if location.is_none() => location = Some(document.text()?.trim().to_owned()),
                 "Tags" if tags.is_none() => tags = Some(parse_tags(&mut document)?),
-                "Location" | "Bucket" => return Err(S3Error::not_implemented_operation()),
-                _ => return Err(malformed()),
+                "Location" | "Bucket" => {
+                    let message = format!("The element <{name}> is for directory buckets, which are not implemented");
+                    return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
+                }
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;

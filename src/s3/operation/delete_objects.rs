@@ -12,7 +12,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{DELETE_OBJECTS_BODY_BYTES_MAX, DELETE_OBJECTS_MAX};
 use crate::lock::GovernanceBypass;
 use crate::response::{IntoResponse, Response};
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, missing, too_many};
 
 /// Deletes up to 1,000 objects. The body lists them ([`DeleteTargets::parse`]).
 #[derive(Clone, PartialEq, Debug)]
@@ -106,14 +106,16 @@ impl DeleteTargets {
         let mut targets = Self { quiet: false, entries: Vec::new() };
         while let Some(name) = document.next_child()? {
             match name.as_str() {
-                "Object" if targets.entries.len() == DELETE_OBJECTS_MAX => return Err(malformed()),
+                "Object" if targets.entries.len() == DELETE_OBJECTS_MAX => {
+                    return Err(too_many("Object", DELETE_OBJECTS_MAX));
+                }
                 "Object" => targets.entries.push(DeleteEntry::parse(&mut document)?),
                 "Quiet" => targets.quiet = document.boolean()?,
                 _ => document.skip()?,
             }
         }
         document.finish()?;
-        if targets.entries.is_empty() { Err(malformed()) } else { Ok(targets) }
+        if targets.entries.is_empty() { Err(missing("Object")) } else { Ok(targets) }
     }
 }
 
@@ -130,7 +132,7 @@ impl DeleteEntry {
                 _ => document.skip()?,
             }
         }
-        let key = key.filter(|key| !key.is_empty()).ok_or_else(malformed)?;
+        let key = key.filter(|key| !key.is_empty()).ok_or_else(|| missing("Key"))?;
         let conditions = SentConditions { etag, time, size }.parse();
         let target = conditions.and_then(|conditions| DeleteTarget::parse(&key, version_id.as_deref(), conditions));
         Ok(Self { key, version_id, target })

@@ -24,6 +24,8 @@ pub struct ListObjectVersions {
     pub version_id_marker: Option<VersionId>,
     /// Maximum number of entries per page, counting versions, delete markers and common prefixes.
     pub max_keys: u32,
+    /// Whether the response shows the metadata and tags of each object (MinIO's extension).
+    pub with_metadata: bool,
 }
 
 impl S3Operation for ListObjectVersions {
@@ -51,6 +53,7 @@ impl S3Operation for ListObjectVersions {
             key_marker,
             version_id_marker: version_id_marker.map(parse).transpose()?,
             max_keys: request.count("max-keys", LIST_ENTRIES_MAX)?,
+            with_metadata: request.is_true("metadata"),
         })
     }
 

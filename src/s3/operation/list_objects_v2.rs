@@ -26,6 +26,8 @@ pub struct ListObjectsV2 {
     pub max_keys: u32,
     /// Whether the response shows the owner of each object.
     pub fetch_owner: bool,
+    /// Whether the response shows the metadata and tags of each object (MinIO's extension).
+    pub with_metadata: bool,
 }
 
 impl S3Operation for ListObjectsV2 {
@@ -49,7 +51,8 @@ impl S3Operation for ListObjectsV2 {
             continuation_token: token.map(str::to_owned),
             token_position: token.filter(|token| !token.is_empty()).map(from_token).transpose()?,
             max_keys: request.count("max-keys", LIST_ENTRIES_MAX)?,
-            fetch_owner: request.query.get("fetch-owner").is_some_and(|value| value.eq_ignore_ascii_case("true")),
+            fetch_owner: request.is_true("fetch-owner"),
+            with_metadata: request.is_true("metadata"),
             bucket,
         })
     }

@@ -11,7 +11,7 @@ use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::response::NoContent;
 use crate::tagging::{TagHolder, TagSet, parse_tags};
-use crate::xml::{Document, malformed};
+use crate::xml::{Document, missing, unexpected};
 
 /// Adds or changes tags of a bucket. The body holds the tags ([`TagResource::parse_tags`]).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,10 +62,10 @@ impl TagResource {
         while let Some(name) = document.next_child()? {
             match name.as_str() {
                 "Tags" if pairs.is_none() => pairs = Some(parse_tags(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
-        TagSet::new(TagHolder::Bucket, pairs.ok_or_else(malformed)?)
+        TagSet::new(TagHolder::Bucket, pairs.ok_or_else(|| missing("Tags"))?)
     }
 }

@@ -10,7 +10,7 @@ use super::{Conditions, ReplicationConfiguration, ReplicationRule, Switch, Timed
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{KEY_ID_BYTES_MAX, REPLICATION_DESTINATIONS_MAX, RULE_ID_CHARS_MAX};
 use crate::tagging::{TagHolder, TagSet};
-use crate::xml::malformed;
+use crate::xml::missing;
 
 impl ReplicationConfiguration {
     /// Checks the requirements that Rust's types cannot enforce, for example that each rule has a different id.
@@ -21,7 +21,7 @@ impl ReplicationConfiguration {
     /// long. `InvalidTag` for a tag that is not valid on an object. `InvalidRequest` for elements that contradict each
     /// other.
     pub fn check(&self) -> Result<(), S3Error> {
-        let first = self.rules.first().ok_or_else(malformed)?;
+        let first = self.rules.first().ok_or_else(|| missing("Rule"))?;
         let (mut ids, mut priorities, mut destinations) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for rule in &self.rules {
             check_rule(rule)?;

@@ -3,7 +3,7 @@
 use crate::error::S3Error;
 use crate::limits::{OBJECT_TAGS_MAX, REPLICATION_EXCLUSIONS_MAX};
 use crate::tagging::parse_tag;
-use crate::xml::{Document, XmlWriter, malformed};
+use crate::xml::{Document, XmlWriter, missing, too_many, unexpected};
 
 /// The key and the value of a tag.
 pub type Tag = (String, String);
@@ -74,9 +74,10 @@ impl Filter {
             Some("Tag") => Self::Tag(parse_tag(document)?),
             Some("And") => Self::read_and(document)?,
             Some("Not") => Self::Not(Exclusion::read(document)?),
-            Some(_) => return Err(malformed()),
+            Some(other) => return Err(unexpected(other)),
         };
-        if document.next_child()?.is_some() { Err(malformed()) } else { Ok(filter) }
+        document.close()?;
+        Ok(filter)
     }
 
     fn read_and(document: &mut Document<'_>) -> Result<Self, S3Error> {
@@ -86,7 +87,7 @@ impl Filter {
                 "Prefix" if prefix.is_none() => prefix = Some(document.text()?),
                 "Tag" if tags.len() < OBJECT_TAGS_MAX => tags.push(parse_tag(document)?),
                 "Not" if not.is_none() => not = Some(Exclusion::read(document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         Ok(Self::And { prefix, tags, not })
@@ -131,22 +132,26 @@ impl Exclusion {
             Some("Prefix") => Self::Prefix(document.text()?),
             Some("Tag") => Self::Tag(parse_tag(document)?),
             Some("Or") => Self::read_or(document)?,
-            Some(_) | None => return Err(malformed()),
+            Some(other) => return Err(unexpected(other)),
+            None => return Err(missing("Not")),
         };
-        if document.next_child()?.is_some() { Err(malformed()) } else { Ok(exclusion) }
+        document.close()?;
+        Ok(exclusion)
     }
 
     fn read_or(document: &mut Document<'_>) -> Result<Self, S3Error> {
         let (mut prefixes, mut tags) = (Vec::new(), Vec::new());
         while let Some(name) = document.next_child()? {
             match name.as_str() {
-                _ if prefixes.len() + tags.len() == REPLICATION_EXCLUSIONS_MAX => return Err(malformed()),
+                _ if prefixes.len() + tags.len() == REPLICATION_EXCLUSIONS_MAX => {
+                    return Err(too_many(&name, REPLICATION_EXCLUSIONS_MAX));
+                }
                 "Prefix" => prefixes.push(document.text()?),
                 "Tag" => tags.push(parse_tag(document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
-        if prefixes.is_empty() && tags.is_empty() { Err(malformed()) } else { Ok(Self::Or { prefixes, tags }) }
+        if prefixes.is_empty() && tags.is_empty() { Err(missing("Or")) } else { Ok(Self::Or { prefixes, tags }) }
     }
 
     fn write(&self, xml: &mut XmlWriter) {

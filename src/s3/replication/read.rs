@@ -10,7 +10,7 @@ use super::{
 };
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{REPLICATION_MINUTES, REPLICATION_RULES_MAX};
-use crate::xml::{Document, malformed};
+use crate::xml::{Document, invalid_value, missing, unexpected};
 
 impl ReplicationConfiguration {
     /// Reads the body of `PutBucketReplication`.
@@ -30,12 +30,12 @@ impl ReplicationConfiguration {
                     return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
                 }
                 "Rule" => rules.push(read_rule(&mut document)?),
-                _ => return Err(malformed()),
+                _ => return Err(unexpected(&name)),
             }
         }
         document.finish()?;
         name_rules(&mut rules);
-        let configuration = Self { role: role.ok_or_else(malformed)?, rules };
+        let configuration = Self { role: role.ok_or_else(|| missing("Role"))?, rules };
         configuration.check()?;
         Ok(configuration)
     }
@@ -68,18 +68,18 @@ fn read_rule(document: &mut Document<'_>) -> Result<ReplicationRule, S3Error> {
             }
             "DeleteMarkerReplication" if delete_markers.is_none() => delete_markers = Some(read_switch(document)?),
             "Destination" if destination.is_none() => destination = Some(read_destination(document)?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
     Ok(ReplicationRule {
         id: id.unwrap_or_default(),
         priority,
-        status: status.ok_or_else(malformed)?,
+        status: status.ok_or_else(|| missing("Status"))?,
         scope: scope.unwrap_or(RuleScope::Prefix(None)),
         source_selection,
         existing_objects,
         delete_markers,
-        destination: destination.ok_or_else(malformed)?,
+        destination: destination.ok_or_else(|| missing("Destination"))?,
     })
 }
 
@@ -89,10 +89,10 @@ fn read_source_selection(document: &mut Document<'_>) -> Result<SourceSelection,
         let switch = match name.as_str() {
             "SseKmsEncryptedObjects" => &mut selection.kms_objects,
             "ReplicaModifications" => &mut selection.replica_modifications,
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         };
         if switch.replace(read_switch(document)?).is_some() {
-            return Err(malformed());
+            return Err(unexpected(&name));
         }
     }
     Ok(selection)
@@ -105,12 +105,10 @@ fn read_destination(document: &mut Document<'_>) -> Result<Destination, S3Error>
         match name.as_str() {
             "Bucket" if bucket.is_none() => bucket = Some(BucketArn::parse(document.text()?.trim())?),
             "Account" if account.is_none() => account = Some(document.text()?),
-            "StorageClass" if class.is_none() => {
-                class = Some(StorageClass::from_name(document.text()?.trim()).ok_or_else(malformed)?);
-            }
+            "StorageClass" if class.is_none() => class = Some(document.value(StorageClass::from_name)?),
             "AccessControlTranslation" if !translates_owner => {
                 if read_only_child(document, "Owner", Document::text)?.trim() != "Destination" {
-                    return Err(malformed());
+                    return Err(invalid_value("Owner"));
                 }
                 translates_owner = true;
             }
@@ -119,13 +117,13 @@ fn read_destination(document: &mut Document<'_>) -> Result<Destination, S3Error>
             }
             "ReplicationTime" if replication_time.is_none() => {
                 let time = read_timed_switch(document, "Time")?;
-                replication_time = Some(time.has_minutes.then_some(time).ok_or_else(malformed)?);
+                replication_time = Some(time.has_minutes.then_some(time).ok_or_else(|| missing("Time"))?);
             }
             "Metrics" if metrics.is_none() => metrics = Some(read_timed_switch(document, "EventThreshold")?),
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    let (bucket, kms_key) = (bucket.ok_or_else(malformed)?, kms_key.flatten());
+    let (bucket, kms_key) = (bucket.ok_or_else(|| missing("Bucket"))?, kms_key.flatten());
     Ok(Destination { bucket, account, class, translates_owner, kms_key, replication_time, metrics })
 }
 
@@ -144,10 +142,10 @@ fn read_timed_switch(document: &mut Document<'_>, time_element: &str) -> Result<
                 }
                 has_minutes = true;
             }
-            _ => return Err(malformed()),
+            _ => return Err(unexpected(&name)),
         }
     }
-    Ok(TimedSwitch { status: status.ok_or_else(malformed)?, has_minutes })
+    Ok(TimedSwitch { status: status.ok_or_else(|| missing("Status"))?, has_minutes })
 }
 
 /// Reads an element whose only child is `Status`.
@@ -156,14 +154,13 @@ fn read_switch(document: &mut Document<'_>) -> Result<Switch, S3Error> {
 }
 
 fn read_status(document: &mut Document<'_>) -> Result<Switch, S3Error> {
-    let text = document.text()?;
-    [Switch::Enabled, Switch::Disabled].into_iter().find(|known| known.as_str() == text.trim()).ok_or_else(malformed)
+    document.value(|text| [Switch::Enabled, Switch::Disabled].into_iter().find(|known| known.as_str() == text))
 }
 
 /// Reads an integer of 32 bits, which must be zero or more.
 fn read_number(document: &mut Document<'_>, element: &'static str) -> Result<u32, S3Error> {
     let text = document.text()?;
-    let number: i32 = text.trim().parse().map_err(|_| malformed())?;
+    let number: i32 = text.trim().parse().map_err(|_| invalid_value(element))?;
     u32::try_from(number).map_err(|_| S3Error::invalid_argument(element, text, format!("{element} is negative")))
 }
 
@@ -172,7 +169,7 @@ fn read_only_child<'a, T>(
     name: &str,
     read: impl FnOnce(&mut Document<'a>) -> Result<T, S3Error>,
 ) -> Result<T, S3Error> {
-    read_optional_child(document, name, read)?.ok_or_else(malformed)
+    read_optional_child(document, name, read)?.ok_or_else(|| missing(name))
 }
 
 /// Reads an element that is either empty or has a single child, which must be called `name`.
@@ -184,7 +181,8 @@ fn read_optional_child<'a, T>(
     let value = match document.next_child()? {
         None => return Ok(None),
         Some(child) if child == name => read(document)?,
-        Some(_) => return Err(malformed()),
+        Some(child) => return Err(unexpected(&child)),
     };
-    if document.next_child()?.is_some() { Err(malformed()) } else { Ok(Some(value)) }
+    document.close()?;
+    Ok(Some(value))
 }

@@ -3,7 +3,7 @@
 use cairn_types::UnixMillis;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, StorageClass};
 
-use super::Owner;
+use super::{ListedMetadata, Owner};
 use crate::operation::{KeyEncoding, ListScope, PageStart};
 use crate::xml::XmlWriter;
 
@@ -28,6 +28,8 @@ pub struct ObjectEntry {
     pub owner: Option<Owner>,
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     pub storage_class: StorageClass,
+    /// `None` unless the client has asked for metadata, and may read the object.
+    pub metadata: Option<Box<ListedMetadata>>,
 }
 
 impl ListEntry {
@@ -68,6 +70,9 @@ pub(crate) fn write_object(xml: &mut XmlWriter, object: &ObjectEntry) {
         owner.write(xml, "Owner");
     }
     xml.text("StorageClass", object.storage_class.as_str());
+    if let Some(metadata) = &object.metadata {
+        metadata.write(xml);
+    }
 }
 
 pub(crate) fn write_common_prefix(xml: &mut XmlWriter, prefix: &str, encoding: KeyEncoding) {
@@ -94,5 +99,6 @@ pub(crate) fn example(key: &str) -> ObjectEntry {
         owner: None,
         checksum: None,
         storage_class: StorageClass::Standard,
+        metadata: None,
     }
 }

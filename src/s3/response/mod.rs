@@ -13,11 +13,13 @@ mod body;
 pub(crate) mod checksum_fields;
 mod error_response;
 pub(crate) mod list_entries;
+mod listed_metadata;
 mod object_facts;
 mod owner;
 
 pub use access_control::{AccessControlOutput, ShownGrant, ShownGrantee};
 pub use body::{EmptyOk, IntoResponse, NoContent, Response, ResponseBody, ResponseHead};
 pub use list_entries::{ListEntry, ObjectEntry};
+pub use listed_metadata::ListedMetadata;
 pub use object_facts::{ObjectFacts, PartFacts, ShownSettings};
 pub use owner::Owner;

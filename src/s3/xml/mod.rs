@@ -6,10 +6,13 @@
 //! attributes and elements, and the length of text. A document is read in one pass that stops at the first fault, so a
 //! hostile document costs no more time than a valid one of its length.
 
+mod malformed;
 mod reader;
+mod spelling;
 mod writer;
 
-pub(crate) use reader::{Document, malformed};
+pub(crate) use malformed::{invalid_value, malformed, missing, too_many, unexpected};
+pub(crate) use reader::Document;
 #[cfg(test)]
 pub(crate) use writer::escape_into;
 pub use writer::{DECLARATION, XmlWriter};

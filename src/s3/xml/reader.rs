@@ -3,18 +3,25 @@
 //! The caller opens the document and asks for one child after the other. For each child it calls [`Document::text`],
 //! [`Document::skip`], or [`Document::next_child`] again to read that child's own children.
 
+use std::borrow::Cow;
+
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::reader::Reader;
 
+use super::spelling::{is_root, usual_spelling};
+use super::{invalid_value, malformed, missing, unexpected};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{XML_ATTRIBUTES_MAX, XML_DEPTH_MAX, XML_ELEMENTS_MAX, XML_TEXT_BYTES_MAX};
 
-/// A document that is being read. Namespaces and their prefixes are ignored.
+const BAD_REFERENCE: &str = "has an unknown entity or an invalid character reference";
+
+/// A document that is being read. Namespaces and their prefixes are ignored, and so is the case of names.
 pub(crate) struct Document<'a> {
     reader: Reader<&'a [u8]>,
-    /// Number of open elements, including the root.
-    depth: usize,
+    root: &'static str,
+    /// Names of the open elements, beginning with the root.
+    open: Vec<Cow<'static, str>>,
     elements: usize,
 }
 
@@ -25,45 +32,39 @@ impl<'a> Document<'a> {
     ///
     /// `MissingRequestBodyError` for an empty body. `MalformedXML` for an invalid document. All other methods also
     /// report invalid XML as `MalformedXML`.
-    pub(crate) fn open(body: &'a [u8], root: &str) -> Result<Self, S3Error> {
+    pub(crate) fn open(body: &'a [u8], root: &'static str) -> Result<Self, S3Error> {
         if body.is_empty() {
             return Err(S3ErrorCode::MissingRequestBodyError.into());
         }
-        let text = std::str::from_utf8(body).map_err(|_| malformed())?;
+        let text = std::str::from_utf8(body).map_err(|_| malformed(root, "is not written in UTF-8"))?;
         // Skip a byte order mark.
         let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
         reader.config_mut().expand_empty_elements = true;
-        let mut document = Self { reader, depth: 0, elements: 0 };
+        let mut document = Self { reader, root, open: Vec::new(), elements: 0 };
         match document.next_child()? {
-            Some(name) if name == root => Ok(document),
-            _ => Err(malformed()),
+            Some(name) if is_root(&name, root) => Ok(document),
+            Some(name) => Err(malformed(&name, &format!("is the wrong root; expected <{root}>"))),
+            None => Err(missing(root)),
         }
     }
 
-    /// Opens the next child of the current element and returns its name. If there is none left, closes the current
-    /// element and returns `None`.
+    /// Opens the next child of the current element and returns its name in the usual spelling. If there is none
+    /// left, closes the current element and returns `None`.
     pub(crate) fn next_child(&mut self) -> Result<Option<String>, S3Error> {
         loop {
-            match self.reader.read_event().map_err(|_| malformed())? {
-                Event::Start(start) => {
-                    let name = start.local_name().as_ref().to_owned();
-                    check_attributes(&start)?;
-                    self.enter_element()?;
-                    return Ok(Some(name));
-                }
+            match self.read()? {
+                Event::Start(start) => return self.enter_element(&start).map(|name| Some(name.to_owned())),
                 Event::End(_) => {
-                    self.depth -= 1;
+                    self.open.pop();
                     return Ok(None);
                 }
                 Event::Text(text) if text.trim().is_empty() => {}
                 Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
-                // Text between elements, a DTD, an entity, or a document that ends inside an element.
-                Event::Text(_)
-                | Event::CData(_)
-                | Event::DocType(_)
-                | Event::GeneralRef(_)
-                | Event::Empty(_)
-                | Event::Eof => return Err(malformed()),
+                Event::DocType(_) => return Err(self.fault("must not have a DOCTYPE")),
+                // Text between elements, an entity, or a document that ends inside an element.
+                Event::Text(_) | Event::CData(_) | Event::GeneralRef(_) | Event::Empty(_) | Event::Eof => {
+                    return Err(self.fault("must hold only elements, and must be closed"));
+                }
             }
         }
     }
@@ -72,90 +73,106 @@ impl<'a> Document<'a> {
     pub(crate) fn text(&mut self) -> Result<String, S3Error> {
         let mut text = String::new();
         loop {
-            match self.reader.read_event().map_err(|_| malformed())? {
+            match self.read()? {
                 Event::Text(part) => text.push_str(&part.xml10_content()),
                 Event::CData(part) => text.push_str(&part.xml10_content()),
-                Event::GeneralRef(reference) => match reference.resolve_char_ref().map_err(|_| malformed())? {
-                    Some(letter) => text.push(letter),
-                    // Only XML's five predefined entities are known. Others would need a DTD, which is refused.
-                    None => text.push_str(resolve_predefined_entity(&reference).ok_or_else(malformed)?),
-                },
+                Event::GeneralRef(reference) => {
+                    match reference.resolve_char_ref().map_err(|_| self.fault(BAD_REFERENCE))? {
+                        Some(letter) => text.push(letter),
+                        // Only XML's five predefined entities are known. Others would need a DTD, which is refused.
+                        None => text
+                            .push_str(resolve_predefined_entity(&reference).ok_or_else(|| self.fault(BAD_REFERENCE))?),
+                    }
+                }
                 Event::Comment(_) | Event::PI(_) => {}
                 Event::End(_) => {
-                    self.depth -= 1;
+                    self.open.pop();
                     return Ok(text);
                 }
                 Event::Start(_) | Event::Empty(_) | Event::Decl(_) | Event::DocType(_) | Event::Eof => {
-                    return Err(malformed());
+                    return Err(self.fault("must hold only text, and must be closed"));
                 }
             }
             if text.len() > XML_TEXT_BYTES_MAX {
-                return Err(malformed());
+                return Err(self.fault("has too long a text"));
             }
         }
     }
 
     /// Reads the text of the current element as a boolean and closes the element.
     pub(crate) fn boolean(&mut self) -> Result<bool, S3Error> {
-        match self.text()?.trim() {
-            "true" | "1" | "True" | "TRUE" => Ok(true),
-            "false" | "0" | "False" | "FALSE" | "" => Ok(false),
-            _ => Err(malformed()),
-        }
+        self.value(|text| match text.to_ascii_lowercase().as_str() {
+            "true" | "1" => Some(true),
+            "false" | "0" | "" => Some(false),
+            _ => None,
+        })
+    }
+
+    /// Reads the text of the current element with `parse` and closes the element. `parse` gets the text without the
+    /// space around it, and returns `None` for an invalid value.
+    pub(crate) fn value<T>(&mut self, parse: impl FnOnce(&str) -> Option<T>) -> Result<T, S3Error> {
+        let name = self.open.last().cloned().unwrap_or_default();
+        parse(self.text()?.trim()).ok_or_else(|| invalid_value(&name))
     }
 
     /// Skips the rest of the current element, children included, and closes the element.
     pub(crate) fn skip(&mut self) -> Result<(), S3Error> {
-        let outer = self.depth - 1;
-        while self.depth > outer {
-            match self.reader.read_event().map_err(|_| malformed())? {
-                Event::Start(start) => {
-                    check_attributes(&start)?;
-                    self.enter_element()?;
-                }
-                Event::End(_) => self.depth -= 1,
-                Event::DocType(_) | Event::Eof => return Err(malformed()),
+        let depth = self.open.len();
+        while self.open.len() >= depth {
+            match self.read()? {
+                Event::Start(start) => _ = self.enter_element(&start)?,
+                Event::End(_) => drop(self.open.pop()),
+                Event::DocType(_) | Event::Eof => return Err(self.fault("is not well-formed")),
                 _ => {}
             }
         }
         Ok(())
     }
 
+    /// Closes the current element, which must have no further child.
+    pub(crate) fn close(&mut self) -> Result<(), S3Error> {
+        self.next_child()?.map_or(Ok(()), |name| Err(unexpected(&name)))
+    }
+
     /// Checks that nothing follows the root element.
     pub(crate) fn finish(mut self) -> Result<(), S3Error> {
-        debug_assert_eq!(self.depth, 0, "finish comes after the root is closed");
+        debug_assert!(self.open.is_empty(), "finish comes after the root is closed");
         loop {
-            match self.reader.read_event().map_err(|_| malformed())? {
+            match self.read()? {
                 Event::Eof => return Ok(()),
                 Event::Text(text) if text.trim().is_empty() => {}
                 Event::Comment(_) | Event::PI(_) => {}
-                _ => return Err(malformed()),
+                _ => return Err(self.fault("must be the end of the document")),
             }
         }
     }
 
-    fn enter_element(&mut self) -> Result<(), S3Error> {
-        self.depth += 1;
+    fn read(&mut self) -> Result<Event<'a>, S3Error> {
+        self.reader.read_event().map_err(|_| self.fault("is not well-formed"))
+    }
+
+    /// Notes that an element is open, and returns its name.
+    fn enter_element(&mut self, start: &BytesStart<'_>) -> Result<&str, S3Error> {
+        self.open.push(usual_spelling(start.local_name().as_ref()));
         self.elements += 1;
-        if self.depth > XML_DEPTH_MAX || self.elements > XML_ELEMENTS_MAX { Err(malformed()) } else { Ok(()) }
-    }
-}
-
-pub(crate) fn malformed() -> S3Error {
-    S3ErrorCode::MalformedXML.into()
-}
-
-/// Checks that the attributes are well-formed and that there are at most `XML_ATTRIBUTES_MAX`. Their values are
-/// ignored.
-fn check_attributes(start: &BytesStart<'_>) -> Result<(), S3Error> {
-    let mut count = 0;
-    for attribute in start.attributes() {
-        count += 1;
-        if attribute.is_err() || count > XML_ATTRIBUTES_MAX {
-            return Err(malformed());
+        if self.open.len() > XML_DEPTH_MAX || self.elements > XML_ELEMENTS_MAX {
+            return Err(self.fault("is nested too deeply, or follows too many elements"));
         }
+        // The values of attributes are ignored.
+        if start.attributes().enumerate().any(|(index, attribute)| attribute.is_err() || index >= XML_ATTRIBUTES_MAX) {
+            return Err(self.fault("has malformed or too many attributes"));
+        }
+        Ok(self.current())
     }
-    Ok(())
+
+    /// Returns the name of the current element, or of the root if no element is open.
+    fn current(&self) -> &str {
+        self.open.last().map_or(self.root, |name| name)
+    }
+
+    fn fault(&self, fault: &str) -> S3Error {
+        malformed(self.current(), fault)
+    }
 }
 
 #[cfg(test)]

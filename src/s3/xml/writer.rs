@@ -14,7 +14,7 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 ///
 /// XML 1.0 forbids most control characters. As in AWS, they are written as references such as `&#x1;`, so that a key
 /// never turns into another key. Strict parsers refuse such a document: their clients ask for `encoding-type=url`. Names
-/// of elements are not escaped, because they are constants in our code.
+/// of elements are not escaped, so they must be constants, or be checked.
 #[derive(Debug)]
 pub struct XmlWriter {
     text: String,
@@ -79,7 +79,7 @@ impl XmlWriter {
     }
 
     /// Writes an element with text.
-    pub fn text(&mut self, name: &'static str, text: &str) -> &mut Self {
+    pub fn text(&mut self, name: &str, text: &str) -> &mut Self {
         self.start(name);
         escape_into(&mut self.text, text);
         self.end(name);
@@ -88,7 +88,7 @@ impl XmlWriter {
 
     /// Writes an element with text for people, which even a strict parser can read: U+FFFD replaces each character that
     /// XML 1.0 forbids.
-    pub fn remark(&mut self, name: &'static str, text: &str) -> &mut Self {
+    pub fn remark(&mut self, name: &str, text: &str) -> &mut Self {
         self.text(name, &text.replace(|letter| !is_allowed(letter), "\u{fffd}"))
     }
 

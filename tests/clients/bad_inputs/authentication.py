@@ -214,9 +214,14 @@ def signatures_in_header_and_query(arena):
     return arena.sign(arena.signer.presign(arena.read()))
 
 
-@case(16, 400, "InvalidRequest", head=True)
-def no_content_hash(arena):
+@case(16, 403, "SignatureDoesNotMatch", head=True)
+def no_content_hash_and_not_signed_as_empty(arena):
     return arena.sign(arena.read(), payload_hash="UNSIGNED-PAYLOAD", hash_header=False)
+
+
+@case(16, 400, "InvalidRequest")
+def body_without_a_content_hash(arena):
+    return arena.sign(arena.put(), payload_hash="UNSIGNED-PAYLOAD", hash_header=False)
 
 
 @case(17, 400, "InvalidArgument", each=["garbage", "UNSIGNED", "STREAMING-NONSENSE", "ab" * 31], head=True)

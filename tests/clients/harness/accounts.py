@@ -30,7 +30,6 @@ class Keys:
         """Returns a boto3 client with these keys, without retries."""
         config = Config(
             retries={"total_max_attempts": 1},
-            s3={"addressing_style": "path", **options.pop("s3", {})},
             connect_timeout=10,
             read_timeout=60,
             proxies={},

@@ -74,10 +74,8 @@ class Deployment:
 
     def s3(self, gateway=0, retries=0, **options):
         """Returns a boto3 client for one gateway. By default it does not retry, so that tests see every failure."""
-        s3_options = {"addressing_style": "path", **options.pop("s3", {})}
         config = Config(
             retries={"total_max_attempts": retries + 1},
-            s3=s3_options,
             connect_timeout=10,
             read_timeout=options.pop("read_timeout", 120),
             max_pool_connections=64,
@@ -92,7 +90,7 @@ class Deployment:
 
     def s3_resource(self):
         """Returns the resource API of boto3 for S3, without retries."""
-        config = Config(retries={"total_max_attempts": 1}, s3={"addressing_style": "path"}, proxies={})
+        config = Config(retries={"total_max_attempts": 1}, proxies={})
         return self.session().resource("s3", endpoint_url=self.endpoint, config=config)
 
     def session(self):

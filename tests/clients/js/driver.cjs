@@ -1,25 +1,16 @@
-// Performs S3 operations with @aws-sdk/client-s3. Reads one call per line from standard input, as JSON, and writes one
-// result per line. Arguments: the directory of the npm packages, the endpoint.
+// Performs S3 operations with @aws-sdk/client-s3, version 3 of the AWS SDK for JavaScript.
 "use strict";
 
 const fs = require("node:fs");
-const path = require("node:path");
-const readline = require("node:readline");
-const { createRequire } = require("node:module");
 const { pipeline } = require("node:stream/promises");
+const { endpoint, installed, serve } = require("./lines.cjs");
 
-const [packages, endpoint] = process.argv.slice(2);
-const installed = createRequire(path.join(packages, "package.json"));
 const sdk = installed("@aws-sdk/client-s3");
 const { Upload } = installed("@aws-sdk/lib-storage");
 const { createPresignedPost } = installed("@aws-sdk/s3-presigned-post");
 const { getSignedUrl } = installed("@aws-sdk/s3-request-presigner");
 
-const client = new sdk.S3Client({ endpoint, forcePathStyle: true, maxAttempts: 1 });
-// By default, the SDK adds the checksum of an empty body to a signed URL for a PUT. An upload with a body would then
-// fail.
-const withoutChecksums = { requestChecksumCalculation: "WHEN_REQUIRED" };
-const signing = new sdk.S3Client({ endpoint, forcePathStyle: true, ...withoutChecksums });
+const client = new sdk.S3Client({ endpoint, maxAttempts: 1 });
 
 const operations = {
   async makeBucket({ bucket }) {
@@ -34,7 +25,7 @@ const operations = {
   },
   async put({ bucket, key, path: file }) {
     const params = { Bucket: bucket, Key: key, Body: fs.createReadStream(file) };
-    await new Upload({ client, params, partSize: 5 * 1024 * 1024 }).done();
+    await new Upload({ client, params }).done();
   },
   async get({ bucket, key, path: file }) {
     const answer = await client.send(new sdk.GetObjectCommand({ Bucket: bucket, Key: key }));
@@ -99,35 +90,23 @@ const operations = {
   },
   async presign({ bucket, key, method }) {
     const commands = { GET: sdk.GetObjectCommand, PUT: sdk.PutObjectCommand };
-    return getSignedUrl(signing, new commands[method]({ Bucket: bucket, Key: key }), { expiresIn: 300 });
+    return getSignedUrl(client, new commands[method]({ Bucket: bucket, Key: key }));
+  },
+  async presignPart({ params }) {
+    return getSignedUrl(client, new sdk.UploadPartCommand(params));
   },
   async presignPost({ bucket, key }) {
     return createPresignedPost(client, { Bucket: bucket, Key: key });
   },
 };
 
-// Asks for URL-encoded names, because XML cannot hold every key. The SDK does not decode them.
 async function list(params) {
-  const decoded = (name) => decodeURIComponent(name.replaceAll("+", "%20"));
   const found = { keys: [], prefixes: [] };
-  for await (const page of sdk.paginateListObjectsV2({ client }, { ...params, EncodingType: "url" })) {
-    found.keys.push(...(page.Contents ?? []).map((entry) => decoded(entry.Key)));
-    found.prefixes.push(...(page.CommonPrefixes ?? []).map((entry) => decoded(entry.Prefix)));
+  for await (const page of sdk.paginateListObjectsV2({ client }, params)) {
+    found.keys.push(...(page.Contents ?? []).map((entry) => entry.Key));
+    found.prefixes.push(...(page.CommonPrefixes ?? []).map((entry) => entry.Prefix));
   }
   return found;
 }
 
-async function answer(line) {
-  try {
-    const { operation, ...parameters } = JSON.parse(line);
-    return { result: (await operations[operation](parameters)) ?? null };
-  } catch (error) {
-    return { error: `${error.name}: ${error.message}` };
-  }
-}
-
-(async () => {
-  for await (const line of readline.createInterface({ input: process.stdin })) {
-    process.stdout.write(JSON.stringify(await answer(line)) + "\n");
-  }
-})();
+serve(operations);

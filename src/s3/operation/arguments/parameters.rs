@@ -70,6 +70,11 @@ impl RequestParameters<'_> {
         parse_count(name, text).map(|count| count.min(max))
     }
 
+    /// Returns whether a query parameter has the value `true`, in any case.
+    pub(crate) fn is_true(&self, name: &str) -> bool {
+        self.query.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
     /// Reads `x-amz-tagging`.
     pub(crate) fn tags(&self) -> Result<TagSet, S3Error> {
         TagSet::parse_header(self.headers.text("x-amz-tagging")?.unwrap_or_default())

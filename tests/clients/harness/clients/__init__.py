@@ -4,16 +4,16 @@ from .aws_cli import AwsCli
 from .boto import Boto
 from .go_sdk import GoSdk
 from .java_sdk import JavaSdk
-from .javascript import JavaScript
+from .javascript import JavaScript, JavaScriptV2
 from .minio_py import MinioPy
 from .rclone import Rclone
 from .s3cmd import S3cmd
 from .s5cmd import S5cmd
 
-OBJECT_CLIENTS = (Boto, AwsCli, S3cmd, S5cmd, Rclone, MinioPy, JavaScript, GoSdk, JavaSdk)
+OBJECT_CLIENTS = (Boto, AwsCli, S3cmd, S5cmd, Rclone, MinioPy, JavaScript, JavaScriptV2, GoSdk, JavaSdk)
 
 # The clients that also support versions, tags and signed URLs.
-WHOLE_CLIENTS = (Boto, AwsCli, MinioPy, JavaScript, GoSdk, JavaSdk)
+WHOLE_CLIENTS = (Boto, AwsCli, MinioPy, JavaScript, JavaScriptV2, GoSdk, JavaSdk)
 
 __all__ = [
     "OBJECT_CLIENTS",
@@ -22,6 +22,7 @@ __all__ = [
     "Boto",
     "GoSdk",
     "JavaScript",
+    "JavaScriptV2",
     "JavaSdk",
     "MinioPy",
     "Rclone",

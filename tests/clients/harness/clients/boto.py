@@ -87,7 +87,8 @@ class Boto(Face):
         for start in range(0, len(body), part_bytes):
             number = len(parts) + 1
             answer = upload.Part(number).upload(Body=body[start : start + part_bytes])
-            parts.append({"PartNumber": number, "ETag": answer["ETag"], "ChecksumCRC32": answer["ChecksumCRC32"]})
+            sent = with_value(ChecksumCRC32=answer.get("ChecksumCRC32"))  # boto3 1.34 sends no checksum
+            parts.append({"PartNumber": number, "ETag": answer["ETag"], **sent})
         listed = len(list(upload.parts.all()))
         return {"etag": upload.complete(MultipartUpload={"Parts": parts}).e_tag, "parts": listed}
 

@@ -1,0 +1,133 @@
+//! The names of the elements in request documents, and their other spellings.
+//!
+//! Names are case-insensitive. Clients that generate XML from an SDK's types also use the names of those types and
+//! their fields, such as `CompletedMultipartUpload` and `Parts`.
+
+use std::borrow::Cow;
+
+use cairn_types::s3::ChecksumAlgorithm;
+
+/// All elements below a root, except the checksums.
+const ELEMENTS: &[&str] = &[
+    "AccessControlList",
+    "AccessControlTranslation",
+    "Account",
+    "AllowedHeader",
+    "AllowedMethod",
+    "AllowedOrigin",
+    "And",
+    "ApplyServerSideEncryptionByDefault",
+    "BlockPublicAcls",
+    "BlockPublicPolicy",
+    "BlockedEncryptionTypes",
+    "Bucket",
+    "BucketKeyEnabled",
+    "CORSRule",
+    "Days",
+    "DefaultRetention",
+    "DeleteMarkerReplication",
+    "Destination",
+    "DisplayName",
+    "ETag",
+    "EmailAddress",
+    "EncryptionConfiguration",
+    "EncryptionType",
+    "EventThreshold",
+    "ExcludeFolders",
+    "ExcludedPrefixes",
+    "ExistingObjectReplication",
+    "ExposeHeader",
+    "Filter",
+    "Grant",
+    "Grantee",
+    "ID",
+    "IgnorePublicAcls",
+    "KMSMasterKeyID",
+    "Key",
+    "LastModifiedTime",
+    "Location",
+    "LocationConstraint",
+    "MaxAgeSeconds",
+    "Metrics",
+    "MfaDelete",
+    "Minutes",
+    "Mode",
+    "Not",
+    "Object",
+    "ObjectLockEnabled",
+    "ObjectOwnership",
+    "Or",
+    "Owner",
+    "Part",
+    "PartNumber",
+    "Payer",
+    "Permission",
+    "Prefix",
+    "Priority",
+    "Quiet",
+    "ReplicaKmsKeyID",
+    "ReplicaModifications",
+    "ReplicationTime",
+    "RestrictPublicBuckets",
+    "RetainUntilDate",
+    "Role",
+    "Rule",
+    "SSEAlgorithm",
+    "Size",
+    "SourceSelectionCriteria",
+    "SseKmsEncryptedObjects",
+    "Status",
+    "StorageClass",
+    "Tag",
+    "TagSet",
+    "Tags",
+    "Time",
+    "URI",
+    "Value",
+    "VersionId",
+    "Years",
+];
+
+/// Other names of elements below a root, each with the usual name.
+const OTHER_NAMES: [(&str, &str); 11] = [
+    ("AllowedHeaders", "AllowedHeader"),
+    ("AllowedMethods", "AllowedMethod"),
+    ("AllowedOrigins", "AllowedOrigin"),
+    ("CompletedPart", "Part"),
+    ("CORSRules", "CORSRule"),
+    ("ExposeHeaders", "ExposeHeader"),
+    ("Grants", "AccessControlList"),
+    ("ObjectIdentifier", "Object"),
+    ("Objects", "Object"),
+    ("Parts", "Part"),
+    ("Rules", "Rule"),
+];
+
+/// Other names of roots, each with the usual name. Any other root is refused, because the document may be meant for
+/// another operation.
+const OTHER_ROOTS: [(&str, &str); 7] = [
+    ("CompletedMultipartUpload", "CompleteMultipartUpload"),
+    ("MultipartUpload", "CompleteMultipartUpload"),
+    ("CreateBucketConstraint", "CreateBucketConfiguration"),
+    ("DeleteObjects", "Delete"),
+    ("ObjectLockLegalHold", "LegalHold"),
+    ("ObjectLockRetention", "Retention"),
+    ("PublicAccessBlock", "PublicAccessBlockConfiguration"),
+];
+
+/// Returns the spelling that the parsers compare with. An unknown name stays as it is.
+pub(super) fn usual_spelling(name: &str) -> Cow<'static, str> {
+    let checksums = ChecksumAlgorithm::ALL.into_iter().map(ChecksumAlgorithm::element_name);
+    let usual = ELEMENTS.iter().copied().chain(checksums).map(|known| (known, known));
+    let found = usual.chain(OTHER_NAMES).find(|(spelling, _)| spelling.eq_ignore_ascii_case(name));
+    found.map_or_else(|| name.to_owned().into(), |(_, usual)| usual.into())
+}
+
+/// Returns whether `name` is a spelling of `root`. It may end with `Request`, as the types of SDKs do.
+pub(super) fn is_root(name: &str, root: &str) -> bool {
+    let is_spelling = |name: &str| {
+        let is_other_name = |(other, usual): &(&str, &str)| *usual == root && other.eq_ignore_ascii_case(name);
+        name.eq_ignore_ascii_case(root) || OTHER_ROOTS.iter().any(is_other_name)
+    };
+    is_spelling(name) || name.strip_suffix("Request").is_some_and(is_spelling)
+}
