@@ -50,6 +50,15 @@ def test_without_zones_the_chart_needs_no_rights_outside_its_namespace():
     assert rendered["PodMonitor", "cairn"]["metadata"]["labels"]["release"] == "metrics"
 
 
+@pytest.mark.parametrize("role", ["gateway", "replicator"])
+def test_pods_without_disks_avoid_each_other_on_machines_without_a_zone(role):
+    pod = pod_of(objects({}), role)
+    (preference,) = pod["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    term = preference["podAffinityTerm"]
+    assert term["topologyKey"] == "kubernetes.io/hostname" and selects(term["labelSelector"], pod["metadata"]["labels"])
+    assert not selects(term["labelSelector"], pod_of(objects({}), "storage")["metadata"]["labels"])
+
+
 def test_the_job_may_only_read_secrets_if_all_of_them_are_provided():
     rules = objects({"secrets": {"root": "a", "clusterKey": "b", "authority": "c"}})["Role", "cairn-setup"]["rules"]
     assert [rule["verbs"] for rule in rules if "secrets" in rule["resources"]] == [["get"]]

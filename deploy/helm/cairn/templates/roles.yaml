@@ -63,6 +63,16 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {{- $labels | nindent 18 }}
+      {{- else if ne $role "server" }}
+      # The constraints below skip every machine that has no zone. This rule spreads the pods there too.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- $labels | nindent 20 }}
       {{- end }}
       {{- if ne $role "server" }}
       topologySpreadConstraints:
