@@ -35,10 +35,14 @@ pub struct PemFile {
 
 impl PemFile {
     pub fn read(path: &Path) -> Result<Self, TlsError> {
-        match std::fs::read(path) {
-            Ok(content) => Ok(Self { path: path.to_owned(), content: Zeroizing::new(content) }),
-            Err(error) => Err(TlsError { path: path.to_owned(), reason: error.to_string() }),
+        let content =
+            std::fs::read(path).map_err(|error| TlsError { path: path.to_owned(), reason: error.to_string() })?;
+        let mut file = Self { path: path.to_owned(), content: Zeroizing::new(content) };
+        if matches!(file.content[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+            return Err(file.invalid("the text is UTF-16: save it as UTF-8"));
         }
+        blank_marks(&mut file.content);
+        Ok(file)
     }
 
     /// Returns an error that names this file.
@@ -59,13 +63,26 @@ impl PemFile {
         let certificates = self.certificates()?;
         let key = PrivateKeyDer::from_pem_slice(&key_file.content)
             .map_err(|_| key_file.invalid("expected a private key in PEM format, without a password"))?;
-        CertifiedKey::from_der(certificates, key, &crate::provider()).map_err(|error| match error {
-            rustls::Error::InconsistentKeys(_) => {
-                key_file.invalid(format!("the key does not belong to the certificate in {}", self.path.display()))
-            }
-            rustls::Error::InvalidCertificate(_) => self.invalid(error),
-            _ => key_file.invalid(error),
-        })
+        let key = crate::provider().key_provider.load_private_key(key).map_err(|_| {
+            key_file.invalid("expected a key of the kind RSA (2048 to 4096 bits), ECDSA (P-256 or P-384) or Ed25519")
+        })?;
+        // The keys are compared here, because rustls cannot read a certificate of X.509 version 1. OpenSSL 3.0 makes
+        // that version with `x509 -req`.
+        let own = crate::trust::parse(&certificates[0]).map_err(|_| self.invalid("the certificate is not X.509"))?;
+        if key.public_key().is_some_and(|public| public.as_ref() != own.public_key().raw) {
+            let path = self.path.display();
+            return Err(key_file.invalid(format!("the key does not belong to the certificate in {path}")));
+        }
+        Ok(CertifiedKey::new(certificates, key))
+    }
+}
+
+/// Turns byte order marks into line ends. A chain that was put together from several files can have several marks.
+fn blank_marks(content: &mut [u8]) {
+    for start in 0..content.len() {
+        if let Some(mark @ [0xef, 0xbb, 0xbf]) = content.get_mut(start..start + 3) {
+            mark.fill(b'\n');
+        }
     }
 }
 

@@ -13,10 +13,10 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use rustls::{ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertStore, ServerConfig, SignatureScheme};
+use rustls::{ClientConfig, DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme};
 
 use crate::certificate::expiry_of;
-use crate::{Credentials, Followed, Greeted, Identity, PemFile, TlsError, Untrusted, provider};
+use crate::{Credentials, Followed, Greeted, Identity, PemFile, ServerTrust, TlsError, Untrusted, provider};
 
 /// A special TLS server name (SNI). A client with an operator's certificate sends this name to the admin port.
 /// The port then presents the process's own certificate, issued by the cluster's certificate authority, instead of a
@@ -129,15 +129,10 @@ impl ClientCertificate {
     }
 }
 
-/// Returns the settings for a client. The client trusts the certificate authorities in a PEM file, and checks host
-/// names.
+/// Returns the settings for a client. The client trusts the certificates in a PEM file and those that they have issued,
+/// and checks host names.
 pub fn https_client_config(authorities: &Path) -> Result<Arc<ClientConfig>, TlsError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(PemFile::read(authorities)?.certificates()?);
-    let builder = ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .expect("the provider supports TLS 1.2 and 1.3");
-    Ok(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()))
+    Ok(ServerTrust::Listed(PemFile::read(authorities)?.certificates()?).into_client_config())
 }
 
 /// The certificates that a port can show.

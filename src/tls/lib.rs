@@ -19,6 +19,7 @@ pub mod limits;
 mod link;
 #[cfg(test)]
 mod tests;
+mod trust;
 mod verify;
 
 use std::sync::Arc;
@@ -39,6 +40,7 @@ pub use https::{
 pub use link::{
     Greeted, HandshakeError, LINK_HOST_NAME, LinkAcceptor, LinkConnector, NotAuthorities, certificates_in_pem,
 };
+pub use trust::ServerTrust;
 pub use verify::Refusals;
 
 /// Returns the algorithms of all TLS connections. AES-128-GCM comes first, because it is the fastest.

@@ -142,12 +142,13 @@ impl LinkConnector {
 }
 
 fn connector<'a>(cas: impl IntoIterator<Item = &'a [u8]>, cluster: ClusterId) -> Result<TlsConnector, NotAuthorities> {
+    let listed: Vec<_> = cas.into_iter().map(|ca| CertificateDer::from(ca.to_vec())).collect();
     let mut roots = RootCertStore::empty();
-    for ca in cas {
-        roots.add(CertificateDer::from(ca)).map_err(|_| NotAuthorities)?;
+    for ca in &listed {
+        roots.add(ca.clone()).map_err(|_| NotAuthorities)?;
     }
     let chains = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
-    let verifier = RegionVerifier { chains: chains.map_err(|_| NotAuthorities)?, cluster };
+    let verifier = RegionVerifier { chains: chains.map_err(|_| NotAuthorities)?, listed, cluster };
     let config = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .expect("the provider supports TLS 1.2 and 1.3")
@@ -157,11 +158,12 @@ fn connector<'a>(cas: impl IntoIterator<Item = &'a [u8]>, cluster: ClusterId) ->
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Accepts exactly the certificates that `chains` accepts. If a refused certificate contains the id of another cluster,
-/// the error says so.
+/// Accepts the certificates that `chains` accepts, and a balancer's self-signed certificate in `listed`. If a refused
+/// certificate contains the id of another cluster, the error says so.
 #[derive(Debug)]
 struct RegionVerifier {
     chains: Arc<WebPkiServerVerifier>,
+    listed: Vec<CertificateDer<'static>>,
     cluster: ClusterId,
 }
 
@@ -181,6 +183,9 @@ impl ServerCertVerifier for RegionVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        if self.listed.contains(certificate) {
+            return crate::trust::check_listed(certificate, name, now).map(|()| ServerCertVerified::assertion());
+        }
         let verified = self.chains.verify_server_cert(certificate, intermediates, name, ocsp_response, now);
         verified.map_err(|error| if self.names_other_cluster(certificate) { OTHER_CLUSTER.into() } else { error })
     }
