@@ -161,7 +161,12 @@ fn list(objects: &BTreeMap<String, usize>, query: &str) -> String {
 /// Verifies the signatures of the head and the body. Returns the body without its chunk headers.
 fn verified_body(head: &Parts, body: Bytes) -> Vec<u8> {
     let request = RequestHead::new(&head.method, &head.uri, &head.headers);
-    let settings = AuthSettings { region: "us-east-1".to_owned(), sigv2: SigV2::Refused, sigv2_url_lifetime_max: None };
+    let settings = AuthSettings {
+        region: "us-east-1".to_owned(),
+        regions: cairn_s3::auth::Regions::Own,
+        sigv2: SigV2::Refused,
+        sigv2_url_lifetime_max: None,
+    };
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis();
     let now = UnixMillis(u64::try_from(now).unwrap());
     let addressing = Addressing::default();

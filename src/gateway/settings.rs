@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_s3::address::{AddressStyles, Addressing, AddressingError};
-use cairn_s3::auth::{AuthSettings, SigV2};
+use cairn_s3::auth::{AuthSettings, Regions, SigV2};
+use cairn_s3::cors::DefaultOrigins;
 use cairn_s3::limits::PUT_BYTES_MAX;
 
 use crate::access_log::AccessLog;
@@ -20,6 +21,7 @@ pub struct GatewaySettings {
     pub(crate) region: String,
     pub(crate) addressing: Addressing,
     pub(crate) auth: AuthSettings,
+    pub(crate) default_origins: DefaultOrigins,
     pub(crate) connections_max: usize,
     pub(crate) limits: ClientLimits,
     pub(crate) encrypt_all: EncryptAll,
@@ -95,7 +97,13 @@ impl GatewaySettings {
         Ok(Self {
             region: region.to_owned(),
             addressing: Addressing::default(),
-            auth: AuthSettings { region: region.to_owned(), sigv2: SigV2::default(), sigv2_url_lifetime_max: None },
+            auth: AuthSettings {
+                region: region.to_owned(),
+                regions: Regions::default(),
+                sigv2: SigV2::default(),
+                sigv2_url_lifetime_max: None,
+            },
+            default_origins: DefaultOrigins::default(),
             connections_max: CONNECTIONS_DEFAULT,
             limits: ClientLimits::default(),
             encrypt_all: EncryptAll::default(),
@@ -128,6 +136,19 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_sigv2_url_lifetime_max(mut self, max: Option<Duration>) -> Self {
         self.auth.sigv2_url_lifetime_max = max;
+        self
+    }
+
+    #[must_use]
+    pub fn with_regions(mut self, regions: Regions) -> Self {
+        self.auth.regions = regions;
+        self
+    }
+
+    /// Sets the origins that may use buckets without CORS rules.
+    #[must_use]
+    pub fn with_default_origins(mut self, default_origins: DefaultOrigins) -> Self {
+        self.default_origins = default_origins;
         self
     }
 
@@ -176,6 +197,10 @@ impl GatewaySettings {
         }
         self.connections_max = connections_max;
         Ok(self)
+    }
+
+    pub(crate) fn accepts_any_region(&self) -> bool {
+        self.auth.regions == Regions::Any
     }
 
     pub fn region(&self) -> &str {

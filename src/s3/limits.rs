@@ -120,6 +120,9 @@ pub const PRESIGNED_EXPIRES_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
 /// Default size of the cache for signing keys. A signing key takes about 500 bytes, and each access key needs one per
 /// day and region.
 pub const SIGNING_KEYS_DEFAULT: usize = 4_096;
+
+/// Longest region in a signature, if any region is accepted. The cache of signing keys holds these names.
+pub const SIGNED_REGION_BYTES_MAX: usize = 255;
 /// Smallest chunk of a signed body, except for the last chunk (S3's limit). Each chunk has a signature, so many small
 /// chunks would be expensive to verify.
 pub const CHUNK_BYTES_MIN: u64 = 8 * KIB;

@@ -111,6 +111,11 @@ impl Bucket {
         }
     }
 
+    /// Returns whether the bucket has CORS rules, even if they cannot be read.
+    pub(crate) fn has_cors_rules(&self) -> bool {
+        self.document(BucketConfiguration::Cors.parameter()).is_some()
+    }
+
     /// Returns the CORS rules, if there are any.
     pub(crate) fn cors(&self) -> Option<&CorsConfiguration> {
         let read = || {

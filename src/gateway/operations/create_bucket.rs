@@ -55,7 +55,9 @@ pub(crate) async fn create_bucket(
         return Err(S3ErrorCode::AccessDenied.into());
     }
     let configuration = CreateBucketConfiguration::parse(document)?;
-    configuration.check_region(exchange.gateway.settings().region())?;
+    if !exchange.gateway.settings().accepts_any_region() {
+        configuration.check_region(exchange.gateway.settings().region())?;
+    }
     if !configuration.tags.is_empty() {
         require_on_new_bucket(exchange, Action::TagResource, &request.bucket)?;
     }

@@ -34,7 +34,8 @@ impl Serve for ListBuckets {
 /// Returns at most `count` of the caller's buckets. The list is empty if the request names another region.
 async fn find_buckets(exchange: &Exchange, list: &ListBuckets, count: usize) -> Result<Vec<ListedBucket>, S3Error> {
     let mut found = Vec::new();
-    if list.region.as_deref().is_some_and(|region| region != exchange.gateway.settings().region()) {
+    let settings = exchange.gateway.settings();
+    if !settings.accepts_any_region() && list.region.as_deref().is_some_and(|region| region != settings.region()) {
         return Ok(found);
     }
     let mut after = list.position.as_ref().map(PageStart::as_str).unwrap_or_default().to_owned();

@@ -11,7 +11,7 @@ use crate::buckets::QualifiedName;
 use crate::gateway::Gateway;
 use crate::request::{Answer, catalog_failed};
 
-/// Answers a preflight from the bucket's CORS rules.
+/// Answers a preflight from the bucket's CORS rules, or else from the gateway's default origins.
 ///
 /// Always reads the bucket from the root shard. Other requests can use the bucket cache, because the shard that they
 /// call refuses an outdated configuration. A preflight makes no such call, so outdated rules would go unnoticed.
@@ -23,7 +23,12 @@ pub(crate) async fn serve_preflight(
 ) -> Result<Answer, S3Error> {
     let name = QualifiedName { namespace, name: request.bucket };
     let found = gateway.buckets().find(&name, gateway.buckets().moment(), deadline).await;
-    let bucket = found.map_err(|error| catalog_failed(&error))?.ok_or_else(Preflight::without_bucket)?;
+    let bucket = found.map_err(|error| catalog_failed(&error))?;
+    let default_origins = &gateway.settings().default_origins;
+    if !default_origins.is_empty() && !bucket.as_ref().is_some_and(|bucket| bucket.has_cors_rules()) {
+        return Ok(default_origins.preflight(&request.asked)?.into());
+    }
+    let bucket = bucket.ok_or_else(Preflight::without_bucket)?;
     let rules = bucket.cors().ok_or_else(Preflight::without_rules)?;
     Ok(rules.preflight(&request.asked)?.into_response().into())
 }

@@ -2,7 +2,9 @@
 //!
 //! # Invariants
 //! Every answer about a bucket with CORS rules has these headers, errors included. Otherwise a web page could not see
-//! why its request was refused. For a request without an `Origin` header, nothing is looked up or added.
+//! why its request was refused. For a request without an `Origin` header, nothing is looked up.
+//!
+//! The gateway's default origins apply only if no bucket with rules is concerned. They never widen a bucket's rules.
 
 use cairn_s3::address::{Namespace, RequestAddress, Resource};
 use cairn_s3::auth::claimed_access_key;
@@ -61,14 +63,37 @@ impl<'a> CorsLookup<'a> {
             None => claimed_namespace(gateway, self.named_namespace, &self.head).await,
         };
         let name = QualifiedName { namespace, name: self.bucket };
-        let found = gateway.buckets().find(&name, since, deadline).await;
-        let bucket = found.unwrap_or_else(|error| {
-            tracing::debug!(%error, "the CORS rules of a bucket could not be looked up");
-            None
-        });
-        if let Some(rules) = bucket.as_ref().and_then(|bucket| bucket.cors()) {
-            rules.write_headers(&self.cross_origin, &mut answer.head.headers);
+        match gateway.buckets().find(&name, since, deadline).await {
+            Ok(Some(bucket)) if bucket.has_cors_rules() => {
+                if let Some(rules) = bucket.cors() {
+                    rules.write_headers(&self.cross_origin, &mut answer.head.headers);
+                }
+            }
+            Ok(_) => {
+                gateway.settings().default_origins.write_headers(Some(&self.cross_origin), &mut answer.head.headers)
+            }
+            Err(error) => tracing::debug!(%error, "the CORS rules of a bucket could not be looked up"),
         }
+    }
+}
+
+/// Adds the headers of the default origins to the answer of a request that has no [`CorsLookup`].
+pub(super) fn add_default_headers(gateway: &Gateway, head: &RequestHead<'_>, answer: &mut Answer) {
+    let default_origins = &gateway.settings().default_origins;
+    if !default_origins.is_empty() && *head.method != Method::OPTIONS {
+        let cross_origin = CrossOriginRequest::of_request(head.method, head.headers);
+        default_origins.write_headers(cross_origin.as_ref(), &mut answer.head.headers);
+    }
+}
+
+/// Answers a preflight that could not be parsed. If it names no bucket, the default origins decide.
+pub(super) fn unparsed_preflight(gateway: &Gateway, head: &RequestHead<'_>, error: S3Error) -> Result<Answer, S3Error> {
+    let settings = gateway.settings();
+    match settings.addressing.resolve(head) {
+        Ok(RequestAddress { resource: Resource::Service, .. }) if !settings.default_origins.is_empty() => {
+            Ok(settings.default_origins.preflight_without_bucket(head.headers)?.into())
+        }
+        _ => Err(error),
     }
 }
 

@@ -10,7 +10,7 @@ use http::Method;
 use sha2::{Digest, Sha256};
 
 use super::authenticate::{Authenticated, authenticate};
-use super::cross_origin::claimed_namespace;
+use super::cross_origin::{claimed_namespace, unparsed_preflight};
 use super::form::serve_form;
 use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
 use super::report::KnownCaller;
@@ -63,10 +63,11 @@ pub(super) fn dispatch(
 /// Refuses a request that could not be parsed. An authentication error takes precedence over the parse error.
 async fn refuse_unparsed(arrival: Arrival<'_>, error: S3Error, body: &mut RequestBody) -> Result<Answer, S3Error> {
     // Browsers never sign a preflight, even if the URL is presigned.
-    if arrival.parts.method != Method::OPTIONS {
-        let Authenticated { caller, .. } = arrival.authenticate(body).await?;
-        arrival.caller_slot.get_or_init(|| KnownCaller { caller, namespace: None });
+    if arrival.parts.method == Method::OPTIONS {
+        return unparsed_preflight(arrival.gateway, &arrival.head(), error);
     }
+    let Authenticated { caller, .. } = arrival.authenticate(body).await?;
+    arrival.caller_slot.get_or_init(|| KnownCaller { caller, namespace: None });
     Err(error)
 }
 

@@ -16,7 +16,7 @@ use http::{HeaderName, HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
-use super::cross_origin::CorsLookup;
+use super::cross_origin::{CorsLookup, add_default_headers};
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
 use super::minio::{MinioCall, minio_refusal};
@@ -56,7 +56,8 @@ pub(crate) async fn answer(
     }
     if let Some(call) = MinioCall::of(&gateway, &RequestHead::of(&parts)) {
         let report = responder.begin_report(&mut parts, call.name());
-        let answer = Box::pin(responder.answer_minio(call, &parts, report.caller_slot())).await;
+        let mut answer = Box::pin(responder.answer_minio(call, &parts, report.caller_slot())).await;
+        add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
         return responder.finish(answer, report, decide_ending(&connection, request_number, &body), BODY_UNREAD);
     }
 
@@ -90,6 +91,8 @@ pub(crate) async fn answer(
         let namespace = known.and_then(|known| known.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.
         Box::pin(cors.add_headers(&gateway, namespace, &mut answer)).await;
+    } else {
+        add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
     }
     responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes())
 }

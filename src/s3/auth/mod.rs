@@ -53,4 +53,4 @@ pub use post_policy::PostPolicyFields;
 pub use secret::{SecretKey, SigningKey, SigningKeyCache};
 
 pub(crate) use secret::equal_in_constant_time;
-pub use settings::{AuthSettings, ClaimContext, Service, SigV2};
+pub use settings::{AuthSettings, ClaimContext, Regions, Service, SigV2};

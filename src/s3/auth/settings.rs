@@ -5,6 +5,7 @@ use std::time::Duration;
 use cairn_types::UnixMillis;
 
 use crate::address::Addressing;
+use crate::limits::SIGNED_REGION_BYTES_MAX;
 
 /// Where signatures of the old Signature Version 2 (SigV2) are accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -18,10 +19,20 @@ pub enum SigV2 {
     Everywhere,
 }
 
+/// The regions that a request may name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Regions {
+    #[default]
+    Own,
+    /// Every name stands for the own region, as on a MinIO server that has no region.
+    Any,
+}
+
 #[derive(Clone, Debug)]
 pub struct AuthSettings {
     /// The region's name. Clients may also sign for `us-east-1` or for an empty region, as clients of other clouds do.
     pub region: String,
+    pub regions: Regions,
     pub sigv2: SigV2,
     /// The longest remaining lifetime of a SigV2 presigned URL. `None` allows any, as AWS does.
     pub sigv2_url_lifetime_max: Option<Duration>,
@@ -30,7 +41,8 @@ pub struct AuthSettings {
 impl AuthSettings {
     /// Returns whether a request signed for `region` is meant for this endpoint.
     pub(super) fn accepts_region(&self, region: &str) -> bool {
-        region.is_empty() || region == "us-east-1" || region == self.region
+        let is_own = region.is_empty() || region == "us-east-1" || region == self.region;
+        is_own || (self.regions == Regions::Any && region.len() <= SIGNED_REGION_BYTES_MAX)
     }
 }
 

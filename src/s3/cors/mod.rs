@@ -8,12 +8,14 @@
 //!
 //! # Limits
 //!
-//! The number of rules and patterns is bounded. A pattern has at most one `*`, so matching takes linear time.
+//! The number of rules and patterns is bounded. Matching takes linear time.
 
+mod default_origins;
 mod document;
 mod request;
 mod rule;
 
+pub use default_origins::DefaultOrigins;
 pub use request::{CorsHeaders, CrossOriginRequest, Preflight};
 pub use rule::{CorsConfiguration, CorsMethod, CorsRule};
 

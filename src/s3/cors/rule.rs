@@ -37,7 +37,7 @@ pub struct CorsConfiguration {
 }
 
 impl CorsMethod {
-    const ALL: [Self; 5] = [Self::Get, Self::Put, Self::Post, Self::Delete, Self::Head];
+    pub(super) const ALL: [Self; 5] = [Self::Get, Self::Put, Self::Post, Self::Delete, Self::Head];
 
     pub fn as_str(self) -> &'static str {
         match self {

@@ -26,7 +26,12 @@ pub(crate) fn signer() -> Signer {
 }
 
 pub(crate) fn settings() -> AuthSettings {
-    AuthSettings { region: "eu-central-1".to_owned(), sigv2: SigV2::Everywhere, sigv2_url_lifetime_max: None }
+    AuthSettings {
+        region: "eu-central-1".to_owned(),
+        regions: crate::auth::Regions::Own,
+        sigv2: SigV2::Everywhere,
+        sigv2_url_lifetime_max: None,
+    }
 }
 
 /// A request on its way from client to server.
