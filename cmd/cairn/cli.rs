@@ -148,7 +148,7 @@ pub(crate) fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             if !error.is::<roles::AlreadyLogged>() {
-                eprintln!("{program}: {error:#}");
+                eprintln!("{program}: {}", crate::output::printable_lines(&format!("{error:#}")));
             }
             ExitCode::FAILURE
         }

@@ -49,7 +49,7 @@ impl ClusterKeySource {
     pub(crate) fn read(&self, entropy: &Entropy) -> Result<ClusterKey> {
         match self {
             Self::File(path) => {
-                let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+                let text = crate::text_file::read(path)?;
                 ClusterKey::parse(&text, entropy.clone()).with_context(|| format!("cannot read {}", path.display()))
             }
             Self::Value(Secret(text)) => ClusterKey::parse(text, entropy.clone()).context("cannot read cluster-key"),

@@ -97,10 +97,7 @@ fn value(key: &str, plain: Option<&str>, file: Option<&Path>) -> Result<Option<S
     match (plain, file) {
         (Some(_), Some(_)) => bail!("{key} and {key}-file are both set: remove one of them"),
         (Some(plain), None) => Ok(Some(plain.to_owned())),
-        (None, Some(file)) => {
-            let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-            Ok(Some(text.trim_end().to_owned()))
-        }
+        (None, Some(file)) => crate::text_file::read_value(file).map(Some),
         (None, None) => Ok(None),
     }
 }
@@ -152,10 +149,7 @@ pub(crate) fn generate(entropy: &Entropy) -> RootPair {
 /// Reads the pair from the file in `directory`. `None` if there is no such file.
 pub(crate) fn read(directory: &Path) -> Result<Option<RootPair>> {
     let path = directory.join(ROOT_PAIR_FILE);
-    let text = match std::fs::read_to_string(&path) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        text => text.with_context(|| format!("cannot read {}", path.display()))?,
-    };
+    let Some(text) = crate::text_file::read_if_present(&path)? else { return Ok(None) };
     let value = |name: &str| {
         let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
         value.map(str::to_owned).with_context(|| format!("{} has no line {name}=…", path.display()))

@@ -10,7 +10,7 @@
 //! 5. The configuration: `config`, `default_buckets`.
 //! 6. Requests to a cluster: `founding`, `root_key`, `register`, `s3_client`, `http_client`.
 //! 7. Files and text: `telemetry`, `backup_file`, `cluster_key`, `release`, `directories`, `credentials`,
-//!    `output`, `braces`.
+//!    `output`, `text_file`, `braces`.
 
 mod admin;
 mod admin_listener;
@@ -36,6 +36,7 @@ mod roles;
 mod root_key;
 mod s3_client;
 mod telemetry;
+mod text_file;
 
 use std::process::ExitCode;
 

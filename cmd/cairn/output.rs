@@ -14,11 +14,34 @@ impl OutputFormat {
     /// Prints an answer. `text` formats it for people.
     pub(crate) fn print<A: Serialize>(self, answer: &A, text: impl FnOnce(&A) -> String) -> Result<()> {
         match self {
-            Self::Json => println!("{}", serde_json::to_string(answer).context("cannot write the answer")?),
-            Self::Text => print!("{}", text(answer)),
+            Self::Json => {
+                println!("{}", printable_lines(&serde_json::to_string(answer).context("cannot write the answer")?));
+            }
+            Self::Text => print!("{}", printable_lines(&text(answer))),
         }
         Ok(())
     }
+}
+
+/// Escapes the characters in `text` that could control a terminal, begin a line or reorder one. Use it for a key, and
+/// for any other text that comes from a client or from another server.
+pub(crate) fn printable(text: &str) -> String {
+    let escape = |letter: char| if is_unsafe(letter) { letter.escape_default().to_string() } else { letter.into() };
+    text.chars().map(escape).collect()
+}
+
+/// Like [`printable`], but keeps line ends and tabs. It writes JSON's escapes, so a JSON document keeps its meaning.
+pub(crate) fn printable_lines(text: &str) -> String {
+    let escape = |(at, letter): (usize, char)| {
+        let is_layout = matches!(letter, '\n' | '\t') || text[at..].starts_with("\r\n");
+        if is_unsafe(letter) && !is_layout { format!("\\u{:04x}", u32::from(letter)) } else { letter.into() }
+    };
+    text.char_indices().map(escape).collect()
+}
+
+/// Returns whether `letter` is a control character, one of Unicode's line ends, or changes the direction of writing.
+fn is_unsafe(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Formats bytes as GiB with one decimal place.
@@ -29,13 +52,14 @@ pub(crate) fn gib(bytes: u64) -> String {
 /// Formats one line per field, with aligned values.
 pub(crate) fn fields(fields: &[(&str, &str)]) -> String {
     let width = fields.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
-    fields.iter().map(|(name, value)| format!("{name:width$}  {value}\n")).collect()
+    fields.iter().map(|(name, value)| format!("{name:width$}  {}\n", printable(value))).collect()
 }
 
 /// Formats aligned columns under a line of titles.
 pub(crate) fn table<const COLUMNS: usize>(titles: [&str; COLUMNS], rows: &[[String; COLUMNS]]) -> String {
+    let rows: Vec<_> = rows.iter().map(|row| row.each_ref().map(|cell| printable(cell))).collect();
     let mut widths = titles.map(str::len);
-    for row in rows {
+    for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = (*width).max(cell.chars().count());
         }
@@ -50,7 +74,19 @@ pub(crate) fn table<const COLUMNS: usize>(titles: [&str; COLUMNS], rows: &[[Stri
 
 #[cfg(test)]
 mod tests {
-    use super::{fields, table};
+    use super::{fields, printable, printable_lines, table};
+
+    #[test]
+    fn text_of_others_cannot_control_the_terminal_or_add_a_line() {
+        let key = "ü\u{1b}[31m\n\u{9b}\u{202e}";
+        let escaped = r"ü\u{1b}[31m\n\u{9b}\u{202e}";
+        assert_eq!(printable(key), escaped);
+        assert_eq!(table(["key"], &[[key.to_owned()]]), format!("key\n{escaped}\n"));
+        assert_eq!(fields(&[("key", key)]), format!("key  {escaped}\n"));
+        let json = printable_lines(&serde_json::to_string(key).unwrap());
+        assert_eq!(json, r#""ü\u001b[31m\n\u009b\u202e""#);
+        assert_eq!(printable_lines("a\r\n\tb\rc"), "a\r\n\tb\\u000dc");
+    }
 
     #[test]
     fn values_are_aligned_in_columns() {

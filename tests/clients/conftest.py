@@ -15,7 +15,7 @@ from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
 from harness.images import Podman, obstacle_to_containers
 from harness.parts import Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
-from harness.processes import Daemon
+from harness.processes import Daemon, cairn_binary
 from harness.regions import two_regions
 from harness.steady_load import COUNTS_PREFIX
 
@@ -206,6 +206,17 @@ def own_regions(request, work_directory):
     """Two servers for this test alone, as the regions east and west. They are not linked yet."""
     with two_regions(work_directory, request.config.stash[DEPLOYMENTS]) as regions:
         yield regions
+
+
+@pytest.fixture(scope="module")
+def links():
+    """A folder with the links `minio`, `mc` and `curl` to the tested binary. The servers keep their data in it.
+    Every user may enter the folder, because a server that is started as root switches to another user."""
+    with tempfile.TemporaryDirectory(prefix="cairn-minio-") as folder:
+        os.chmod(folder, 0o755)
+        for name in ("minio", "mc", "curl"):
+            Path(folder, name).symlink_to(cairn_binary())
+        yield Path(folder)
 
 
 def closed_after_test(request, deployment):

@@ -4,11 +4,9 @@ import json
 import os
 import shlex
 import socket
-import tempfile
 import threading
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
@@ -30,24 +28,13 @@ TREE = {"a b+c%20&<ü>.txt": b"odd", "empty": b"", "css/site.css": b"p {}"}
 MIB = 1 << 20
 
 
-@pytest.fixture(scope="module")
-def links():
-    """A folder with the links `minio`, `mc` and `curl` to the tested binary. The servers keep their data in it.
-    Every user may enter the folder, because a server that is started as root switches to another user."""
-    with tempfile.TemporaryDirectory(prefix="cairn-minio-") as folder:
-        os.chmod(folder, 0o755)
-        for name in ("minio", "mc", "curl"):
-            Path(folder, name).symlink_to(cairn_binary())
-        yield Path(folder)
-
-
 @contextmanager
-def minio(links, data, **variables):
+def minio(links, data, flags=(), cwd=None, **variables):
     """Runs `minio server`, and yields its URL."""
     address = f"127.0.0.1:{free_port()}"
     command = [links / "minio", "server", links / data, "--address", address, "--console-address", "127.0.0.1:0"]
     environment = clean_environment(HOME=str(links), **{"CAIRN_ADMIN_LISTEN": "127.0.0.1:0", **variables})
-    daemon = Daemon(command, links / f"{data}.log", environment)
+    daemon = Daemon([*command, *flags], links / f"{data}.log", environment, cwd)
     try:
         wait_until(lambda: daemon.require_running() and http_status(f"http://{address}"), "the server answers")
         yield f"http://{address}"
@@ -350,6 +337,61 @@ def test_mc_retries_and_signs_for_the_region_that_the_server_names(sh):
     assert "/eu-9/s3/" in seen[-1]["Authorization"]
     with scripted_server(answers[0], answers[2]) as (other, seen):
         assert "is ready" in sh("mc ready other", MC_HOST_other=other) and len(seen) == 2
+
+
+def test_every_command_takes_json_before_or_after_its_name(sh, url):
+    def said(command, status=0, **variables):
+        (line,) = sh(command, status, **variables).splitlines()
+        return json.loads(line)
+
+    for command, fields in [
+        (f"mc --json alias set --api s3v2 old {url} {USER} {shlex.quote(PASSWORD)}", {"alias": "old", "URL": url}),
+        ("mc ready --json old", {"alias": "old", "healthy": True}),
+        ("mc --json mb old/json", {"bucket": "old/json"}),
+        ("mc cp tree/css/site.css s/json --json", {"source": "tree/css/site.css", "size": 4}),
+        ("mc -json ls s/json", {"key": "site.css", "type": "file", "size": 4}),
+        ("mc --json=true stat s/json/site.css", {"size": 4, "metadata": {"Content-Type": "text/css"}}),
+        ("mc mirror --json s/json back", {"target": "back/site.css"}),
+        ("mc policy download --json s/json", {"bucket": "s/json", "permission": "download"}),
+        ("MC_JSON=1 mc rm s/json/site.css", {"key": "s/json/site.css"}),
+        ("mc --json version enable s/json", {"versioning": {"status": "Enabled"}}),
+        ("mc rb --json s/json", {"bucket": "s/json"}),
+        ("mc alias --json rm old", {"alias": "old"}),
+    ]:
+        assert said(command).items() >= {"status": "success", **fields}.items(), command
+    assert said("mc --json admin info s --insecure")["info"]["mode"] == "online"
+    failed = said("mc --json ls s/json", 1)
+    assert failed["status"] == "error" and "NoSuchBucket" in failed["error"]["cause"]["message"]
+
+
+def test_mc_takes_the_other_global_flags_of_the_real_one(sh):
+    with scripted_server(b"200 OK\r\n\r\nhello") as (other, seen):
+        # Nobody listens on 127.0.0.2, so only `--resolve` leads to the server.
+        host = other.replace("http://127.0.0.1", "127.0.0.2")
+        flags = f"--dp --no-color --json=false --conn-read-deadline 1m -H x-team:sales --resolve {host}=127.0.0.1"
+        assert sh(f"mc {flags} cat other/bucket/key", MC_HOST_other=f"http://{host}") == "hello"
+    assert (seen[0]["Host"], seen[0]["x-team"]) == (host, "sales")
+    assert "are ignored" in sh("mc --limit-upload 1MiB --limit-download 1MiB alias list")
+
+
+def test_keys_cannot_control_the_terminal_or_forge_a_line(sh, boto):
+    key = "a\x1b[31m\x9b\u202e\n[2026-01-01 00:00:00 UTC] 1B STANDARD second-line"
+    boto.create_bucket(Bucket="terminal")
+    boto.put_object(Bucket="terminal", Key=key)
+    assert json.loads(sh("mc ls --json s/terminal"))["key"] == key
+    for command, status in [
+        ("mc ls s/terminal", 0),
+        ("mc ls --json s/terminal", 0),
+        ("mc cp -r s/terminal/ copied", 0),
+        ("mc mirror s/terminal back", 0),
+        ("for file in back/*; do echo more > \"$file\"; done; mc mirror s/terminal back", 0),
+        ('mc cp "s/terminal/$KEY-missing" back', 1),
+        ("mc rm -r --force s/terminal", 0),
+    ]:
+        output = sh(command, status, KEY=key)
+        assert "second-line" in output and output.removesuffix("\n").isprintable(), command
+    with scripted_server(b"403 No\r\n\r\n<Error><Message>\x1b[2J\nforged</Message></Error>") as (other, _):
+        assert sh("mc cat other/bucket/key", 1, MC_HOST_other=other).removesuffix("\n").isprintable()
 
 
 def test_curl_has_the_exit_statuses_that_health_checks_rely_on(sh, url):

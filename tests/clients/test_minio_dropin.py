@@ -169,6 +169,12 @@ def test_certificates_and_credentials_come_from_files_that_only_root_can_read(pr
     assert "cannot read /certs/private.key: restart after renewing" in project.log("tls")
 
 
+def test_secrets_with_the_default_names_need_no_variable(project):
+    url = f"{project.healthy('default-secrets')}:9000"
+    assert buckets(client(url, "keeper", "secret-of-the-keeper")) == []
+    assert WARNING not in project.log("default-secrets")
+
+
 @pytest.mark.parametrize(
     ("service", "volume", "uid"), [("minio", "data-of-root", CAIRN_UID), ("ci-service", "data-of-user", DEVELOPER_UID)]
 )

@@ -25,7 +25,7 @@ class Mc:
 
     def __init__(self, store, directory, keys=None):
         self.command = [MC, "--config-dir", directory / "mc"]
-        self("alias", "set", "c", store.endpoint, (keys or store).access_key, (keys or store).secret_key)
+        self("alias", "set", "--", "c", store.endpoint, (keys or store).access_key, (keys or store).secret_key)
 
     def __call__(self, *words):
         return run([*self.command, *words]).stdout.decode()

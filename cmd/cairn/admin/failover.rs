@@ -160,7 +160,11 @@ fn handed_over(done: &HandedOver) -> String {
         ("writes refused for", &format!("{:.1} s", done.frozen_seconds)),
     ]) + &staying(&done.stays)
         + &unreplicated(&done.without_rule, region)
-        + &done.accepted_versions.iter().map(|version| format!("Accepted: {version}\n")).collect::<String>()
+        + &done
+            .accepted_versions
+            .iter()
+            .map(|version| format!("Accepted: {}\n", crate::output::printable(version)))
+            .collect::<String>()
         + &format!("{}. Send the clients to {region}.\n", outcome(done))
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use cairn_gateway::admin::{
     AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, PolicyInfo, PolicyLine, PolicyList,
     PolicyName, ShowPolicy, UserName,
@@ -79,10 +79,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     }
 }
 
-fn read(file: &PathBuf) -> Result<String> {
+fn read(file: &std::path::Path) -> Result<String> {
     match file.to_str() {
-        Some("-") => std::io::read_to_string(std::io::stdin()).context("cannot read standard input"),
-        _ => std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display())),
+        Some("-") => crate::text_file::read_standard_input(),
+        _ => crate::text_file::read(file),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use cairn_gateway::admin::{
     AccountReference, Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined,
     RegionList, RemoveRegion, SetRegion,
@@ -139,7 +139,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 fn endpoints(matches: &ArgMatches) -> Result<Option<Endpoints>> {
     let Some(urls) = matches.get_many::<String>("link-endpoint") else { return Ok(None) };
     let read = |path: &PathBuf| {
-        let pem = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        let pem = crate::text_file::read(path)?;
         ensure!(!pem.contains("PRIVATE KEY"), "{} holds a private key: pass only the CA's certificate", path.display());
         Ok(pem)
     };

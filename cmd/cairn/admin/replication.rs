@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use super::arguments::{api_command, required};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
+use crate::output::{OutputFormat, fields, printable, table};
 
 pub(super) fn command() -> Command {
     let to = || Arg::new("region").long("to").value_name("REGION");
@@ -232,13 +232,6 @@ fn failures_text(list: &ReplicationFailureList) -> String {
     let explanations: BTreeSet<_> = list.failures.iter().map(explain).collect();
     let table = table(["DESTINATION", "KEY", "VERSION", "REASON", "ATTEMPTS", "NEXT TRY"], &rows);
     format!("{table}\n{}\n", Vec::from_iter(explanations).join("\n"))
-}
-
-/// Escapes the control characters in `text`. The text comes from a client or another region, so it could otherwise
-/// control the terminal.
-fn printable(text: &str) -> String {
-    let escape = |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
-    text.chars().map(escape).collect()
 }
 
 /// The result of `verify`.

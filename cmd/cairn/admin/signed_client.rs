@@ -116,11 +116,7 @@ fn variable(name: &str) -> Result<Option<String>> {
     match (env::var(name).ok(), env::var_os(&file_name)) {
         (Some(_), Some(_)) => bail!("{name} and {file_name} are both set: remove one of them"),
         (Some(plain), None) => Ok(Some(plain)),
-        (None, Some(file)) => {
-            let file = PathBuf::from(file);
-            let text = std::fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
-            Ok(Some(text.trim_end().to_owned()))
-        }
+        (None, Some(file)) => crate::text_file::read_value(&PathBuf::from(file)).map(Some),
         (None, None) => Ok(None),
     }
 }

@@ -174,6 +174,21 @@ const KEYS: &[Key] = &[
     with_default(
         "false",
         one(
+            "any-region",
+            S3,
+            "true or false",
+            "whether signatures and new buckets may name any region; otherwise only the cluster's own",
+        ),
+    ),
+    many(
+        "cors-origins",
+        S3,
+        "origins, such as https://*.example.org or *",
+        "web pages that may use the buckets that have no CORS rules; their requests still need rights",
+    ),
+    with_default(
+        "false",
+        one(
             "encrypt-all",
             DATA_PATH,
             "true or false",
@@ -470,6 +485,9 @@ Set a key with a flag (`--key`), an environment variable (`CAIRN_KEY`) or a line
 wins over the environment, and the environment over the file. Secrets have no flag, because every user of a machine can
 read the arguments of its processes. Put commas between the items of a list; in the file a list may also be an array.
 Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min, h and d (days).
+
+Files of settings, secrets, policies and variables must be UTF-8. A byte order mark is skipped, and any line end works.
+White space around a secret is no part of it.
 
 An unknown key in the file is an error. An unknown `CAIRN_*` variable is ignored. If its name is close to that of a key,
 the process and `cairn config check` print a warning.

@@ -23,5 +23,5 @@ pub(crate) use typed::{
     Common, DataPathSettings, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, ReplicatorConfig, RootPairUse,
     S3Settings, ServerConfig, StorageConfig, check, directories,
 };
-pub(crate) use value::{duration, size, size_text};
+pub(crate) use value::{duration, region, size, size_text};
 pub(crate) use warnings::warnings;

@@ -33,6 +33,18 @@ impl Resolved {
         self.list(key).first().map(String::as_str)
     }
 
+    /// Returns whether a flag, a variable or the file sets this key.
+    pub(crate) fn is_given(&self, key: &str) -> bool {
+        self.with_source(key).is_some_and(|(_, source)| source != Source::Default)
+    }
+
+    /// Gives a key another default. A given value stays.
+    pub(crate) fn replace_default(&mut self, key: &'static str, value: &str) {
+        if !self.is_given(key) {
+            self.values.insert(key, (vec![value.to_owned()], Source::Default));
+        }
+    }
+
     pub(crate) fn with_source(&self, key: &str) -> Option<(&[String], Source)> {
         self.values.get(key).map(|(values, source)| (values.as_slice(), *source))
     }
@@ -92,8 +104,7 @@ pub(crate) fn resolve(role: Role, flags: Flags, file: Option<&Path>) -> Result<R
 }
 
 fn read(path: &Path, faults: &mut Faults) -> Option<String> {
-    let read = std::fs::read_to_string(path);
-    read.map_err(|error| faults.add(format!("cannot read {}: {error}", path.display()))).ok()
+    crate::text_file::read(path).map_err(|error| faults.add(format!("{error:#}"))).ok()
 }
 
 fn resolve_from(

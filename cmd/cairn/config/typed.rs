@@ -52,6 +52,10 @@ pub(crate) struct S3Settings {
     /// Whether the `Authorization` header may use signature version 2. Presigned URLs may use it regardless.
     pub(crate) allow_sigv2: bool,
     pub(crate) sigv2_url_lifetime_max: Option<Duration>,
+    /// Whether a request may name a region other than the cluster's.
+    pub(crate) any_region: bool,
+    /// Patterns of the origins that may use buckets without CORS rules.
+    pub(crate) cors_origins: Vec<String>,
     pub(crate) data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
     pub(crate) insecure_sse_c: InsecureSseC,
@@ -362,6 +366,7 @@ impl<'a> Reader<'a> {
         let path_style = self.required("path-style", value::boolean);
         let virtual_style = self.required("virtual-style", value::boolean);
         let allow_sigv2 = self.required("allow-sigv2", value::boolean);
+        let any_region = self.required("any-region", value::boolean);
         let data_path = self.data_path();
         let insecure_sse_c = self.required("insecure-sse-c", insecure_sse_c);
         let (limits, collector) = (self.client_limits(), self.collector("collect-rate"));
@@ -388,6 +393,8 @@ impl<'a> Reader<'a> {
             virtual_style: virtual_style?,
             allow_sigv2: allow_sigv2?,
             sigv2_url_lifetime_max: sigv2_url_lifetime_max?,
+            any_region: any_region?,
+            cors_origins: self.resolved.list("cors-origins").to_vec(),
             data_path: data_path?,
             insecure_sse_c: insecure_sse_c?,
             limits: limits?,

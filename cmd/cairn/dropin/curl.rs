@@ -16,6 +16,7 @@ use clap::Parser;
 use http::{Method, Request, Response, Uri, header};
 use hyper::body::Incoming;
 
+use crate::output::printable;
 use crate::roles::run_client;
 use crate::s3_client::connections::{HttpClient, Verification};
 
@@ -95,7 +96,7 @@ pub(super) fn run(command_line: Vec<OsString>) -> ExitCode {
         return ExitCode::SUCCESS;
     };
     if curl.show_error || !curl.silent {
-        eprintln!("curl: ({}) {error:#}", exit_status(&error));
+        eprintln!("curl: ({}) {}", exit_status(&error), printable(&format!("{error:#}")));
     }
     exit_status(&error).into()
 }
@@ -168,7 +169,7 @@ impl Curl {
         if self.head || self.include {
             let mut head = format!("{:?} {}\r\n", answer.version(), answer.status());
             for (name, value) in answer.headers() {
-                head += &format!("{name}: {}\r\n", String::from_utf8_lossy(value.as_bytes()));
+                head += &format!("{name}: {}\r\n", printable(&String::from_utf8_lossy(value.as_bytes())));
             }
             output.write_all((head + "\r\n").as_bytes())?;
         }

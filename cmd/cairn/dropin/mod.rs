@@ -32,7 +32,7 @@ pub(crate) fn run() -> Option<ExitCode> {
     let command_line = [vec![name.into()], arguments].concat();
     match name {
         "minio" => Some(exit_code(name, minio::run(command_line))),
-        "mc" => Some(exit_code(name, mc::run(command_line))),
+        "mc" => Some(mc::run(command_line)),
         "curl" => Some(curl::run(command_line)),
         _ => None,
     }

@@ -8,7 +8,7 @@ mod setup;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use cairn_runtime::production::stop_requested;
 use clap::{Arg, ArgMatches, Command, value_parser};
 
@@ -45,5 +45,5 @@ fn value<'a, T: Clone + Send + Sync + 'static>(matches: &'a ArgMatches, name: &s
 }
 
 fn read(path: &Path) -> Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+    crate::text_file::read(path)
 }

@@ -17,7 +17,8 @@ use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::address::AddressStyles;
-use cairn_s3::auth::SigV2;
+use cairn_s3::auth::{Regions, SigV2};
+use cairn_s3::cors::DefaultOrigins;
 use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
@@ -286,6 +287,8 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_addressing(settings.domains.iter().cloned(), styles)?
         .with_sigv2(sigv2)
         .with_sigv2_url_lifetime_max(settings.sigv2_url_lifetime_max)
+        .with_regions(if settings.any_region { Regions::Any } else { Regions::Own })
+        .with_default_origins(DefaultOrigins::new(settings.cors_origins.clone()))
         .with_encrypt_all(settings.data_path.encrypt_all)
         .with_insecure_sse_c(settings.insecure_sse_c)
         .with_limits(settings.limits)

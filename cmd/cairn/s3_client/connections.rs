@@ -1,14 +1,14 @@
 //! The HTTP client of our replacements for `mc` (MinIO's client) and `curl`. It keeps connections open, and hands out
 //! bodies piece by piece.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_runtime::{Context, OnExit};
-use cairn_tls::{PemFile, provider};
+use cairn_tls::{PemFile, ServerTrust};
 use cairn_types::Address;
 use http::{HeaderValue, Request, Response, Uri, header};
 use http_body_util::{BodyExt as _, Full};
@@ -16,10 +16,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 
 use crate::http_client::SYSTEM_AUTHORITIES;
@@ -33,7 +30,7 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_secs(900);
 /// The certificates that a client accepts from servers.
 #[derive(Clone)]
 pub(crate) enum Verification {
-    /// Certificates from the system's authorities, or from the authorities in these files.
+    /// Certificates from the system's authorities, or from those in these files or in `SSL_CERT_FILE`.
     Authorities(Vec<PathBuf>),
     /// Any certificate (`--insecure`).
     Off,
@@ -71,6 +68,11 @@ impl HttpClient {
             tls,
             connections: Mutex::default(),
         })
+    }
+
+    /// Connects to `ip` from now on, instead of looking the host up.
+    pub(crate) fn connect_to(&mut self, ip: IpAddr) {
+        self.address = SocketAddr::new(ip, self.address.port()).into();
     }
 
     /// Sends a request whose URI consists of path and query. Returns when the head of the answer has arrived.
@@ -116,59 +118,15 @@ impl HttpClient {
 
 impl Verification {
     fn connector(&self) -> Result<TlsConnector> {
-        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
-        let builder = match self {
-            Self::Off => {
-                let verifier = AnyCertificate(provider().signature_verification_algorithms);
-                builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
-            }
-            Self::Authorities(files) => {
-                let of_system = SYSTEM_AUTHORITIES.into_iter().map(Path::new).find(|file| file.exists());
-                let mut roots = RootCertStore::empty();
-                for file in files.iter().map(PathBuf::as_path).chain(of_system) {
-                    roots.add_parsable_certificates(PemFile::read(file)?.certificates()?);
-                }
-                builder.with_root_certificates(roots)
-            }
-        };
-        Ok(Arc::new(builder.with_no_client_auth()).into())
-    }
-}
-
-#[derive(Debug)]
-struct AnyCertificate(WebPkiSupportedAlgorithms);
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
+        let Self::Authorities(files) = self else { return Ok(ServerTrust::Any.into_client_config().into()) };
+        let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
+        let of_system = SYSTEM_AUTHORITIES.into_iter().map(Path::new).find(|file| file.exists());
+        let mut trusted = Vec::new();
+        for file in
+            files.iter().chain(named.iter().filter(|file| file.is_file())).map(PathBuf::as_path).chain(of_system)
+        {
+            trusted.extend(PemFile::read(file)?.certificates()?);
+        }
+        Ok(ServerTrust::Listed(trusted).into_client_config().into())
     }
 }

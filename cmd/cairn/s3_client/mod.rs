@@ -30,6 +30,8 @@ const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) struct S3Client {
     pub(crate) http: HttpClient,
+    /// Headers for every request.
+    pub(crate) custom_headers: HeaderMap,
     /// `None` for anonymous requests.
     keys: Option<Keys>,
     /// The region name in the signatures. It is updated when an error answer names another region.
@@ -85,7 +87,7 @@ impl Call {
 
 impl S3Client {
     pub(crate) fn new(http: HttpClient, keys: Option<Keys>) -> Self {
-        Self { http, keys, region: Mutex::new("us-east-1".to_owned()) }
+        Self { http, custom_headers: HeaderMap::new(), keys, region: Mutex::new("us-east-1".to_owned()) }
     }
 
     /// Sends a call, and repeats it if the server is busy or cannot be reached. Fails unless the status is 2xx.
@@ -136,7 +138,8 @@ impl S3Client {
         let target = query.as_ref().map_or_else(|| call.path.clone(), |query| format!("{}?{query}", call.path));
         let mut request = Request::builder().method(&call.method).uri(target).body(call.body.clone())?;
         let headers = request.headers_mut();
-        headers.clone_from(&call.headers);
+        headers.clone_from(&self.custom_headers);
+        headers.extend(call.headers.clone());
         headers.insert(header::HOST, self.http.host.clone());
         if let Some(keys) = &self.keys {
             let signer = Signer::new(keys.access_key.clone(), SecretKey::new(keys.secret_key.clone()), region.into());

@@ -55,7 +55,18 @@ services:
     healthcheck:
       test: ["CMD", "curl", "-k", "-f", "https://localhost:9443/minio/health/live"]
 
+  default-secrets:
+    image: minio/minio
+    command: server /data
+    secrets: [access_key, secret_key]
+    healthcheck:
+      test: ["CMD", "mc", "--json", "ready", "local"]
+
 secrets:
+  access_key:
+    file: ./user
+  secret_key:
+    file: ./password
   user:
     file: ./user
   password:

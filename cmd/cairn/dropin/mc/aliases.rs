@@ -2,19 +2,21 @@
 //! aliases are stored in the same file that MinIO's real `mc` uses.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::rc::Rc;
 
 use anyhow::{Context as _, Result, bail};
 use cairn_runtime::Context;
+use http::Uri;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::flags::GlobalFlags;
 use super::location::{Location, Remote};
 use crate::credentials::write_private;
 use crate::s3_client::connections::{HttpClient, Verification};
 use crate::s3_client::{Keys, S3Client};
+use crate::text_file;
 
 const FILE: &str = "config.json";
 
@@ -48,32 +50,35 @@ impl Alias {
 pub(super) struct Aliases {
     context: Context,
     folder: PathBuf,
-    pub(super) verification: Verification,
+    flags: GlobalFlags,
+    verification: Verification,
     pub(super) stored: BTreeMap<String, Alias>,
 }
 
 impl Aliases {
     /// Reads the aliases. Writes nothing, so that `mc ready local` works on a read-only file system.
-    pub(super) fn read(context: Context, folder: Option<PathBuf>) -> Result<Self> {
+    pub(super) fn read(context: Context, flags: GlobalFlags) -> Result<Self> {
         #[derive(Deserialize)]
         struct File {
             #[serde(alias = "hosts")]
             aliases: BTreeMap<String, Alias>,
         }
 
-        let folder = folder.unwrap_or_else(default_folder);
+        let folder = flags.config_dir.clone().unwrap_or_else(default_folder);
         let path = folder.join(FILE);
-        let failed = || format!("cannot read {}", path.display());
-        let stored = match std::fs::read(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
+        let stored = match text_file::read_if_present(&path)? {
+            Some(text) => {
+                serde_json::from_str::<File>(&text).with_context(|| format!("cannot read {}", path.display()))?.aliases
+            }
+            None => {
                 let local = Alias::from_variable("http://localhost:9000").expect("the URL has a scheme");
                 BTreeMap::from([("local".to_owned(), local)])
             }
-            bytes => serde_json::from_slice::<File>(&bytes.with_context(failed)?).with_context(failed)?.aliases,
         };
         let authorities = std::fs::read_dir(folder.join("certs/CAs")).into_iter().flatten().flatten();
         let authorities = authorities.map(|entry| entry.path()).filter(|path| path.is_file()).collect();
-        Ok(Self { context, folder, verification: Verification::Authorities(authorities), stored })
+        let verification = if flags.insecure { Verification::Off } else { Verification::Authorities(authorities) };
+        Ok(Self { context, folder, flags, verification, stored })
     }
 
     pub(super) fn write(&self) -> Result<()> {
@@ -83,9 +88,16 @@ impl Aliases {
 
     pub(super) fn client(&self, alias: Alias) -> Result<S3Client> {
         let Alias { url, access_key, secret_key, .. } = alias;
-        let url = url.parse().context("the URL of the alias is not valid")?;
+        let url: Uri = url.parse().context("the URL of the alias is not valid")?;
         let keys = (!access_key.is_empty()).then_some(Keys { access_key, secret_key });
-        Ok(S3Client::new(HttpClient::new(&self.context, &url, &self.verification)?, keys))
+        let mut http = HttpClient::new(&self.context, &url, &self.verification)?;
+        let names = [url.authority().map(|authority| authority.as_str()), url.host()];
+        if let Some(resolution) = self.flags.resolve.iter().find(|known| names.contains(&Some(known.host.as_str()))) {
+            http.connect_to(resolution.ip);
+        }
+        let mut client = S3Client::new(http, keys);
+        client.custom_headers = self.flags.custom_header.iter().cloned().collect();
+        Ok(client)
     }
 
     /// Parses `ALIAS/BUCKET/KEY`. If the first component is not a known alias, the argument is a local path.

@@ -3,16 +3,18 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use http::{HeaderMap, HeaderValue, Method};
+use serde_json::json;
 
 use super::aliases::Aliases;
 use super::location::{Location, Remote};
 use super::objects::remove_content;
-use super::say;
+use super::report;
 use crate::s3_client::Call;
 use crate::s3_client::anonymous::{self, Access, policy_call};
+use crate::text_file;
 
 #[derive(Args)]
 pub(super) struct Mb {
@@ -49,7 +51,7 @@ impl Mb {
             if self.with_versioning {
                 Versioning::Enable.set(&remote).await?;
             }
-            say(format_args!("The bucket `{target}` is ready."))?;
+            report::success(format_args!("The bucket `{target}` is ready."), json!({"bucket": target, "region": ""}))?;
         }
         if !existing.is_empty() {
             bail!("you already own {}: add --ignore-existing to accept that", existing.join(", "));
@@ -81,7 +83,7 @@ impl Rb {
                 remove_content(&Location::Remote(remote.clone())).await?;
             }
             remote.client.send(remote.call(Method::DELETE)).await?;
-            say(format_args!("Removed `{target}`."))?;
+            report::success(format_args!("Removed `{target}`."), json!({"bucket": target}))?;
         }
         Ok(())
     }
@@ -94,11 +96,15 @@ pub(super) enum Versioning {
 }
 
 impl Versioning {
-    pub(super) async fn set(self, remote: &Remote) -> Result<()> {
-        let status = match self {
+    pub(super) fn status(self) -> &'static str {
+        match self {
             Self::Enable => "Enabled",
             Self::Suspend => "Suspended",
-        };
+        }
+    }
+
+    pub(super) async fn set(self, remote: &Remote) -> Result<()> {
+        let status = self.status();
         let document = format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
         let call = Call::new(Method::PUT, remote.bucket()).query("versioning", "").body(document);
         remote.client.send(call).await.map(drop)
@@ -113,27 +119,34 @@ pub(super) enum Anonymous {
     Get { target: String },
     /// Replaces the policy of a bucket
     SetJson { file: PathBuf, target: String },
-    /// The old form without `set`: `mc policy download ALIAS/BUCKET`.
-    #[command(external_subcommand)]
-    Short(Vec<String>),
+    // The old forms without `set`, such as `mc policy download ALIAS/BUCKET`.
+    #[command(hide = true, alias = "none")]
+    Private { target: String },
+    #[command(hide = true)]
+    Download { target: String },
+    #[command(hide = true)]
+    Upload { target: String },
+    #[command(hide = true)]
+    Public { target: String },
 }
 
 impl Anonymous {
     pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
         match self {
             Self::Set { access, target } => set_access(aliases, &target, access).await,
-            Self::Short(words) => match (Access::from_str(&words[0], false), &words[1..]) {
-                (Ok(access), [target]) => set_access(aliases, target, access).await,
-                _ => bail!("`mc anonymous` has only the commands set, get and set-json"),
-            },
+            Self::Private { target } => set_access(aliases, &target, Access::Private).await,
+            Self::Download { target } => set_access(aliases, &target, Access::Download).await,
+            Self::Upload { target } => set_access(aliases, &target, Access::Upload).await,
+            Self::Public { target } => set_access(aliases, &target, Access::Public).await,
             Self::Get { target } => {
                 let remote = aliases.in_bucket(&target)?;
-                print_access(&target, anonymous::get(&remote.client, &remote.path).await?)
+                print_access("get", &target, anonymous::get(&remote.client, &remote.path).await?)
             }
             Self::SetJson { file, target } => {
-                let policy = std::fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+                let policy = text_file::read(&file)?;
                 let remote = aliases.in_bucket(&target)?;
-                remote.client.send(policy_call(Method::PUT, &remote.path).body(policy)).await.map(drop)
+                remote.client.send(policy_call(Method::PUT, &remote.path).body(policy)).await?;
+                report::silent_success(json!({"operation": "set-json", "bucket": target, "permission": "custom"}))
             }
         }
     }
@@ -143,14 +156,18 @@ async fn set_access(aliases: &Aliases, target: &str, access: Access) -> Result<(
     let remote = aliases.in_bucket(target)?;
     // `set` returns whether other statements in the policy allow anonymous access.
     if anonymous::set(&remote.client, &remote.path, access).await? && access == Access::Private {
-        eprintln!("mc: other statements in the policy of `{}` still allow anonymous access", remote.bucket());
-        return Ok(());
+        report::remark(format_args!(
+            "other statements in the policy of `{}` still allow anonymous access",
+            remote.bucket()
+        ));
+        return report::silent_success(json!({"operation": "set", "bucket": target, "permission": "custom"}));
     }
-    print_access(target, Some(access))
+    print_access("set", target, Some(access))
 }
 
-fn print_access(target: &str, access: Option<Access>) -> Result<()> {
+fn print_access(operation: &'static str, target: &str, access: Option<Access>) -> Result<()> {
     let level = access.and_then(|access| access.to_possible_value());
     let level = level.as_ref().map_or("custom", |level| level.get_name());
-    say(format_args!("Anonymous access to `{target}` is `{level}`."))
+    let fields = json!({"operation": operation, "bucket": target, "permission": level});
+    report::success(format_args!("Anonymous access to `{target}` is `{level}`."), fields)
 }

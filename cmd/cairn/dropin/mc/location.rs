@@ -11,9 +11,11 @@ use anyhow::{Context as _, Result, bail};
 use cairn_s3::address::percent_decode;
 use http::Method;
 use serde::Deserialize;
+use serde_json::json;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::report;
 use crate::s3_client::{Call, S3Client, bucket_and_key, found};
 
 #[derive(Clone)]
@@ -140,7 +142,7 @@ impl Location {
             Self::Remote(remote) => remote.client.send(remote.call(Method::DELETE)).await.map(drop),
         };
         removed.with_context(|| format!("cannot remove `{self}`"))?;
-        super::say(format_args!("Removed `{self}`."))
+        report::success(format_args!("Removed `{self}`."), json!({"key": self.to_string()}))
     }
 }
 
@@ -165,7 +167,7 @@ fn list_files(top: &Path, depth: Depth) -> Result<Listing> {
                 listing.insert(name, Entry::of_file(&metadata)?);
             } else if !entry.file_type()?.is_dir() {
                 // A link to a folder could form a loop, or let `mirror --remove` delete files elsewhere.
-                eprintln!("mc: `{name}` is skipped: it is a special file or a link to a folder");
+                report::remark(format_args!("`{name}` is skipped: it is a special file or a link to a folder"));
             } else if depth == Depth::Recursive {
                 folders.push(name + "/");
             } else {

@@ -3,30 +3,32 @@
 
 mod aliases;
 mod buckets;
+mod flags;
 mod location;
 mod objects;
+mod report;
 mod transfer;
 
 use std::ffi::OsString;
-use std::fmt::Display;
-use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::io;
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
-use clap::builder::FalseyValueParser;
 use clap::{Parser, Subcommand};
 use http::{HeaderMap, HeaderValue, Method, Request, header};
+use serde_json::{Map, Value, json};
 
 use self::aliases::{Alias, Aliases};
 use self::buckets::{Anonymous, Mb, Rb, Versioning};
-use self::location::{Location, Remote};
-use self::objects::{Cp, Ls, Mirror, Rm};
+use self::flags::GlobalFlags;
+use self::objects::{Cp, Ls, Mirror, Rm, stat};
 use self::transfer::Source;
+use crate::output::OutputFormat;
 use crate::roles::run_client;
-use crate::s3_client::connections::{HttpClient, Verification};
-use crate::s3_client::{Call, Keys, Refusal, found};
+use crate::s3_client::connections::HttpClient;
+use crate::s3_client::{Call, Keys, Refusal};
 
 const READY_PAUSE: Duration = Duration::from_millis(500);
 
@@ -36,15 +38,8 @@ const READY_PAUSE: Duration = Duration::from_millis(500);
 struct Mc {
     #[command(subcommand)]
     command: Command,
-    /// Folder of the aliases; by default ~/.mc
-    #[arg(short = 'C', long, env = "MC_CONFIG_DIR", global = true)]
-    config_dir: Option<PathBuf>,
-    /// Accept any certificate
-    #[arg(long, env = "MC_INSECURE", value_parser = FalseyValueParser::new(), global = true)]
-    insecure: bool,
-    /// Has no effect: this mc shows neither progress bars nor colours
-    #[arg(short = 'q', long = "quiet", visible_aliases = ["no-color", "disable-pager", "debug"], global = true)]
-    _quiet: bool,
+    #[command(flatten)]
+    flags: GlobalFlags,
 }
 
 #[derive(Subcommand)]
@@ -79,10 +74,16 @@ enum Command {
     /// Removes objects
     Rm(Rm),
     /// `admin info ALIAS` prints the state of a server as JSON
-    Admin {
-        #[arg(allow_hyphen_values = true)]
-        words: Vec<String>,
-    },
+    #[command(subcommand)]
+    Admin(AdminCommand),
+}
+
+#[derive(Subcommand)]
+enum AdminCommand {
+    /// Prints the state of a server as JSON
+    Info { alias: String },
+    #[command(external_subcommand)]
+    Other(Vec<String>),
 }
 
 #[derive(Subcommand)]
@@ -102,8 +103,8 @@ enum AliasCommand {
         access_key: String,
         #[arg(default_value = "", allow_hyphen_values = true)]
         secret_key: String,
-        /// Skip the check, as the real mc does
-        #[arg(long, value_parser = ["S3v4"], ignore_case = true)]
+        /// Skip the check, as the real mc does. This mc always signs with version 4
+        #[arg(long, value_parser = ["S3v4", "S3v2"], ignore_case = true)]
         api: Option<String>,
         /// The bucket is always named in the path
         #[arg(long = "path", alias = "lookup", value_name = "STYLE", value_parser = ["auto", "on", "path"])]
@@ -119,15 +120,14 @@ pub(super) fn has_command(name: &str) -> bool {
     <Mc as clap::CommandFactory>::command().find_subcommand(name).is_some()
 }
 
-pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
-    let mc = Mc::parse_from(command_line);
-    run_client(async |context| {
-        let mut aliases = Aliases::read(context, mc.config_dir)?;
-        if mc.insecure {
-            aliases.verification = Verification::Off;
-        }
-        Box::pin(mc.command.run(aliases)).await
-    })
+pub(super) fn run(command_line: Vec<OsString>) -> ExitCode {
+    let Mc { command, flags } = Mc::parse_from(command_line.into_iter().filter_map(flags::respell));
+    report::choose(if flags.json { OutputFormat::Json } else { OutputFormat::Text });
+    if flags.speed_limit.is_some() {
+        report::remark("--limit-upload and --limit-download are ignored");
+    }
+    let result = run_client(async |context| Box::pin(command.run(Aliases::read(context, flags)?)).await);
+    result.inspect_err(report::fatal).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
 impl Command {
@@ -138,14 +138,17 @@ impl Command {
             Self::Mb(command) => command.run(&aliases).await,
             Self::Rb(command) => command.run(&aliases).await,
             Self::Anonymous(command) => command.run(&aliases).await,
-            Self::Version { versioning, target } => versioning.set(&aliases.in_bucket(&target)?).await,
+            Self::Version { versioning, target } => {
+                versioning.set(&aliases.in_bucket(&target)?).await?;
+                report::silent_success(json!({"url": target, "versioning": {"status": versioning.status()}}))
+            }
             Self::Ls(command) => command.run(&aliases).await,
             Self::Stat { target } => stat(aliases.in_bucket(&target)?).await,
             Self::Cat { source } => Source::open(&aliases.locate(&source)?).await?.write_to(&mut io::stdout()).await,
             Self::Cp(command) => command.run(&aliases).await,
             Self::Mirror(command) => command.run(&aliases).await,
             Self::Rm(command) => command.run(&aliases).await,
-            Self::Admin { words } => admin(&aliases, &words).await,
+            Self::Admin(command) => admin(&aliases, command).await,
         }
     }
 }
@@ -165,19 +168,22 @@ impl AliasCommand {
                 {
                     return Err(error.context(format!("the alias `{name}` is not stored")));
                 }
+                let fields = json!({"alias": name, "URL": alias.url});
                 aliases.stored.insert(name.trim_end_matches('/').to_owned(), alias);
                 aliases.write()?;
-                say(format_args!("Added `{name}`."))
+                report::success(format_args!("Added `{name}`."), fields)
             }
             Self::List { name: Some(name) } => {
-                say(&aliases.stored.get(&name).with_context(|| format!("there is no alias `{name}`"))?.url)
+                let url = &aliases.stored.get(&name).with_context(|| format!("there is no alias `{name}`"))?.url;
+                report::success(url, json!({"alias": name, "URL": url}))
             }
-            Self::List { name: None } => {
-                aliases.stored.iter().try_for_each(|(name, alias)| say(format_args!("{name} {}", alias.url)))
-            }
+            Self::List { name: None } => aliases.stored.iter().try_for_each(|(name, Alias { url, .. })| {
+                report::success(format_args!("{name} {url}"), json!({"alias": name, "URL": url}))
+            }),
             Self::Remove { name } => {
                 aliases.stored.remove(&name).with_context(|| format!("there is no alias `{name}`"))?;
-                aliases.write()
+                aliases.write()?;
+                report::silent_success(json!({"alias": name}))
             }
         }
     }
@@ -188,46 +194,36 @@ impl AliasCommand {
 async fn wait_until_ready(client: &HttpClient, alias: &str) -> Result<()> {
     loop {
         match client.send(Request::get("/minio/health/cluster").body(Bytes::new())?).await {
-            Ok(answer) if answer.status().is_success() => return say(format_args!("The cluster '{alias}' is ready")),
-            Ok(answer) => eprintln!("mc: waiting for `{alias}`: it answers {}", answer.status()),
-            Err(error) => eprintln!("mc: waiting for `{alias}`: {error:#}"),
+            Ok(answer) if answer.status().is_success() => {
+                let fields = json!({"alias": alias, "healthy": true});
+                return report::success(format_args!("The cluster '{alias}' is ready"), fields);
+            }
+            Ok(answer) => report::remark(format_args!("waiting for `{alias}`: it answers {}", answer.status())),
+            Err(error) => report::remark(format_args!("waiting for `{alias}`: {error:#}")),
         }
         client.context.clock.sleep(READY_PAUSE).await;
     }
 }
 
-async fn stat(remote: Remote) -> Result<()> {
-    let location = Location::Remote(remote.clone());
-    match found(remote.client.send(remote.call(Method::HEAD)).await)? {
-        Some(answer) => answer
-            .headers()
-            .iter()
-            .try_for_each(|(name, value)| say(format_args!("{name}: {}", String::from_utf8_lossy(value.as_bytes())))),
-        None if !remote.key().is_empty() && location.is_folder().await? => {
-            say(format_args!("`{location}` is a folder"))
-        }
-        None => bail!("`{location}` does not exist"),
-    }
-}
-
-async fn admin(aliases: &Aliases, words: &[String]) -> Result<()> {
-    let words: Vec<&str> = words.iter().map(String::as_str).filter(|word| *word != "--json").collect();
-    let ["info", alias] = words[..] else {
-        bail!(
-            "only `mc admin info ALIAS` works. For users, keys and policies, run `cairn admin` in the server's \
-             container: see \"Coming from MinIO\" in docs/operations.md"
-        );
+async fn admin(aliases: &Aliases, command: AdminCommand) -> Result<()> {
+    let alias = match command {
+        AdminCommand::Info { alias } => alias,
+        AdminCommand::Other(words) => bail!(
+            "only `mc admin info ALIAS` works, not `{}`. For users, keys and policies, run `cairn admin` in the \
+             server's container: see \"Coming from MinIO\" in docs/operations.md",
+            words[0]
+        ),
     };
     // Pretend to be `madmin-go`, MinIO's library for administration. Otherwise Cairn reads the path below as the name
     // of an object in the bucket `minio`.
     let agent = HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static("cairn-mc (like madmin-go)"))]);
-    say(aliases.remote(alias)?.client.text(Call::new(Method::GET, "minio/admin/v3/info").headers(agent)).await?)
-}
-
-/// Prints a line. A closed pipe, as in `mc ls | grep -q`, is not an error.
-fn say(line: impl Display) -> Result<()> {
-    match writeln!(io::stdout(), "{line}") {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => Ok(written?),
+    let call = Call::new(Method::GET, "minio/admin/v3/info").headers(agent);
+    let text = aliases.remote(&alias)?.client.text(call).await?;
+    if !report::is_json() {
+        return report::document(&text);
     }
+    // The real `mc` puts the state into `info`. Scripts for Cairn's `mc` find its fields at the top.
+    let mut fields: Map<String, Value> = serde_json::from_str(&text).context("the server's answer is unexpected")?;
+    fields.insert("info".into(), fields.clone().into());
+    report::silent_success(fields.into())
 }

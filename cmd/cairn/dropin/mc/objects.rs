@@ -1,16 +1,18 @@
-//! The commands `ls`, `cp`, `mirror` and `rm` of our replacement for MinIO's client `mc`.
+//! The commands `ls`, `stat`, `cp`, `mirror` and `rm` of our replacement for MinIO's client `mc`.
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use futures::StreamExt as _;
 use http::{HeaderMap, Method};
 use serde_json::json;
-use time::format_description::well_known::Rfc3339;
+use time::OffsetDateTime;
+use time::format_description::well_known::{Rfc2822, Rfc3339};
 use time::macros::format_description;
 
 use super::aliases::Aliases;
-use super::location::{Depth, Entry, Listing, Location};
-use super::{say, transfer};
+use super::location::{Depth, Entry, Listing, Location, Remote};
+use super::{report, transfer};
+use crate::s3_client::found;
 
 /// Number of files that are copied or removed at the same time.
 const TRANSFERS_MAX: usize = 8;
@@ -21,9 +23,6 @@ pub(super) struct Ls {
     targets: Vec<String>,
     #[arg(short, long)]
     recursive: bool,
-    /// Print one JSON object per line
-    #[arg(long)]
-    json: bool,
 }
 
 impl Ls {
@@ -36,22 +35,64 @@ impl Ls {
                 _ => target.list(depth).await?,
             };
             for (name, entry) in listing.iter().filter(|(name, _)| !name.is_empty()) {
-                self.print(name, entry)?;
+                Self::print(name, entry)?;
             }
         }
         Ok(())
     }
 
     /// Prints the same columns as the real `mc`, because scripts pick columns by their position.
-    fn print(&self, name: &str, entry: &Entry) -> Result<()> {
+    fn print(name: &str, entry: &Entry) -> Result<()> {
         let (kind, class) = if name.ends_with('/') { ("folder", "") } else { ("file", " STANDARD") };
-        if self.json {
-            let (size, time) = (entry.bytes, entry.modified.format(&Rfc3339)?);
-            return say(json!({"status": "success", "type": kind, "key": name, "size": size, "lastModified": time}));
-        }
+        let etag = entry.etag.as_deref().unwrap_or_default().trim_matches('"');
+        let modified = entry.modified.format(&Rfc3339)?;
+        let fields = json!({"type": kind, "key": name, "size": entry.bytes, "lastModified": modified, "etag": etag});
         let time = entry.modified.format(format_description!("[year]-[month]-[day] [hour]:[minute]:[second]"))?;
-        say(format_args!("[{time} UTC] {:>6}B{class} {name}", entry.bytes))
+        report::success(format_args!("[{time} UTC] {:>6}B{class} {name}", entry.bytes), fields)
     }
+}
+
+pub(super) async fn stat(remote: Remote) -> Result<()> {
+    let location = Location::Remote(remote.clone());
+    let folder = json!({"name": location.name(), "type": "folder", "size": 0});
+    let Some(answer) = found(remote.client.send(remote.call(Method::HEAD)).await)? else {
+        if remote.key().is_empty() || !location.is_folder().await? {
+            bail!("`{location}` does not exist");
+        }
+        return report::success(format_args!("`{location}` is a folder"), folder);
+    };
+    let mut headers =
+        answer.headers().iter().map(|(name, value)| (name.as_str(), String::from_utf8_lossy(value.as_bytes())));
+    if !report::is_json() {
+        return headers.try_for_each(|(name, value)| report::line(format_args!("{name}: {value}")));
+    }
+    if remote.key().is_empty() {
+        return report::silent_success(folder);
+    }
+    let mut fields = json!({"name": location.name(), "type": "file", "metadata": {}});
+    for (name, value) in headers {
+        match name {
+            "content-length" => fields["size"] = value.parse::<u64>()?.into(),
+            "etag" => fields["etag"] = value.trim_matches('"').into(),
+            "last-modified" => {
+                fields["lastModified"] = OffsetDateTime::parse(&value, &Rfc2822)?.format(&Rfc3339)?.into()
+            }
+            "x-amz-version-id" => fields["versionID"] = value.into(),
+            name if transfer::is_kept(name) => fields["metadata"][capitalised(name)] = value.into(),
+            _ => {}
+        }
+    }
+    report::silent_success(fields)
+}
+
+/// Spells the name of a header as the real `mc` does: `Content-Type`.
+fn capitalised(header: &str) -> String {
+    let before = std::iter::once('-').chain(header.chars());
+    header
+        .chars()
+        .zip(before)
+        .map(|(letter, before)| if before == '-' { letter.to_ascii_uppercase() } else { letter })
+        .collect()
 }
 
 #[derive(Args)]
@@ -137,7 +178,7 @@ impl Mirror {
                     return Ok(());
                 }
                 if !self.overwrite {
-                    eprintln!("mc: `{name}` has changed, but is kept: add --overwrite to replace it");
+                    report::remark(format_args!("`{name}` has changed, but is kept: add --overwrite to replace it"));
                     return Ok(());
                 }
             }
@@ -234,7 +275,7 @@ async fn for_each(names: impl Iterator<Item = &String>, work: impl AsyncFn(&str)
     let mut failures = 0;
     while let Some(result) = results.next().await {
         if let Err(error) = result {
-            eprintln!("mc: {error:#}");
+            report::failure(&error);
             failures += 1;
         }
     }

@@ -13,8 +13,10 @@ use cairn_types::MIB;
 use http::{HeaderMap, HeaderName, Method, header};
 use hyper::body::{Body as _, Incoming};
 use serde::Deserialize;
+use serde_json::json;
 
 use super::location::{Location, Remote};
+use super::report;
 use crate::s3_client::S3Client;
 
 /// Size of a part of a multipart upload. Parts are larger if the object would otherwise need more than [`PARTS_MAX`] of
@@ -43,20 +45,26 @@ pub(super) async fn copy(
 ) -> Result<()> {
     let copied = async {
         match (from, to) {
-            (_, Location::Local(path)) if to.to_string().ends_with('/') => create_folder(path),
-            (_, Location::Local(path)) => download(Source::open(from).await?, path, modified).await,
+            (_, Location::Local(path)) if to.to_string().ends_with('/') => create_folder(path).map(|()| 0),
+            (_, Location::Local(path)) => {
+                let source = Source::open(from).await?;
+                let bytes = source.bytes;
+                download(source, path, modified).await.map(|()| bytes)
+            }
             // A bucket has no content of its own.
-            (Location::Remote(bucket), _) if bucket.key().is_empty() => Ok(()),
+            (Location::Remote(bucket), _) if bucket.key().is_empty() => Ok(0),
             (_, Location::Remote(remote)) if remote.key().is_empty() => bail!("the target names no bucket"),
             (_, Location::Remote(remote)) => {
                 let mut source = Source::open(from).await?;
                 source.headers.extend(attributes.clone());
-                upload(source, remote).await
+                let bytes = source.bytes;
+                upload(source, remote).await.map(|()| bytes)
             }
         }
     };
-    copied.await.with_context(|| format!("cannot copy `{from}` to `{to}`"))?;
-    super::say(format_args!("`{from}` -> `{to}`"))
+    let bytes = copied.await.with_context(|| format!("cannot copy `{from}` to `{to}`"))?;
+    let fields = json!({"source": from.to_string(), "target": to.to_string(), "size": bytes});
+    report::success(format_args!("`{from}` -> `{to}`"), fields)
 }
 
 /// A file or an object that is being read.
@@ -135,7 +143,7 @@ impl Source {
 
 /// Returns whether a copy keeps this header. Headers that ask the server to unpack an archive are dropped. Otherwise
 /// the server would unpack the copy.
-fn is_kept(header: &str) -> bool {
+pub(super) fn is_kept(header: &str) -> bool {
     match header.strip_prefix("x-amz-meta-") {
         Some(name) => !controls_unpacking(name),
         None => KEPT_HEADERS.contains(&header),
@@ -207,7 +215,7 @@ async fn upload(mut source: Source, target: &Remote) -> Result<()> {
     if uploaded.is_err()
         && let Err(error) = client.send(target.call(Method::DELETE).query("uploadId", &id)).await
     {
-        eprintln!("mc: the unfinished upload {id} stays on the server: {error:#}");
+        report::remark(format_args!("the unfinished upload {id} stays on the server: {error:#}"));
     }
     uploaded
 }

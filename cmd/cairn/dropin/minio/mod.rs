@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use cairn_tls::CertificateFiles;
-use clap::Parser;
+use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
 use self::console::ConsolePage;
 use self::variables::Variables;
@@ -24,6 +24,24 @@ use crate::{directories, roles};
 /// MinIO's user and password if none are set.
 const DEFAULT_CREDENTIAL: &str = "minioadmin";
 const CONSOLE_PORT: u16 = 9001;
+
+/// MinIO's flags for tuning and for its log files. Each takes a value, and is ignored with a warning.
+const IGNORED_FLAGS: [&str; 14] = [
+    "conn-user-timeout",
+    "crossdomain-xml",
+    "dns-cache-ttl",
+    "idle-timeout",
+    "listeners",
+    "log-dir",
+    "log-prefix",
+    "log-size",
+    "max-idle-conns-per-host",
+    "memlimit",
+    "read-header-timeout",
+    "recv-buf-size",
+    "send-buf-size",
+    "shutdown-timeout",
+];
 
 /// Runs `cairn server` with the flags and variables of MinIO
 #[derive(Parser)]
@@ -49,12 +67,14 @@ struct Minio {
     #[arg(long)]
     json: bool,
     /// Has no effect
-    #[arg(short = 'q', long = "quiet", visible_aliases = ["anonymous", "compat", "no-compat"])]
+    #[arg(short = 'q', long = "quiet", visible_aliases = ["anonymous", "compat", "no-compat", "log-compress"])]
     _quiet: bool,
 }
 
 pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
-    let minio = Minio::parse_from(command_line);
+    let ignored = IGNORED_FLAGS.map(|name| Arg::new(name).long(name).action(ArgAction::Set).hide(true));
+    let matches = Minio::command().args(ignored).get_matches_from(command_line);
+    let minio = Minio::from_arg_matches(&matches)?;
     let mut variables = Variables::read()?;
     let mut config = minio.server_config(&mut variables)?;
     let console =
@@ -69,7 +89,8 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
     buckets.add_folders(&config.data[0])?;
     config.s3.default_buckets = Some(buckets);
     let mut warnings = privileges::drop_root(&mut config)?;
-    warnings.extend(variables.unused().map(|name| format!("{name} is ignored")));
+    let ignored = IGNORED_FLAGS.iter().filter(|name| matches.contains_id(name)).map(|name| format!("--{name}"));
+    warnings.extend(ignored.chain(variables.unused()).map(|name| format!("{name} is ignored")));
     let console = settle_ports(&mut config, console)?;
     roles::run_process(Role::Server, &config.common.clone(), async |process| {
         for warning in warnings {
@@ -89,14 +110,22 @@ impl Minio {
         let address = address.or_else(|| std::env::var("CAIRN_LISTEN").ok());
         let values = [
             ("listen", Some(listen_address(address.as_deref().unwrap_or(":9000"))?.to_string())),
-            ("region", variables.take(&["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"])),
+            ("region", region(variables)),
+            ("cors-origins", variables.take(&["MINIO_API_CORS_ALLOW_ORIGIN"])),
             ("domain", variables.take(&["MINIO_DOMAIN"])),
             ("log-format", self.json.then(|| "json".to_owned())),
         ];
         let mut flags = BTreeMap::from([("data", self.data(variables)?)]);
         flags.extend(values.into_iter().filter_map(|(key, value)| Some((key, vec![value?]))));
         let file = std::env::var_os("CAIRN_CONFIG").map(PathBuf::from);
-        let mut config = ServerConfig::from_resolved(&config::resolve(Role::Server, flags, file.as_deref())?)?;
+        let mut resolved = config::resolve(Role::Server, flags, file.as_deref())?;
+        // MinIO's defaults, which show in no compose file.
+        resolved.replace_default("allow-sigv2", "true");
+        resolved.replace_default("cors-origins", "*");
+        if !resolved.is_given("region") {
+            resolved.replace_default("any-region", "true");
+        }
+        let mut config = ServerConfig::from_resolved(&resolved)?;
         config.s3.certificates.extend(self.certificates(variables)?);
         Ok(config)
     }
@@ -141,6 +170,13 @@ impl Minio {
         let others = visible.map(|entry| files(&entry.path())).filter(|files| files.key.exists());
         Ok([first].into_iter().chain(others).collect())
     }
+}
+
+/// Returns the region that the variables name. MinIO also takes names such as `EU_1`, which Cairn cannot store. The
+/// server then has no region of its own, so it accepts the signatures for that name too.
+fn region(variables: &mut Variables) -> Option<String> {
+    let name = variables.take(&["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"])?;
+    config::region(&name).inspect_err(|fault| eprintln!("minio: every region is accepted, because {fault}")).ok()
 }
 
 /// Reads the root key pair, and puts it into `config`. Call this before `drop_root`, because the pair may be in files
