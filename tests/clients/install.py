@@ -24,6 +24,9 @@ GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
 OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
+MINIO_DIRECTORY = CACHE / "minio"
+# docs/minio-differences.md lists the answers of this release.
+MINIO_RELEASE = "2025.01.20.14.49.07"
 
 # Each of these tables maps a command to its Debian package.
 CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "curl": "curl", "openssl": "openssl"}
@@ -85,11 +88,11 @@ def main(parts):
 
 
 def install_sdks():
-    """Installs the SDKs for JavaScript, Go and Java, an old boto3, and MinIO's mc. Returns error texts."""
+    """Installs the SDKs for JavaScript, Go and Java, an old boto3, and MinIO with its mc. Returns error texts."""
     failed = install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
-    return failed + install_old_boto3() + install_mc()
+    return failed + install_old_boto3() + install_mc() + install_minio()
 
 
 def install_kubernetes():
@@ -148,6 +151,18 @@ def install_mc():
     if not program.exists() and shutil.which("go"):
         succeeds(["env", f"GOBIN={program.parent}", "go", "install", "github.com/minio/mc@latest"], HERE)
     return [] if program.exists() else ["MinIO's mc could not be installed"]
+
+
+def install_minio():
+    """Installs MinIO's server from conda-forge if micromamba is there. Otherwise compiles it, which takes minutes."""
+    program = MINIO_DIRECTORY / "bin" / "minio"
+    if not program.exists() and shutil.which("micromamba"):
+        create = ["micromamba", "create", "-q", "-y", "-p", MINIO_DIRECTORY, "--override-channels", "-c", "conda-forge"]
+        succeeds([*create, f"minio-server={MINIO_RELEASE}"], HERE)
+    if not program.exists() and shutil.which("go"):
+        tag = "RELEASE.{}-{}-{}T{}-{}-{}Z".format(*MINIO_RELEASE.split("."))
+        succeeds(["env", f"GOBIN={program.parent}", "go", "install", f"github.com/minio/minio@{tag}"], HERE)
+    return [] if program.exists() else ["MinIO's server could not be installed"]
 
 
 def install_javascript():

@@ -1,11 +1,16 @@
 """A web page uploads objects to a store at a different origin. The page runs in headless Chromium, which enforces the
 CORS rules."""
 
+import json
+import os
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness.browser import Browser
+from harness.places import CACHE
+from harness.processes import run
+from test_minio_defaults import dropin
 
 pytestmark = pytest.mark.client("chromium")
 
@@ -185,3 +190,29 @@ def test_a_page_uploads_in_parts(browser, s3, open_bucket):
     assert "<CompleteMultipartUploadResult" in answer["text"]
     body = s3.get_object(Bucket=open_bucket, Key="large")["Body"].read()
     assert body == b"".join(page_bytes(length) for length in lengths)
+
+
+# An application's server, written for MinIO. It changes none of the SDK's defaults.
+PRESIGN = """
+const {S3Client, GetObjectCommand, PutObjectCommand} = require("@aws-sdk/client-s3");
+const {getSignedUrl} = require("@aws-sdk/s3-request-presigner");
+const client = new S3Client({endpoint: process.env.ENDPOINT, region: "auto", forcePathStyle: true});
+const at = {Bucket: "site", Key: "from a page é"};
+const commands = [new PutObjectCommand({...at, ContentType: "text/x-page"}), new GetObjectCommand(at)];
+Promise.all(commands.map(command => getSignedUrl(client, command))).then(urls => console.log(JSON.stringify(urls)));
+"""
+
+
+@pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
+def test_a_page_uploads_to_the_dropin_with_a_url_of_the_unchanged_javascript_sdk(browser, links):
+    with dropin(links, "pages") as store:
+        environment = store.environment(ENDPOINT=store.endpoint)
+        put, get = json.loads(run(["node", "-e", PRESIGN], environment, cwd=CACHE / "npm").stdout)
+        assert "%2Fauto%2Fs3%2F" in put and "x-amz-checksum-crc32=AAAAAA%3D%3D" in put
+        answer = browser.run(PUT, url=put, body="from the page")
+        assert answer.get("status") == 200, answer
+        found = store.s3().get_object(Bucket="site", Key="from a page é")
+        assert (found["Body"].read(), found["ContentType"]) == (b"from the page", "text/x-page")
+        assert answer["etag"] == found["ETag"]
+        download = 'return await (await fetch(given.url, {credentials: "include"})).text();'
+        assert browser.run(download, url=get) == "from the page"

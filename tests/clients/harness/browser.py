@@ -45,6 +45,8 @@ class Browser:
         tasks.submit(self.server.serve_forever)
         flags = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"]
         profile = [f"--user-data-dir={self.directory / 'profile'}", "--no-proxy-server", "--disable-extensions"]
+        # Chromium must reach nothing but the test's own servers.
+        flags += ["--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*"]
         environment = clean_environment(HOME=str(self.directory))
         self.daemon = Daemon(
             ["chromium", *flags, *profile, f"{self.origin}/"], self.directory / "chromium.log", environment
