@@ -92,9 +92,19 @@ pub(super) struct StringToSign<'a> {
     pub(super) presigned: bool,
 }
 
+/// One of the ways in which clients write the same resource.
+#[derive(Clone, Copy)]
+struct Spelling {
+    /// Follows the path.
+    slash: &'static str,
+    /// Follows the name of a parameter that is sent as `name=`.
+    empty_value: &'static str,
+}
+
 impl StringToSign<'_> {
     /// Returns the strings that the client may have signed. If the path is just a bucket name, there are two: botocore
-    /// signs `/bucket/`, while other clients sign `/bucket`.
+    /// signs `/bucket/`, while other clients sign `/bucket`. A parameter with an empty value has two spellings too:
+    /// MinIO's SDK for Go sends `?location=`, but signs `?location`.
     ///
     /// Returns no strings if the request must be refused, for example because it has an unknown query parameter. SigV2
     /// does not sign such a parameter, so anybody who has the URL could add one to select another operation.
@@ -102,7 +112,10 @@ impl StringToSign<'_> {
         let in_path = self.head.path.strip_prefix('/').filter(|_| self.bucket.is_none());
         let is_bucket = in_path.is_some_and(|rest| !rest.is_empty() && !rest.contains('/'));
         let slashes: &[&str] = if is_bucket { &["", "/"] } else { &[""] };
-        slashes.iter().filter_map(|slash| self.to_bytes(slash)).collect()
+        let spellings = slashes.iter().flat_map(|slash| ["=", ""].map(|empty_value| Spelling { slash, empty_value }));
+        let mut strings: Vec<_> = spellings.filter_map(|spelling| self.to_bytes(spelling)).collect();
+        strings.dedup();
+        strings
     }
 
     /// Refuses an unknown query parameter with an error that names it.
@@ -112,7 +125,7 @@ impl StringToSign<'_> {
         unknown.map_or(Ok(()), |name| Err(refusal::parameter_not_signed(name)))
     }
 
-    fn to_bytes(&self, slash: &str) -> Option<Vec<u8>> {
+    fn to_bytes(&self, spelling: Spelling) -> Option<Vec<u8>> {
         let mut out = self.head.method.as_str().as_bytes().to_vec();
         for name in ["content-md5", "content-type"] {
             out.push(b'\n');
@@ -122,7 +135,7 @@ impl StringToSign<'_> {
         out.extend_from_slice(self.date.as_bytes());
         out.push(b'\n');
         self.push_amz_headers(&mut out);
-        self.push_resource(&mut out, slash)?;
+        self.push_resource(&mut out, spelling)?;
         Some(out)
     }
 
@@ -163,7 +176,7 @@ impl StringToSign<'_> {
     }
 
     /// Appends the bucket, the path and the signed query parameters. Returns `None` if the request must be refused.
-    fn push_resource(&self, out: &mut Vec<u8>, slash: &str) -> Option<()> {
+    fn push_resource(&self, out: &mut Vec<u8>, spelling: Spelling) -> Option<()> {
         if let Some(bucket) = self.bucket {
             // Paths that begin with `/v20180820/` belong to S3 Control, a separate management API of AWS. Refuse them
             // when the host names a bucket. The string to sign would contain `/bucket/v20180820/…`, the same as for an
@@ -175,7 +188,7 @@ impl StringToSign<'_> {
             out.extend_from_slice(bucket.as_str().as_bytes());
         }
         out.extend_from_slice(self.head.path.as_bytes());
-        out.extend_from_slice(slash.as_bytes());
+        out.extend_from_slice(spelling.slash.as_bytes());
         let mut separator = b'?';
         for parameter in self.query.iter() {
             if !SIGNED.contains(&parameter.name.as_ref()) {
@@ -190,7 +203,7 @@ impl StringToSign<'_> {
                 if hides_parameter(&value) {
                     return None;
                 }
-                out.push(b'=');
+                out.extend_from_slice(if value.is_empty() { spelling.empty_value.as_bytes() } else { b"=" });
                 out.extend_from_slice(&value);
             }
         }
