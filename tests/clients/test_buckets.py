@@ -25,6 +25,16 @@ def test_the_owner_can_create_a_bucket_again_in_us_east_1(s3, bucket):
     assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 1
 
 
+@pytest.mark.parametrize("guard", [{"ObjectLockEnabledForBucket": True}, {"ObjectOwnership": "BucketOwnerEnforced"}])
+def test_creating_a_bucket_again_cannot_promise_a_guard_that_it_lacks(s3, bucket, bucket_names, guard):
+    with refused(409, "BucketAlreadyOwnedByYou"):
+        s3.create_bucket(Bucket=bucket, **guard)
+    guarded = bucket_names()
+    s3.create_bucket(Bucket=guarded, **guard)
+    s3.create_bucket(Bucket=guarded, **guard)
+    s3.delete_bucket(Bucket=guarded)
+
+
 @pytest.mark.parametrize("name", ["abc", "a.b-c.1", "x" * 63, "1starts-with-digit", "with.dots.inside"])
 def test_valid_bucket_names_are_accepted(s3, name):
     s3.create_bucket(Bucket=name)

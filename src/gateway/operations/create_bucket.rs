@@ -85,6 +85,7 @@ async fn create_again(
     if exchange.gateway.settings().region() != "us-east-1" {
         return Err(S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou).element("BucketName", request.bucket.as_str()));
     }
+    refuse_missing_guards(exchange, request).await?;
     // The earlier `CreateBucket` may have failed before every shard knew the bucket. Telling them again is harmless.
     let announced = record_configuration(exchange.gateway.objects().session(), existing, exchange.deadline).await;
     announced.map_err(|error| catalog_failed(&error))?;
@@ -150,6 +151,22 @@ async fn refuse_if_made_by_other_region(exchange: &Exchange, request: &CreateBuc
     }
     let message = "Another region has created this bucket. An administrator can adopt it with `replication accept`.";
     Err(S3Error::with_message(S3ErrorCode::BucketAlreadyExists, message).element("BucketName", request.bucket.as_str()))
+}
+
+/// Refuses the request if it asks for object lock or for an ownership rule that the existing bucket lacks. After a
+/// success, the client would rely on that protection. Turning object lock on here would be worse: it cannot be undone.
+async fn refuse_missing_guards(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
+    let bucket = own_bucket(exchange, &request.bucket).await?;
+    let settings = &bucket.configuration().settings;
+    let message = if request.object_lock && !settings.object_lock {
+        "You own this bucket already, and it has no object lock. Use PutObjectLockConfiguration to turn that on."
+    } else if request.object_ownership.is_some_and(|wanted| wanted != settings.ownership) {
+        "You own this bucket already, and it has another object ownership. Use PutBucketOwnershipControls to change it."
+    } else {
+        return Ok(());
+    };
+    let error = S3Error::with_message(S3ErrorCode::BucketAlreadyOwnedByYou, message);
+    Err(error.element("BucketName", request.bucket.as_str()))
 }
 
 /// Gives an existing bucket the ACL of the request. A request without an ACL makes the bucket private if the caller has
