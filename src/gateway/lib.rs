@@ -54,6 +54,7 @@ mod link;
 mod metrics;
 mod operations;
 mod pipeline;
+mod policy_format;
 mod renames;
 mod replication_host;
 mod request;

@@ -15,6 +15,8 @@ pub enum ActionScope {
     /// An object too. But here access is controlled by the object's owner instead of the bucket's owner. The actions of
     /// this scope read the object, or read or change its ACL and tags.
     OwnedObject,
+    /// A key of the key service. Only the policy of a user can name such an action.
+    KmsKey,
 }
 
 macro_rules! actions {
@@ -147,6 +149,10 @@ actions! {
         PutObjectVersionTagging "s3:PutObjectVersionTagging";
         DeleteObjectTagging "s3:DeleteObjectTagging";
         DeleteObjectVersionTagging "s3:DeleteObjectVersionTagging";
+    }
+    KmsKey {
+        KmsDecrypt "kms:Decrypt";
+        KmsGenerateDataKey "kms:GenerateDataKey";
     }
 }
 

@@ -38,6 +38,10 @@ impl ResourceArns {
         Self { short: format!("{S3_ARN}::*"), full: None, is_prefix: false }
     }
 
+    pub(crate) fn of_kms_key(arn: &str) -> Self {
+        Self { short: arn.to_owned(), full: None, is_prefix: false }
+    }
+
     pub(crate) fn new(bucket: BucketRef<'_>, key: Option<&ObjectKey>) -> Self {
         let full = (!bucket.namespace.is_empty()).then(|| arn(bucket, key));
         Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full, is_prefix: false }

@@ -7,6 +7,8 @@
 
 use std::fmt;
 
+use crate::pattern::Casing;
+
 /// The information that a condition key stands for. The gateway has a `match` over all variants, so a new variant does
 /// not compile until the gateway can give its value.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -67,11 +69,45 @@ pub enum Fact {
     LegalHold,
     /// The ARN of the encryption key that is named in the request.
     KmsKey,
-    /// The value of a header. A presigned URL or a form can give the value in a parameter or field instead.
+    /// The value of `If-None-Match`, if the header forbids replacing an object.
+    IfNoneMatch,
+    /// Whether a request with the action `s3:PutObject` makes an object visible. The upload of a part does not.
+    CreatesObject,
+    /// The value of a header that every request can have.
     Header(&'static str),
+    /// The value of a header that only some operations read. A presigned URL or a form can give the value in a
+    /// parameter or field instead.
+    OperationHeader(KeyGroup, &'static str),
     /// Information that requests to Cairn never have. Examples are multi-factor authentication, a VPC and an AWS
     /// organisation. The condition key is always absent, as on AWS for a request without that information.
     AlwaysAbsent,
+}
+
+/// Condition keys that exist only for some operations. An operation has all keys of a group, or none.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum KeyGroup {
+    Prefix,
+    Delimiter,
+    MaxKeys,
+    /// The canned ACL and the grants.
+    Acl,
+    /// The tags that the request gives to an object.
+    Tags,
+    /// The storage class and the website redirect.
+    Storage,
+    Retention,
+    LegalHold,
+    /// The kind of encryption and the KMS key.
+    Encryption,
+    /// The algorithm of SSE-C.
+    CustomerKey,
+    CopySource,
+    MetadataDirective,
+    Ownership,
+    IfMatch,
+    IfNoneMatch,
+    /// `s3:ObjectCreationOperation`
+    Creation,
 }
 
 /// The name of each condition key in lower case. Some names refer to one tag ([`Fact::has_tag`]). A policy adds the
@@ -126,32 +162,35 @@ const KEYS: &[(&str, Fact)] = &[
     ("s3:object-lock-retain-until-date", Fact::LockRetainUntil),
     ("s3:object-lock-remaining-retention-days", Fact::LockRemainingDays),
     ("s3:object-lock-legal-hold", Fact::LegalHold),
+    ("s3:if-match", Fact::OperationHeader(KeyGroup::IfMatch, "if-match")),
+    ("s3:if-none-match", Fact::IfNoneMatch),
+    ("s3:objectcreationoperation", Fact::CreatesObject),
     ("s3:x-amz-content-sha256", Fact::ContentSha256),
     ("s3:x-amz-copy-source", Fact::CopySource),
-    ("s3:x-amz-acl", Fact::Header("x-amz-acl")),
-    ("s3:x-amz-grant-full-control", Fact::Header("x-amz-grant-full-control")),
-    ("s3:x-amz-grant-read", Fact::Header("x-amz-grant-read")),
-    ("s3:x-amz-grant-read-acp", Fact::Header("x-amz-grant-read-acp")),
-    ("s3:x-amz-grant-write", Fact::Header("x-amz-grant-write")),
-    ("s3:x-amz-grant-write-acp", Fact::Header("x-amz-grant-write-acp")),
-    ("s3:x-amz-metadata-directive", Fact::Header("x-amz-metadata-directive")),
-    ("s3:x-amz-object-ownership", Fact::Header("x-amz-object-ownership")),
-    ("s3:x-amz-server-side-encryption", Fact::Header("x-amz-server-side-encryption")),
+    ("s3:x-amz-acl", Fact::OperationHeader(KeyGroup::Acl, "x-amz-acl")),
+    ("s3:x-amz-grant-full-control", Fact::OperationHeader(KeyGroup::Acl, "x-amz-grant-full-control")),
+    ("s3:x-amz-grant-read", Fact::OperationHeader(KeyGroup::Acl, "x-amz-grant-read")),
+    ("s3:x-amz-grant-read-acp", Fact::OperationHeader(KeyGroup::Acl, "x-amz-grant-read-acp")),
+    ("s3:x-amz-grant-write", Fact::OperationHeader(KeyGroup::Acl, "x-amz-grant-write")),
+    ("s3:x-amz-grant-write-acp", Fact::OperationHeader(KeyGroup::Acl, "x-amz-grant-write-acp")),
+    ("s3:x-amz-metadata-directive", Fact::OperationHeader(KeyGroup::MetadataDirective, "x-amz-metadata-directive")),
+    ("s3:x-amz-object-ownership", Fact::OperationHeader(KeyGroup::Ownership, "x-amz-object-ownership")),
+    ("s3:x-amz-server-side-encryption", Fact::OperationHeader(KeyGroup::Encryption, "x-amz-server-side-encryption")),
     ("s3:x-amz-server-side-encryption-aws-kms-key-id", Fact::KmsKey),
     (
         "s3:x-amz-server-side-encryption-customer-algorithm",
-        Fact::Header("x-amz-server-side-encryption-customer-algorithm"),
+        Fact::OperationHeader(KeyGroup::CustomerKey, "x-amz-server-side-encryption-customer-algorithm"),
     ),
-    ("s3:x-amz-storage-class", Fact::Header("x-amz-storage-class")),
-    ("s3:x-amz-website-redirect-location", Fact::Header("x-amz-website-redirect-location")),
+    ("s3:x-amz-storage-class", Fact::OperationHeader(KeyGroup::Storage, "x-amz-storage-class")),
+    ("s3:x-amz-website-redirect-location", Fact::OperationHeader(KeyGroup::Storage, "x-amz-website-redirect-location")),
     ("s3:accessgrantsinstancearn", Fact::AlwaysAbsent),
     ("s3:accesspointnetworkorigin", Fact::AlwaysAbsent),
     ("s3:dataaccesspointaccount", Fact::AlwaysAbsent),
     ("s3:dataaccesspointarn", Fact::AlwaysAbsent),
 ];
 
-/// A condition key such as `aws:SourceIp` or `s3:ExistingObjectTag/team`. Case matters only in the part after `/`,
-/// which is the key of a tag.
+/// A condition key such as `aws:SourceIp` or `s3:ExistingObjectTag/team`. The part after `/` is the key of a tag.
+/// Case matters in neither part.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ConditionKey {
     name: &'static str,
@@ -163,7 +202,7 @@ impl ConditionKey {
     /// Reads `prefix:Name` or `prefix:Name/tag`. Returns `None` for an unknown key.
     pub fn parse(text: &str) -> Option<Self> {
         let (name, tag) = match text.split_once('/') {
-            Some((name, tag)) => (name, Some(tag.to_owned())),
+            Some((name, tag)) => (name, Some(Casing::Folded.of(tag).into_owned())),
             None => (text, None),
         };
         let (name, fact) = KEYS.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
@@ -175,7 +214,7 @@ impl ConditionKey {
         self.fact
     }
 
-    /// Returns the part after `/` as written. Returns `None` unless the condition key refers to a specific tag.
+    /// Returns the part after `/` in lower case. Returns `None` unless the condition key refers to a specific tag.
     pub fn tag(&self) -> Option<&str> {
         self.tag.as_deref()
     }
@@ -192,6 +231,44 @@ impl ConditionKey {
 }
 
 impl Fact {
+    /// Returns the group of a condition key that exists only for some operations. Returns `None` if the value never
+    /// comes from a header or parameter that an operation could ignore.
+    pub fn group(self) -> Option<KeyGroup> {
+        match self {
+            Self::Prefix => Some(KeyGroup::Prefix),
+            Self::Delimiter => Some(KeyGroup::Delimiter),
+            Self::MaxKeys => Some(KeyGroup::MaxKeys),
+            Self::CopySource => Some(KeyGroup::CopySource),
+            Self::RequestObjectTag | Self::RequestObjectTagKeys => Some(KeyGroup::Tags),
+            Self::LockMode | Self::LockRetainUntil | Self::LockRemainingDays => Some(KeyGroup::Retention),
+            Self::LegalHold => Some(KeyGroup::LegalHold),
+            Self::KmsKey => Some(KeyGroup::Encryption),
+            Self::IfNoneMatch => Some(KeyGroup::IfNoneMatch),
+            Self::CreatesObject => Some(KeyGroup::Creation),
+            Self::OperationHeader(group, _) => Some(group),
+            Self::UserName
+            | Self::UserId
+            | Self::PrincipalArn
+            | Self::PrincipalAccount
+            | Self::PrincipalType
+            | Self::PrincipalTag
+            | Self::SourceIp
+            | Self::SecureTransport
+            | Self::TlsVersion
+            | Self::CurrentTime
+            | Self::EpochTime
+            | Self::IsService
+            | Self::VersionId
+            | Self::SignatureVersion
+            | Self::AuthType
+            | Self::SignatureAge
+            | Self::ContentSha256
+            | Self::ExistingObjectTag
+            | Self::Header(_)
+            | Self::AlwaysAbsent => None,
+        }
+    }
+
     /// Returns whether the condition key describes a client's request, as `aws:SourceIp` does. Replication writes a
     /// replica without such a request, so the condition key has no value then.
     pub(crate) fn needs_client(self) -> bool {
@@ -226,10 +303,10 @@ mod tests {
     use super::{ConditionKey, KEYS};
 
     #[test]
-    fn case_matters_only_in_the_keys_of_tags() {
+    fn case_matters_neither_in_names_nor_in_the_keys_of_tags() {
         let key = |text| ConditionKey::parse(text).expect("a key");
         assert_eq!(key("AWS:SourceIP"), key("aws:sourceip"));
-        assert_ne!(key("s3:ExistingObjectTag/Team"), key("s3:ExistingObjectTag/team"));
+        assert_eq!(key("s3:ExistingObjectTag/Team"), key("s3:ExistingObjectTag/team"));
         assert_eq!(key("s3:ExistingObjectTag/a/b").tag(), Some("a/b"));
         assert_eq!(key("s3:X-Amz-Acl").to_string(), "s3:x-amz-acl");
     }

@@ -53,6 +53,9 @@ pub enum Values<'a> {
     One(Value<'a>),
     /// A set of values, for example the names of all tags in the request. An empty set counts as absent.
     Many(Vec<Value<'a>>),
+    /// The values of several tags whose keys differ only in case, such as `team` and `Team`. The condition key could
+    /// mean any of them. So one value is enough for a `Deny`, and an `Allow` must hold for each.
+    Ambiguous(Vec<Value<'a>>),
 }
 
 impl<'a> Values<'a> {
@@ -60,11 +63,20 @@ impl<'a> Values<'a> {
         value.map_or(Self::Absent, |value| Self::One(value.into()))
     }
 
+    /// Returns the value of the tag that `key` names. The case of the tag's key does not matter.
+    pub fn of_tag(tags: &'a [(String, String)], key: &ConditionKey) -> Self {
+        let wanted = key.tag().unwrap_or_default();
+        let named = tags.iter().filter(|(name, _)| name.chars().flat_map(char::to_lowercase).eq(wanted.chars()));
+        let mut values: Vec<_> = named.map(|(_, value)| Value::from(value.as_str())).collect();
+        values.dedup();
+        if values.len() > 1 { Self::Ambiguous(values) } else { Self::of(values.pop()) }
+    }
+
     pub fn as_slice(&self) -> &[Value<'a>] {
         match self {
             Self::Absent => &[],
             Self::One(value) => std::slice::from_ref(value),
-            Self::Many(values) => values,
+            Self::Many(values) | Self::Ambiguous(values) => values,
         }
     }
 }
@@ -120,6 +132,10 @@ pub(crate) struct Keys<'a> {
 }
 
 impl<'a> Keys<'a> {
+    pub(crate) fn is_ambiguous(&self, key: &ConditionKey) -> bool {
+        key.tag().is_some() && matches!(self.values(key), Values::Ambiguous(_))
+    }
+
     pub(crate) fn values(&self, key: &ConditionKey) -> Values<'a> {
         let known = match key.fact() {
             Fact::UserName => match self.principal {

@@ -29,11 +29,14 @@ mod public_access;
 pub use acl::{Acl, AclError, AclTarget};
 pub use action::{Action, ActionScope, ActionSet};
 pub use arn::BucketRef;
-pub use condition_key::{ConditionKey, Fact};
+pub use condition_key::{ConditionKey, Fact, KeyGroup};
 pub use context::{NoContext, RequestContext, Value, Values};
 pub use decide::{
     AccessedResource, Allowed, BucketAccess, Decision, Denied, ObjectState, Question, decide, denies_trusted_source,
 };
-pub use document::{BucketPolicy, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
+pub use document::{
+    BucketPolicy, DialectWarning, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError, dialect_warnings,
+    require_format_1,
+};
 pub use ownership::NewAcl;
 pub use principal::Principal;

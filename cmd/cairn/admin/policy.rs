@@ -7,6 +7,7 @@ use cairn_gateway::admin::{
     AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, PolicyInfo, PolicyLine, PolicyList,
     PolicyName, ShowPolicy, UserName,
 };
+use cairn_policy::dialect_warnings;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required, user_argument};
@@ -46,7 +47,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "create" => {
             let document = read(matches.get_one::<PathBuf>("document").expect("clap requires the document"))?;
             let replace = matches.get_flag("replace");
-            output.print(&client.call(&CreatePolicy { account, name: name()?, document, replace })?, line)
+            let warnings = dialect_warnings(document.as_bytes());
+            let created = client.call(&CreatePolicy { account, name: name()?, document, replace })?;
+            warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+            output.print(&created, line)
         }
         "list" => {
             let mut all = PolicyList { policies: Vec::new(), more: true };

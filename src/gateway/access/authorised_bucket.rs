@@ -15,6 +15,7 @@
 
 mod before_serving;
 mod bucket_check;
+mod condition_values;
 mod retry;
 mod when_found;
 

@@ -4,7 +4,7 @@
 
 use std::cell::{Cell, OnceCell};
 
-use cairn_policy::{Action, ConditionKey, Fact, RequestContext, Value, Values};
+use cairn_policy::{Action, ConditionKey, Fact, KeyGroup, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
 use cairn_s3::address::{CopySource, Namespace};
 use cairn_s3::auth::AuthScheme;
@@ -16,22 +16,13 @@ use crate::kms::KeyId;
 use crate::request::RequestFacts;
 
 const DAY_MS: u64 = 86_400_000;
-
-const LISTINGS: [Action; 4] =
-    [Action::ListBucket, Action::ListBucketVersions, Action::ListBucketMultipartUploads, Action::ListAllMyBuckets];
-const ACL_CHANGES: [Action; 3] = [Action::PutBucketAcl, Action::PutObjectAcl, Action::PutObjectVersionAcl];
-
-/// Headers that have an effect only on a new object or bucket.
-const CREATION_HEADERS: [&str; 4] =
-    ["x-amz-metadata-directive", "x-amz-object-ownership", "x-amz-storage-class", "x-amz-website-redirect-location"];
+pub(super) const KMS_KEY_HEADER: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 
 /// Everything that a policy's conditions can test in one access check: facts about the request, the caller, and the
 /// bucket or object.
 pub(super) struct ConditionValues<'a> {
     /// The action that the decision is about.
     pub(super) action: Action,
-    /// Whether the action is part of creating an object or a bucket, such as `s3:PutObjectAcl` for a PUT with an ACL.
-    pub(super) is_creation: bool,
     pub(super) request: &'a RequestFacts,
     pub(super) user_tags: &'a [(String, String)],
     /// The caller's namespace. It applies to a copy source without a namespace.
@@ -45,6 +36,8 @@ pub(super) struct ConditionValues<'a> {
     pub(super) version: Option<VersionId>,
     /// Becomes true when a policy condition tests `version`.
     pub(super) was_version_tested: Cell<bool>,
+    /// Becomes true when a policy condition tests a setting of an upload that has not been read.
+    pub(super) lacks_upload: Cell<bool>,
     /// Overrides the condition key `s3:prefix`. For example, a GET of a missing object checks whether the caller may
     /// list that key, and passes the key as the prefix.
     pub(super) prefix: Option<&'a str>,
@@ -116,23 +109,35 @@ impl RequestFacts {
 }
 
 impl ConditionValues<'_> {
-    /// Returns whether a condition can see `fact`.
-    ///
-    /// A client can add parameters and headers that its operation ignores. Such a value must not satisfy a condition.
-    /// For example, `?prefix=home/ann/` on a GET of Bob's object must not match `s3:prefix`. The headers for copy
-    /// sources, locks and encryption need no rule here, because an operation either reads or refuses them.
-    fn can_see(&self, fact: Fact) -> bool {
-        match fact {
-            Fact::Prefix | Fact::Delimiter => LISTINGS.contains(&self.action),
-            Fact::MaxKeys => matches!(self.action, Action::ListBucket | Action::ListBucketVersions),
-            Fact::RequestObjectTag | Fact::RequestObjectTagKeys => {
-                self.is_creation || self.request.overrides.tags.is_some()
-            }
-            Fact::Header(name) if name == "x-amz-acl" || name.starts_with("x-amz-grant-") => {
-                self.is_creation || ACL_CHANGES.contains(&self.action)
-            }
-            Fact::Header(name) if CREATION_HEADERS.contains(&name) => self.is_creation,
-            _ => true,
+    /// Returns the value of a condition key that only some operations have.
+    fn operation_values(&self, group: KeyGroup, key: &ConditionKey) -> Values<'_> {
+        let row = &self.request.keys;
+        match group {
+            KeyGroup::Prefix if self.prefix.is_some() => Values::of(self.prefix),
+            _ if !row.actions.contains(&self.action) => Values::Absent,
+            KeyGroup::Creation => Values::of(row.creates_object.map(Value::Bool)),
+            _ if row.of_upload.contains(&group) => self.upload_values(key),
+            _ if row.of_request.contains(&group) => self.request_values(key),
+            _ => Values::Absent,
+        }
+    }
+
+    /// Returns a setting of the upload that the request continues.
+    fn upload_values(&self, key: &ConditionKey) -> Values<'_> {
+        let Some(upload) = &self.request.overrides.upload else {
+            self.lacks_upload.set(true);
+            return Values::Absent;
+        };
+        let header = |wanted: &str| {
+            let named = upload.headers.iter().filter(|(name, _)| *name == wanted);
+            Values::Many(named.map(|(_, value)| value.as_str().into()).collect())
+        };
+        match key.fact() {
+            Fact::RequestObjectTag => Values::of_tag(&upload.tags, key),
+            Fact::RequestObjectTagKeys => tag_keys(&upload.tags),
+            Fact::KmsKey => header(KMS_KEY_HEADER),
+            Fact::OperationHeader(_, name) => header(name),
+            _ => Values::Absent,
         }
     }
 
@@ -148,40 +153,30 @@ impl ConditionValues<'_> {
     /// Returns the ARN of the request's KMS key, even if the request uses another form, such as an alias. An invalid
     /// key name is returned unchanged; the request is refused later.
     fn kms_key(&self) -> Option<String> {
-        let text = self.request.header("x-amz-server-side-encryption-aws-kms-key-id")?;
+        let text = self.request.header(KMS_KEY_HEADER)?;
         let key = self.caller_account.and_then(|account| KeyId::of_request(&text, account));
         Some(key.map_or(text, |key| key.arn(self.region)))
     }
 
-    fn tag_keys(&self) -> Values<'_> {
-        let Some(tags) = self.new_tags() else { return Values::Absent };
-        Values::Many(tags.iter().map(|(key, _)| key.as_str().into()).collect())
+    fn new_tags(&self) -> &[(String, String)] {
+        self.new_tags.get_or_init(|| self.request.tags()).as_ref().map_or(&[], TagSet::pairs)
     }
 
-    fn new_tags(&self) -> Option<&[(String, String)]> {
-        self.new_tags.get_or_init(|| self.request.tags()).as_ref().map(TagSet::pairs)
-    }
-}
-
-impl RequestContext for ConditionValues<'_> {
-    fn values(&self, key: &ConditionKey) -> Values<'_> {
-        if !self.can_see(key.fact()) {
-            return Values::Absent;
-        }
+    /// Returns the value that the request has for `key`, whatever its operation is.
+    fn request_values(&self, key: &ConditionKey) -> Values<'_> {
         let request = self.request;
-        let tag = key.tag().unwrap_or_default();
         match key.fact() {
-            Fact::PrincipalTag => Values::of(value_of(self.user_tags, tag)),
-            Fact::ExistingObjectTag => Values::of(value_of(self.object_tags, tag)),
-            Fact::RequestObjectTag => Values::of(self.new_tags().and_then(|tags| value_of(tags, tag))),
-            Fact::RequestObjectTagKeys => self.tag_keys(),
+            Fact::PrincipalTag => Values::of_tag(self.user_tags, key),
+            Fact::ExistingObjectTag => Values::of_tag(self.object_tags, key),
+            Fact::RequestObjectTag => Values::of_tag(self.new_tags(), key),
+            Fact::RequestObjectTagKeys => tag_keys(self.new_tags()),
             Fact::SourceIp => Values::One(Value::Address(request.client.address)),
             Fact::SecureTransport => Values::One(Value::Bool(request.client.uses_tls())),
             Fact::TlsVersion => Values::of(request.client.tls_version().map(|version| version.as_str())),
             Fact::IsService => Values::One(Value::Bool(false)),
             Fact::CurrentTime => Values::One(Value::Time(request.now)),
             Fact::EpochTime => Values::One(Value::Number(request.now.0 / 1_000)),
-            Fact::Prefix => Values::of(self.prefix.map(str::to_owned).or_else(|| request.head().parameter("prefix"))),
+            Fact::Prefix => Values::of(request.head().parameter("prefix")),
             // Listings treat an empty delimiter as missing.
             Fact::Delimiter => Values::of(request.head().parameter("delimiter").filter(|text| !text.is_empty())),
             Fact::MaxKeys => {
@@ -208,18 +203,34 @@ impl RequestContext for ConditionValues<'_> {
             }
             Fact::LegalHold => Values::of(request.legal_hold()),
             Fact::KmsKey => Values::of(self.kms_key()),
-            Fact::Header(name) => Values::of(request.header(name)),
+            // Unlike AWS, Cairn also accepts an ETag in this header. Such a write can replace an object, so it must not
+            // satisfy a policy that demands the header.
+            Fact::IfNoneMatch => Values::of(request.header("if-none-match").filter(|text| text == "*")),
+            Fact::Header(name) | Fact::OperationHeader(_, name) => Values::of(request.header(name)),
             // `cairn-policy` gets these values from the principal itself, so they are not needed here.
             Fact::UserName | Fact::UserId | Fact::PrincipalArn | Fact::PrincipalAccount | Fact::PrincipalType => {
                 Values::Absent
             }
-            Fact::AlwaysAbsent => Values::Absent,
+            Fact::CreatesObject | Fact::AlwaysAbsent => Values::Absent,
         }
     }
 }
 
-fn value_of<'a>(tags: &'a [(String, String)], wanted: &str) -> Option<&'a str> {
-    tags.iter().find(|(key, _)| key == wanted).map(|(_, value)| value.as_str())
+impl RequestContext for ConditionValues<'_> {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        match key.fact().group() {
+            Some(group) => self.operation_values(group, key),
+            None => self.request_values(key),
+        }
+    }
+}
+
+fn tag_keys(tags: &[(String, String)]) -> Values<'_> {
+    if tags.is_empty() {
+        Values::Absent
+    } else {
+        Values::Many(tags.iter().map(|(key, _)| key.as_str().into()).collect())
+    }
 }
 
 #[cfg(test)]

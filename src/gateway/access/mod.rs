@@ -3,7 +3,7 @@
 //! An operation states the access that it needs as one of the types in `kinds`. The pipeline starts the access check
 //! before it calls the operation, and usually finishes it too. For a read of an object, the check ends only when the
 //! operation has found the version. `ruling` asks the policy engine about one [`Right`], with the values from
-//! `conditions`.
+//! `conditions`. `operation_keys` says which of these values an operation has.
 //!
 //! | Kind of access | The operation gets | Example |
 //! |---|---|---|
@@ -21,6 +21,7 @@ mod authorised_bucket;
 mod conditions;
 mod kinds;
 mod missing_object;
+mod operation_keys;
 mod other_buckets;
 mod right;
 mod ruling;
@@ -30,5 +31,7 @@ pub(crate) use authorised_bucket::{
 };
 pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
 pub(crate) use missing_object::name_missing_key;
+pub(crate) use operation_keys::condition_keys_of;
 pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
-pub(crate) use right::{DELETE, READ, READ_TAGS, Right, ServedIn, VersionActions};
+pub(crate) use right::{READ, READ_TAGS, Right, ServedIn, VersionActions};
+pub(crate) use ruling::require_key_use;

@@ -1,6 +1,8 @@
 //! The rights that a request needs.
 
 use cairn_policy::Action;
+use cairn_s3::condition::{DeletePreconditions, ETagMatch};
+use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, UploadId, VersionId};
 
 /// The actions for reading an object.
@@ -64,6 +66,26 @@ impl Right {
     /// Picks `actions.by_id` if the request names a version, and otherwise `actions.latest`.
     pub(crate) fn on_version(actions: VersionActions, key: &ObjectKey, version: Option<VersionId>) -> Self {
         Self::on_object(if version.is_some() { actions.by_id } else { actions.latest }, key, version)
+    }
+
+    /// Returns the right that a write needs for its condition. The answer to a condition with an ETag confirms a guess
+    /// about the object's content, so the caller must be allowed to read the object.
+    pub(crate) fn for_condition(key: &ObjectKey, condition: &Precondition) -> Option<Self> {
+        let has_etag = matches!(condition, Precondition::Matches(_) | Precondition::Differs(_));
+        has_etag.then(|| Self::on_version(READ, key, None))
+    }
+
+    /// Returns the rights for a delete. As for a write, a condition with an ETag needs the right to read.
+    pub(crate) fn to_delete(
+        key: &ObjectKey,
+        version: Option<VersionId>,
+        conditions: &DeletePreconditions,
+    ) -> Vec<Self> {
+        let mut rights = vec![Self::on_version(DELETE, key, version)];
+        if matches!(conditions.etag, Some(ETagMatch::OneOf(_))) {
+            rights.push(Self::on_version(READ, key, version));
+        }
+        rights
     }
 
     pub(crate) fn on_new_object(action: Action, key: &ObjectKey) -> Self {

@@ -3,7 +3,9 @@
 use std::cell::{Cell, OnceCell};
 
 use cairn_catalog::rows::VersionRow;
-use cairn_policy::{AccessedResource, Acl, Action, Decision, Denied, ObjectState, Principal, Question, decide};
+use cairn_policy::{
+    AccessedResource, Acl, Action, Allowed, Decision, Denied, ObjectState, Principal, Question, decide,
+};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
 use cairn_types::s3::{Grant, Group, Permission};
@@ -12,6 +14,7 @@ use cairn_types::{CanonicalId, VersionOrder};
 use super::conditions::ConditionValues;
 use super::right::{Right, RightTarget};
 use crate::buckets::Bucket;
+use crate::kms::KeyId;
 use crate::request::Exchange;
 
 /// The facts known so far about the object or upload that a right applies to.
@@ -21,9 +24,9 @@ pub(super) enum TargetState {
     /// The object or upload does not exist.
     Absent,
     Object(ObjectAccess),
-    /// An object whose ACL cannot be decoded. Every right that the first stage of the access check left undecided is
-    /// denied on it.
-    Damaged,
+    /// An object whose ACL cannot be decoded. Its owner may replace the ACL. Every other right that the first stage of
+    /// the access check left undecided is denied on it.
+    Damaged(ObjectAccess),
     /// A multipart upload, with the id of the account that started it.
     Upload(CanonicalId),
 }
@@ -44,16 +47,13 @@ impl TargetState {
             return Self::Absent;
         }
         let meta = &version.meta;
+        let with_acl =
+            |acl| ObjectAccess { order: version.order, owner: meta.owner.clone(), acl, tags: meta.tags.clone() };
         match meta.acl.clone().map(Acl::decode).transpose() {
-            Ok(acl) => Self::Object(ObjectAccess {
-                order: version.order,
-                owner: meta.owner.clone(),
-                acl,
-                tags: meta.tags.clone(),
-            }),
+            Ok(acl) => Self::Object(with_acl(acl)),
             Err(error) => {
                 tracing::error!(%error, "the ACL of an object cannot be read");
-                Self::Damaged
+                Self::Damaged(with_acl(None))
             }
         }
     }
@@ -74,22 +74,24 @@ impl TargetState {
     pub(super) fn version(&self) -> Option<VersionOrder> {
         match self {
             Self::Object(object) => Some(object.order),
-            Self::Unread | Self::Absent | Self::Damaged | Self::Upload(_) => None,
+            Self::Unread | Self::Absent | Self::Damaged(_) | Self::Upload(_) => None,
         }
     }
 
     fn tags(&self) -> &[(String, String)] {
         match self {
-            Self::Object(object) => &object.tags,
-            Self::Unread | Self::Absent | Self::Damaged | Self::Upload(_) => &[],
+            Self::Object(object) | Self::Damaged(object) => &object.tags,
+            Self::Unread | Self::Absent | Self::Upload(_) => &[],
         }
     }
 
     fn for_policy(&self) -> ObjectState<'_> {
         match self {
-            Self::Unread | Self::Damaged => ObjectState::Unread,
+            Self::Unread => ObjectState::Unread,
             Self::Absent => ObjectState::Absent,
-            Self::Object(object) => ObjectState::Present { owner: &object.owner, acl: object.acl.as_ref() },
+            Self::Object(object) | Self::Damaged(object) => {
+                ObjectState::Present { owner: &object.owner, acl: object.acl.as_ref() }
+            }
             Self::Upload(initiator) => ObjectState::Upload { initiator: Some(initiator) },
         }
     }
@@ -128,9 +130,6 @@ fn decide_with_values(
     if bucket.fault.is_some() && !is_repair(exchange, bucket, right.action) {
         return Decision::Deny(Denied::NoGrant);
     }
-    if matches!(target_state, TargetState::Damaged) {
-        return Decision::Deny(Denied::NoGrant);
-    }
     let resource = match &right.target {
         RightTarget::Bucket | RightTarget::Listing(_) => AccessedResource::Bucket(access),
         RightTarget::Object(key, _) => {
@@ -142,12 +141,21 @@ fn decide_with_values(
             // leaves the right to the second stage, which reads the upload.
             let initiator = match target_state {
                 TargetState::Upload(initiator) => Some(initiator),
-                TargetState::Unread | TargetState::Absent | TargetState::Object(_) | TargetState::Damaged => None,
+                TargetState::Unread | TargetState::Absent | TargetState::Object(_) | TargetState::Damaged(_) => None,
             };
             AccessedResource::Object { bucket: access, key, state: ObjectState::Upload { initiator } }
         }
     };
-    ask(exchange, resource, values)
+    let decision = ask(exchange, resource, values);
+    if values.lacks_upload.get() {
+        return Decision::NeedsObject;
+    }
+    let repairs_acl = matches!(right.action, Action::PutObjectAcl | Action::PutObjectVersionAcl)
+        && decision == Decision::Allow(Allowed::Owner);
+    if matches!(target_state, TargetState::Damaged(_)) && !repairs_acl {
+        return Decision::Deny(Denied::NoGrant);
+    }
+    decision
 }
 
 fn values_for_right<'a>(
@@ -162,7 +170,6 @@ fn values_for_right<'a>(
         RightTarget::Bucket | RightTarget::NewObject(_) | RightTarget::Upload(..) => (None, None),
     };
     ConditionValues {
-        is_creation: right.action == Action::PutObject || matches!(right.target, RightTarget::NewObject(_)),
         version,
         prefix,
         object_tags: target_state.tags(),
@@ -174,7 +181,6 @@ fn values_for_right<'a>(
 fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a str) -> ConditionValues<'a> {
     ConditionValues {
         action,
-        is_creation: false,
         request: &exchange.facts,
         user_tags: exchange.caller.tags(),
         caller_namespace: exchange.caller.namespace(),
@@ -183,6 +189,7 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
         namespace,
         version: None,
         was_version_tested: Cell::new(false),
+        lacks_upload: Cell::new(false),
         prefix: None,
         object_tags: &[],
         new_tags: OnceCell::new(),
@@ -199,9 +206,23 @@ pub(super) fn require_on_resource(
     action: Action,
     resource: AccessedResource<'_>,
 ) -> Result<(), S3Error> {
-    let is_creation = matches!(resource, AccessedResource::NewBucket(_));
-    let values = ConditionValues { is_creation, ..values_of_request(exchange, action, exchange.namespace.as_str()) };
-    require_allowed(ask(exchange, resource, &values))
+    require_allowed(ask(exchange, resource, &values_of_request(exchange, action, exchange.namespace.as_str())))
+}
+
+/// Checks that no policy of the caller denies `action` on a KMS key. The policies of a caller stay the same during a
+/// request, so a retry need not repeat this check.
+///
+/// # Errors
+/// `AccessDenied`
+pub(crate) fn require_key_use(exchange: &Exchange, action: Action, key: &KeyId) -> Result<(), S3Error> {
+    if exchange.caller.policies().is_empty() {
+        return Ok(());
+    }
+    let arn = key.arn(exchange.gateway.settings().region());
+    require_on_resource(exchange, action, AccessedResource::KmsKey(&arn)).map_err(|_| {
+        let message = format!("A policy of your user denies {} on the key '{arn}'.", action.as_str());
+        S3Error::with_message(S3ErrorCode::AccessDenied, message)
+    })
 }
 
 fn ask(exchange: &Exchange, resource: AccessedResource<'_>, values: &ConditionValues<'_>) -> Decision {

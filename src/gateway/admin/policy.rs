@@ -15,6 +15,7 @@ use super::error::{AdminError, Entity};
 use super::names::{AccountReference, PolicyName, UserName};
 use super::operation::{AdminOperation, Done, Perform};
 use crate::limits::POLICIES_PER_USER_MAX;
+use crate::policy_format::refusal_by_format;
 
 /// The `kind` under which policies are stored. The root shard keeps several kinds of named documents for an account,
 /// and calls them *identity documents*.
@@ -159,6 +160,9 @@ impl Perform for CreatePolicy {
     async fn perform(self, by: &Administrator) -> Result<PolicyLine, AdminError> {
         let account = by.account_to_change(self.account.as_ref()).await?.id;
         IdentityPolicy::parse(self.document.as_bytes()).map_err(AdminError::BadPolicy)?;
+        if let Some(error) = refusal_by_format(&by.gateway, self.document.as_bytes()).await? {
+            return Err(AdminError::BadPolicy(error));
+        }
         let put = PutIdentityDocument {
             account: account.clone(),
             kind: KIND.to_owned(),

@@ -13,7 +13,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, ret
 use crate::buckets::Freshness;
 use crate::encryption::{check_same_encryption, shown_encryption};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly, log_and_convert};
-use crate::steps::encryption::upload_key;
+use crate::steps::encryption::{require_use_of_stored_key, upload_key};
 use crate::steps::facts::{object_checksum, upload_checksum};
 use crate::steps::preconditions::with_condition;
 
@@ -27,7 +27,7 @@ impl Serve for CompleteMultipartUpload {
         let replace = Right::on_object(Action::PutObject, &self.key, None);
         DecidedBeforeServing {
             bucket: self.bucket.clone(),
-            rights: vec![upload, replace],
+            rights: [upload, replace].into_iter().chain(Right::for_condition(&self.key, &self.precondition)).collect(),
             served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
@@ -169,6 +169,7 @@ async fn check_and_decrypt(
         return Ok(stored_parts);
     }
     check_same_encryption(encryption, &request.encryption)?;
+    require_use_of_stored_key(exchange, Action::KmsGenerateDataKey, encryption)?;
     let key = upload_key(exchange, encryption, request.encryption.customer_key()).await?;
     stored_parts.unlocked(key).map_err(|error| log_and_convert(&ObjectError::Sealed(error)))
 }

@@ -36,7 +36,8 @@ impl Serve for CopyObject {
     fn access(&self) -> DecidedBeforeServing {
         let has_tags = matches!(&self.tags, CopyTags::Replace(tags) if !tags.is_empty());
         let put = Right::on_object(Action::PutObject, &self.key, None);
-        let rights = rights_of_new_object(put, &self.key, &self.settings, has_tags);
+        let mut rights = rights_of_new_object(put, &self.key, &self.settings, has_tags);
+        rights.extend(Right::for_condition(&self.key, &self.precondition));
         DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights,

@@ -4,7 +4,7 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{DeleteObject, DeleteObjectOutput, DeleteTarget};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DELETE, DecidedBeforeServing, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::delete::Deletion;
@@ -16,7 +16,7 @@ impl Serve for DeleteObject {
     fn access(&self) -> DecidedBeforeServing {
         DecidedBeforeServing {
             bucket: self.bucket.clone(),
-            rights: vec![Right::on_version(DELETE, &self.key, self.version_id)],
+            rights: Right::to_delete(&self.key, self.version_id, &self.conditions),
             served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }

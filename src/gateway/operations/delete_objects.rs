@@ -10,7 +10,7 @@ use cairn_s3::operation::{
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DELETE, DecidedBeforeServing, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, ServedIn};
 use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::delete::Deletion;
@@ -107,7 +107,7 @@ impl Batch {
         bypass: GovernanceBypass,
         target: DeleteTarget,
     ) -> Result<Permitted, S3Error> {
-        let bucket = bucket.authorised_for(vec![Right::on_version(DELETE, &target.key, target.version_id)]).await?;
+        let bucket = bucket.authorised_to_delete(&target).await?;
         let deletion = Deletion::new(exchange, target, bypass)?;
         self.requests.push(deletion.request(&bucket).await?);
         Ok(Permitted { bucket, deletion })

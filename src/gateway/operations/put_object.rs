@@ -56,7 +56,10 @@ impl Serve for PutObject {
 
 /// Returns the rights for writing `key` with the settings of `put`.
 fn rights_to_put(put: &PutObject, key: &ObjectKey) -> Vec<Right> {
-    rights_of_new_object(Right::on_object(Action::PutObject, key, None), key, &put.settings, !put.tags.is_empty())
+    let write = Right::on_object(Action::PutObject, key, None);
+    let mut rights = rights_of_new_object(write, key, &put.settings, !put.tags.is_empty());
+    rights.extend(Right::for_condition(key, &put.precondition));
+    rights
 }
 
 /// Stores a new object, from a PUT or from a posted form.

@@ -24,11 +24,12 @@ impl Serve for RenameObject {
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> DecidedBeforeServing {
-        let rights = vec![
+        let mut rights = vec![
             Right::on_object(Action::GetObject, &self.source, None),
             Right::on_object(Action::DeleteObject, &self.source, None),
             Right::on_object(Action::PutObject, &self.key, None),
         ];
+        rights.extend(Right::for_condition(&self.key, &self.destination_conditions.entity));
         DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights,

@@ -14,7 +14,7 @@ use super::cross_origin::{claimed_namespace, unparsed_preflight};
 use super::form::serve_form;
 use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
 use super::report::KnownCaller;
-use crate::access::Access;
+use crate::access::{Access, condition_keys_of};
 use crate::http1::RequestBody;
 use crate::limits::CATALOG_WAIT_MAX;
 use crate::operations::{Serve, serve_preflight, serve_sts};
@@ -41,6 +41,7 @@ pub(super) fn dispatch(
         let incoming = IncomingRequest {
             arrival,
             operation: request.operation.name(),
+            condition_keys: condition_keys_of(&request.operation),
             body_kind: request.operation.body(),
             has_customer_key: request.operation.has_customer_key(),
             namespace: request.namespace,

@@ -17,7 +17,9 @@ use crate::entrance::Client;
 use crate::gateway::Gateway;
 use crate::http1::RequestBody;
 use crate::limits::CATALOG_WAIT_MAX;
-use crate::request::{Body, Caller, ConditionOverrides, ConditionSource, Exchange, RequestFacts, RequestId};
+use crate::request::{
+    Body, Caller, ConditionOverrides, ConditionSource, Exchange, OperationKeys, RequestFacts, RequestId,
+};
 
 /// The facts about a request that are known without parsing it.
 #[derive(Clone, Copy)]
@@ -49,6 +51,7 @@ pub(super) struct IncomingRequest<'a> {
     pub(super) arrival: Arrival<'a>,
     /// The name of the S3 operation, such as `PutObject`.
     pub(super) operation: &'static str,
+    pub(super) condition_keys: OperationKeys,
     pub(super) body_kind: BodyKind,
     pub(super) has_customer_key: bool,
     /// The namespace that the request names, if any.
@@ -124,6 +127,7 @@ impl IncomingRequest<'_> {
             client,
             now: clock.wall(),
             signature,
+            keys: self.condition_keys,
             overrides: ConditionOverrides::default(),
         };
         Exchange {

@@ -35,6 +35,6 @@ pub(crate) use form_file::FormFile;
 pub(crate) use notes::Notes;
 pub(crate) use payload::{BodyChecks, Payload, StagedBody};
 pub(crate) use refusal_log::{RefusalLog, RefusedRequest, log_refusal, named_bucket_and_key};
-pub(crate) use request_facts::{ConditionOverrides, ConditionSource, RequestFacts};
+pub(crate) use request_facts::{ConditionOverrides, ConditionSource, OperationKeys, RequestFacts, UploadValues};
 pub(crate) use request_id::{RequestId, RequestIdSource};
 pub(crate) use slow::answer_slowly;

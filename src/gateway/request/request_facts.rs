@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_policy::{Action, KeyGroup};
 use cairn_s3::RequestHead;
 use cairn_s3::auth::SignatureFacts;
 use cairn_s3::lock::LegalHold;
@@ -22,7 +23,31 @@ pub(crate) struct RequestFacts {
     pub(crate) now: UnixMillis,
     /// `None` for a request without a signature.
     pub(crate) signature: Option<SignatureFacts>,
+    pub(crate) keys: OperationKeys,
     pub(crate) overrides: ConditionOverrides,
+}
+
+/// The condition keys of one operation, apart from those that every request has. `access/operation_keys.rs` has the
+/// table of all operations.
+#[derive(Clone, Copy)]
+pub(crate) struct OperationKeys {
+    /// The actions for which the keys exist. For example, the ACL of a copy is absent when the right to read the source
+    /// is decided.
+    pub(crate) actions: &'static [Action],
+    /// The keys that get their values from the request.
+    pub(crate) of_request: &'static [KeyGroup],
+    /// The keys that get their values from the multipart upload that the request continues.
+    pub(crate) of_upload: &'static [KeyGroup],
+    /// The value of `s3:ObjectCreationOperation`.
+    pub(crate) creates_object: Option<bool>,
+}
+
+/// The settings of a multipart upload, in the form in which a request would send them.
+#[derive(Default)]
+pub(crate) struct UploadValues {
+    /// A name appears twice if two values of the header lead to the stored setting.
+    pub(crate) headers: Vec<(&'static str, String)>,
+    pub(crate) tags: Vec<(String, String)>,
 }
 
 /// A policy's conditions normally read the request's headers. The values in this struct take precedence over the
@@ -42,6 +67,8 @@ pub(crate) struct ConditionOverrides {
     /// Conditions treat these headers as if the client had sent them. For example, a rename presents the object's ACL
     /// as `x-amz-acl`.
     pub(crate) stored_headers: Vec<(&'static str, String)>,
+    /// The settings of the upload that the request continues. `None` until a decision needs them.
+    pub(crate) upload: Option<Arc<UploadValues>>,
 }
 
 /// Says where a request carries the values for a policy's conditions, such as new tags.

@@ -5,12 +5,14 @@
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{PartSalt, SealingKey};
 use cairn_objects::{BodySeal, SealedETag};
+use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::encryption::{CustomerKey, DefaultEncryption, RequestedEncryption};
 use cairn_types::AccountId;
 
-use crate::access::{Admitted, AuthorisedBucket};
-use crate::encryption::{KeyOwners, NewEncryption, check_part_key, choose};
+use crate::access::{Admitted, AuthorisedBucket, require_key_use};
+use crate::encryption::{ChosenEncryption, KeyOwners, NewEncryption, check_part_key, choose};
+use crate::kms::KeyId;
 use crate::request::{Exchange, unreadable_default};
 
 /// Chooses the encryption of a new object and creates its data key. The request's headers take precedence, then the
@@ -40,7 +42,12 @@ async fn try_new_encryption(
     let owner = if needs_owner { Box::pin(bucket.owner_number()).await? } else { None };
     let owners = KeyOwners { writer, bucket: owner };
     match choose(requested, rule, gateway.settings().encrypt_all, owners)? {
-        Some(chosen) => Box::pin(gateway.vault().encrypt(&chosen, writer)).await.map(Some),
+        Some(chosen) => {
+            if let ChosenEncryption::Kms { key, .. } = &chosen {
+                require_key_use(exchange, Action::KmsGenerateDataKey, key)?;
+            }
+            Box::pin(gateway.vault().encrypt(&chosen, writer)).await.map(Some)
+        }
         None => Ok(None),
     }
 }
@@ -62,6 +69,7 @@ pub(crate) async fn seal_for_part(
     upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> Result<Option<BodySeal>, S3Error> {
+    require_use_of_stored_key(exchange, Action::KmsGenerateDataKey, upload_encryption)?;
     // Call `upload_key` even for an unencrypted upload: it refuses an SSE-C key for such an upload.
     let key = upload_key(exchange, upload_encryption, customer).await?;
     let Some((row, key)) = upload_encryption.zip(key) else { return Ok(None) };
@@ -76,6 +84,7 @@ pub(crate) async fn upload_key(
     customer: Option<&CustomerKey>,
 ) -> Result<Option<SealingKey>, S3Error> {
     check_part_key(upload_encryption, customer)?;
+    require_use_of_stored_key(exchange, Action::KmsDecrypt, upload_encryption)?;
     exchange.gateway.vault().unlock(upload_encryption, customer, caller_account(exchange)).await
 }
 
@@ -87,8 +96,19 @@ pub(crate) async fn unlocked(
     customer: Option<&CustomerKey>,
 ) -> Result<Admitted, S3Error> {
     let encryption = found.version().meta.encryption.as_ref();
+    require_use_of_stored_key(exchange, Action::KmsDecrypt, encryption)?;
     let key = exchange.gateway.vault().unlock(encryption, customer, caller_account(exchange)).await?;
     found.with_key(key)
+}
+
+/// Checks that no policy of the caller denies `action` on the KMS key of an object or upload, if it has such a key.
+pub(crate) fn require_use_of_stored_key(
+    exchange: &Exchange,
+    action: Action,
+    encryption: Option<&Encryption>,
+) -> Result<(), S3Error> {
+    let key = encryption.and_then(|row| KeyId::of_arn(&row.key_id));
+    key.map_or(Ok(()), |key| require_key_use(exchange, action, &key))
 }
 
 fn seal(key: &SealingKey, mode: EncryptionMode, salt: PartSalt) -> BodySeal {

@@ -7,6 +7,7 @@ use super::decimal::Decimal;
 use super::instant::Instant;
 use super::network::{Network, address_of};
 use super::operator::{Operator, Order, Subject};
+use crate::condition_key::ConditionKey;
 use crate::context::{Keys, Value};
 use crate::document::PolicyError;
 use crate::pattern::{Casing, Pattern, PatternToken, Piece, Syntax, pieces_of};
@@ -76,12 +77,11 @@ impl Comparison {
         }
     }
 
-    /// Returns whether one of the policy's values has a variable that can be expanded only after reading the object,
-    /// such as `${s3:ExistingObjectTag/team}`.
-    pub(super) fn needs_object(&self) -> bool {
+    /// Returns whether one of the policy's values has a variable for whose condition key `test` holds.
+    pub(super) fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
         match self {
-            Self::Patterns(_, patterns) => patterns.iter().any(Pattern::needs_object),
-            Self::Arns(arns) => arns.iter().any(ArnPattern::needs_object),
+            Self::Patterns(_, patterns) => patterns.iter().any(|pattern| pattern.has_variable(test)),
+            Self::Arns(arns) => arns.iter().flat_map(|arn| &arn.parts).any(|part| part.has_variable(test)),
             Self::Numbers(..) | Self::Dates(..) | Self::Bools(_) | Self::Binaries(_) | Self::Networks(_) => false,
         }
     }
@@ -140,11 +140,6 @@ impl ArnPattern {
     pub(super) fn matches(&self, text: &str, keys: &Keys<'_>) -> bool {
         let found = text.splitn(PARTS, ':').collect::<Vec<_>>();
         found.len() == PARTS && self.parts.iter().zip(found).all(|(part, text)| part.matches(text, keys))
-    }
-
-    /// Returns whether the pattern has a variable whose value is known only after reading the object.
-    pub(super) fn needs_object(&self) -> bool {
-        self.parts.iter().any(Pattern::needs_object)
     }
 
     /// Returns whether the pattern matches exactly one ARN, which is the same for every request.

@@ -9,10 +9,15 @@ use crate::context::Value;
 pub(crate) struct Instant(u64);
 
 impl Instant {
+    /// Parses a time as [`Self::parse_strict`] does, or a common variant such as `2026-11-20 19:00:00 +0000`.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        Self::parse_strict(text).or_else(|| Self::parse_strict(&in_strict_form(text)?))
+    }
+
     /// Parses seconds since 1970, or one of these ISO 8601 forms: `2026`, `2026-11`, `2026-11-20`, `2026-11-20T19:00Z`.
     /// The last form can also have seconds, fractions and an offset such as `+01:00`. Times before 1970 are not
     /// supported.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse_strict(text: &str) -> Option<Self> {
         // Four digits are a year. Any other number is seconds since 1970.
         let is_epoch = text.len() != 4 && !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         if is_epoch {
@@ -35,6 +40,21 @@ impl Instant {
             other => Self::parse(&other.text()),
         }
     }
+}
+
+/// Rewrites a date with a time and a zone. Accepts a space for `T`, a space before the zone, lower case, and the zones
+/// `UTC`, `GMT`, `+0100` and `+01`. A time without a zone has no certain meaning, and gives `None`.
+fn in_strict_form(text: &str) -> Option<String> {
+    let text = text.trim().to_ascii_uppercase();
+    let (date, time) = text.split_once(['T', ' '])?;
+    let (clock, zone) = time.split_at(time.find(['+', '-', 'Z', 'U', 'G'])?);
+    let zone = match (zone, zone.len()) {
+        ("UTC" | "GMT", _) => "Z".to_owned(),
+        (_, 3) => format!("{zone}:00"),
+        (_, 5) => format!("{}:{}", zone.get(..3)?, zone.get(3..)?),
+        _ => zone.to_owned(),
+    };
+    Some(format!("{date}T{}{zone}", clock.trim_end()))
 }
 
 /// Returns the days from 1970-01-01 to a date. If `is_whole` is set, year, month and day must all be present. This is
@@ -125,6 +145,13 @@ mod tests {
             ("2026-11-20T19:00:30.123456Z", midnight + 68_430_123),
             ("2026-11-20T00:30:00+01:00", midnight - 1_800_000),
             ("2026-11-20T00:30:00-01:00", midnight + 5_400_000),
+            ("2026-11-20 19:00:30Z", midnight + 68_430_000),
+            ("2026-11-20t19:00:30z", midnight + 68_430_000),
+            ("2026-11-20T19:00:30+0000", midnight + 68_430_000),
+            ("2026-11-20 19:00:30.5+00:00", midnight + 68_430_500),
+            ("2026-11-20 19:00:30 UTC", midnight + 68_430_000),
+            ("2026-11-20 00:30:00 +0100", midnight - 1_800_000),
+            ("2026-11-20 00:30-01", midnight + 5_400_000),
             ("1970", 0),
             ("1970-02", 31 * 86_400_000),
             ("0", 0),
@@ -141,6 +168,10 @@ mod tests {
             "2026-11T00:00Z",
             "2026-11-20T24:00Z",
             "2026-11-20T00:00",
+            "2026-11-20 00:00:00",
+            "2026-11-20 00:00:00 CET",
+            "2026-11-20T00:00+100",
+            "2026-11-20T00:00+0ä0",
             "-1",
         ] {
             assert_eq!(Instant::parse(text), None, "{text}");

@@ -8,10 +8,11 @@ mod network;
 mod operator;
 
 use crate::condition_key::ConditionKey;
-use crate::context::Keys;
-use crate::document::PolicyError;
+use crate::context::{Keys, Values};
+use crate::document::{Effect, PolicyError};
 
 pub(crate) use comparison::Comparison;
+pub(crate) use instant::Instant;
 pub(crate) use operator::Operator;
 use operator::{Quantifier, Subject};
 
@@ -50,10 +51,10 @@ impl Condition {
         Ok(Self { key, test })
     }
 
-    /// Returns whether a request meets the condition.
-    pub(crate) fn holds(&self, keys: &Keys<'_>) -> bool {
-        let values = keys.values(&self.key);
-        let values = values.as_slice();
+    /// Returns whether a request meets the condition, which belongs to a statement with this `effect`.
+    pub(crate) fn holds(&self, keys: &Keys<'_>, effect: Effect) -> bool {
+        let found = keys.values(&self.key);
+        let values = found.as_slice();
         let (operator, comparison) = match &self.test {
             Test::Null(wanted) => return wanted.contains(&values.is_empty()),
             Test::Compare { operator, comparison } => (operator, comparison),
@@ -61,7 +62,14 @@ impl Condition {
         if values.is_empty() {
             return operator.holds_without_key();
         }
+        // An added tag `Team` beside `team` must neither lift a `Deny` nor earn an `Allow`.
+        if comparison.has_variable(&|key| keys.is_ambiguous(key)) {
+            return effect == Effect::Deny;
+        }
         let fits = |value| comparison.matches(value, keys) != operator.is_negated;
+        if matches!(found, Values::Ambiguous(_)) {
+            return if effect == Effect::Deny { values.iter().any(fits) } else { values.iter().all(fits) };
+        }
         // The request can have several values. Without a prefix such as `ForAllValues:`, `StringEquals` needs one value
         // that matches, while `StringNotEquals` needs all values to differ.
         match (operator.quantifier, operator.is_negated) {
@@ -75,7 +83,7 @@ impl Condition {
         self.key.needs_object()
             || match &self.test {
                 Test::Null(_) => false,
-                Test::Compare { comparison, .. } => comparison.needs_object(),
+                Test::Compare { comparison, .. } => comparison.has_variable(&ConditionKey::needs_object),
             }
     }
 }

@@ -33,6 +33,10 @@
 //!
 //! Everything else is refused.
 //!
+//! # KMS keys
+//! The use of a KMS key is decided after step 2: it needs no `Allow`. The key service itself checks that the caller's
+//! account may use the key.
+//!
 //! # Bucket ACLs and objects
 //! `WRITE` on a bucket allows a grantee to put objects, and to delete objects that the grantee owns. An anonymous
 //! grantee cannot overwrite an object that was given an ACL of its own. Grants on a bucket never allow reading an
@@ -60,6 +64,9 @@ pub fn decide(question: &Question<'_>) -> Decision {
     let evaluation = Evaluation::new(question);
     if let Some(refused) = evaluation.explicit_deny() {
         return refused;
+    }
+    if matches!(question.resource, AccessedResource::KmsKey(_)) && question.account().is_some() {
+        return Decision::Allow(Allowed::Anyone);
     }
     let is_upload = matches!(question.resource.state(), Some(ObjectState::Upload { .. }));
     if is_upload && *question.principal == Principal::Anonymous {

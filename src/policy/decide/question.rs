@@ -42,6 +42,8 @@ pub enum AccessedResource<'a> {
         key: &'a ObjectKey,
         state: ObjectState<'a>,
     },
+    /// The key of the key service that has this ARN.
+    KmsKey(&'a str),
 }
 
 /// Everything about a bucket that decisions depend on. The gateway keeps this value with the bucket, and builds a new
@@ -103,14 +105,14 @@ impl<'a> AccessedResource<'a> {
     /// Returns the bucket itself, or the bucket of the object.
     pub(super) fn bucket(&self) -> Option<&'a BucketAccess> {
         match self {
-            Self::OwnAccount | Self::NewBucket(_) => None,
+            Self::OwnAccount | Self::NewBucket(_) | Self::KmsKey(_) => None,
             Self::Bucket(bucket) | Self::AllKeys(bucket) | Self::Object { bucket, .. } => Some(bucket),
         }
     }
 
     pub(super) fn state(&self) -> Option<ObjectState<'a>> {
         match self {
-            Self::OwnAccount | Self::NewBucket(_) | Self::Bucket(_) | Self::AllKeys(_) => None,
+            Self::OwnAccount | Self::NewBucket(_) | Self::Bucket(_) | Self::AllKeys(_) | Self::KmsKey(_) => None,
             Self::Object { state, .. } => Some(*state),
         }
     }
@@ -122,6 +124,7 @@ impl<'a> AccessedResource<'a> {
             Self::Bucket(bucket) => ResourceArns::new(bucket.names(), None),
             Self::AllKeys(bucket) => ResourceArns::of_all_keys(bucket.names()),
             Self::Object { bucket, key, .. } => ResourceArns::new(bucket.names(), Some(key)),
+            Self::KmsKey(arn) => ResourceArns::of_kms_key(arn),
         }
     }
 }

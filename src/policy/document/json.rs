@@ -33,6 +33,32 @@ impl Json {
         Ok(value)
     }
 
+    /// Returns the items of the element `name`. A single value counts as a list of one, and a missing element as an
+    /// empty list.
+    pub(super) fn items_of(&self, name: &str) -> &[Self] {
+        match self {
+            Self::Object(entries) => entries.get(name).map_or(&[], Self::items),
+            _ => &[],
+        }
+    }
+
+    pub(super) fn items(&self) -> &[Self] {
+        match self {
+            Self::List(items) => items,
+            single => std::slice::from_ref(single),
+        }
+    }
+
+    /// Returns the names and values of an object. Any other value has none.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&String, &Self)> {
+        let entries = if let Self::Object(entries) = self { Some(entries) } else { None };
+        entries.into_iter().flatten()
+    }
+
+    pub(super) fn as_text(&self) -> Option<&str> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+
     /// Counts how often `wanted` occurs in all string values, including nested ones.
     pub(super) fn count(&self, wanted: &str) -> usize {
         match self {

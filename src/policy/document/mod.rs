@@ -1,8 +1,10 @@
 //! Parses policies. A document is read once, strictly, and compiled into the form that decisions use.
 
 mod actions;
+mod dialect;
 mod elements;
 mod error;
+mod format_1;
 mod json;
 mod kept;
 mod policy;
@@ -10,7 +12,9 @@ mod principals;
 mod resources;
 mod statement;
 
+pub use dialect::{DialectWarning, dialect_warnings};
 pub use error::PolicyError;
+pub use format_1::require_format_1;
 pub use kept::{KeptPolicy, KeptUser};
 pub use policy::{BucketPolicy, IdentityPolicy};
 pub(crate) use policy::{MatchingStatements, Policy};

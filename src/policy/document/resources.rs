@@ -5,6 +5,7 @@ use super::elements::{Negatable, Scalars, texts};
 use super::policy::{Attached, Language};
 use super::statement::Effect;
 use crate::arn::{AcceptedArns, BucketRef, S3_ARN};
+use crate::condition_key::ConditionKey;
 use crate::context::Keys;
 use crate::pattern::{Casing, Pattern, Syntax};
 
@@ -48,6 +49,10 @@ impl Resources {
     /// at once. Then an `Allow` applies only if it covers every key, while a `Deny` applies if it could cover even one
     /// key.
     pub(super) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>, effect: Effect) -> bool {
+        // An added tag `Team` beside `team` must neither lift a `Deny` nor earn an `Allow`.
+        if self.has_variable(&|key| keys.is_ambiguous(key)) {
+            return effect == Effect::Deny;
+        }
         // `NotResource` swaps "every key" and "even one key". For example, an `Allow` with `NotResource` covers every
         // key only if its patterns match no key at all.
         let must_name_all = (effect == Effect::Allow) != self.is_negated;
@@ -61,7 +66,11 @@ impl Resources {
     }
 
     pub(super) fn needs_object(&self) -> bool {
-        self.patterns.iter().any(Pattern::needs_object)
+        self.has_variable(&ConditionKey::needs_object)
+    }
+
+    fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
+        self.patterns.iter().any(|pattern| pattern.has_variable(test))
     }
 }
 

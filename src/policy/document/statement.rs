@@ -101,7 +101,7 @@ impl Statement {
         for condition in &self.conditions {
             if !request.is_object_read && condition.needs_object() {
                 is_sure = false;
-            } else if !condition.holds(&request.keys) {
+            } else if !condition.holds(&request.keys, self.effect) {
                 return Applies::No;
             }
         }

@@ -111,6 +111,7 @@ impl Variable {
             Values::One(value) => Some(value.text().into_owned()),
             Values::Many(values) if values.len() == 1 => Some(values[0].text().into_owned()),
             Values::Many(values) if !values.is_empty() => None,
+            Values::Ambiguous(_) => None,
             Values::Absent | Values::Many(_) => self.default.clone(),
         }
     }
@@ -196,12 +197,12 @@ impl Pattern {
         }
     }
 
-    /// Returns whether the value of a variable depends on the object.
-    pub(crate) fn needs_object(&self) -> bool {
+    /// Returns whether `test` holds for the condition key of any variable.
+    pub(crate) fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
         match self {
             Self::Fixed(_) => false,
             Self::Open(pieces, _) => {
-                pieces.iter().any(|piece| matches!(piece, Piece::Variable(variable) if variable.key.needs_object()))
+                pieces.iter().any(|piece| matches!(piece, Piece::Variable(variable) if test(&variable.key)))
             }
         }
     }

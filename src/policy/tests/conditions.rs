@@ -166,7 +166,8 @@ fn condition_key_names_are_case_insensitive() {
     let bucket = readable(json!({"StringEquals": {"s3:RequestObjectTag/Team": "x"}}));
     let said = |tag| Caller::anonymous().says(&format!("s3:requestobjecttag/{tag}"), "x");
     assert!(said("Team").may_on_object(Action::GetObject, &bucket, "k"));
-    assert!(!said("team").may_on_object(Action::GetObject, &bucket, "k"));
+    assert!(said("team").may_on_object(Action::GetObject, &bucket, "k"));
+    assert!(!said("teams").may_on_object(Action::GetObject, &bucket, "k"));
 }
 
 #[test]

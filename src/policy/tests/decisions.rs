@@ -136,7 +136,7 @@ fn an_explicit_deny_outweighs_everything() {
 fn an_account_can_always_manage_the_policy_of_its_bucket() {
     let bucket = deny(json!("*"), "s3:*");
     let mending = [Action::GetBucketPolicy, Action::PutBucketPolicy, Action::DeleteBucketPolicy];
-    for action in Action::ALL.iter().filter(|action| **action != Action::GetCallerIdentity) {
+    for action in Action::ALL.iter().filter(|action| action.as_str().starts_with("s3:")) {
         assert_eq!(Caller::account(OWNER).may(*action, &bucket), mending.contains(action), "{action:?}");
         assert!(!Caller::user(OWNER, "Bob").allowed("*").may(*action, &bucket), "{action:?}");
         assert!(!Caller::account(OTHER).may(*action, &bucket), "{action:?}");

@@ -205,6 +205,7 @@ impl AuthorisedBucket<BeforeServing> {
     async fn read_objects_and_check(&mut self, rights: Vec<Right>) -> Result<(), CallFailure> {
         self.object_check.read.clear();
         for right in rights {
+            self.read_upload_values().await?;
             if self.object_check.state_of(&right.target).is_none() {
                 let state = self.read_state(&right.target).await?;
                 self.object_check.read.push((right.target.clone(), state));

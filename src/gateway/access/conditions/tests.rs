@@ -2,8 +2,10 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 
 use cairn_policy::{Action, ConditionKey, RequestContext, Value, Values};
+use cairn_s3::RequestHead;
 use cairn_s3::address::Namespace;
 use cairn_s3::auth::{AuthScheme, SignatureFacts};
+use cairn_s3::operation::S3Request;
 use cairn_s3::payload::PayloadMode;
 use cairn_s3::tagging::{TagHolder, TagSet};
 use cairn_types::s3::{Retention, RetentionMode};
@@ -11,10 +13,23 @@ use cairn_types::{AccountId, UnixMillis, VersionId};
 use http::Request;
 
 use super::ConditionValues;
+use crate::access::condition_keys_of;
 use crate::entrance::Client;
-use crate::request::{ConditionOverrides, RequestFacts};
+use crate::request::{ConditionOverrides, OperationKeys, RequestFacts};
 
 const NOW: UnixMillis = UnixMillis(1_795_132_800_000);
+
+/// Returns the row of the operation that `line` asks for. The line has a method, a target, and `copy` for a copy.
+fn row(line: &str) -> OperationKeys {
+    let words: Vec<_> = line.split(' ').collect();
+    let mut builder = Request::builder().method(words[0]).uri(words[1]).header("host", "127.0.0.1:9000");
+    if words.get(2) == Some(&"copy") {
+        builder = builder.header("x-amz-copy-source", "/src/k");
+    }
+    let (parts, ()) = builder.body(()).expect("a request").into_parts();
+    let request = S3Request::parse(&RequestHead::of(&parts), &Default::default());
+    condition_keys_of(&request.unwrap_or_else(|error| panic!("{line}: {error}")).operation)
+}
 
 fn facts(target: &str, headers: &[(&str, &str)]) -> RequestFacts {
     let builder = Request::builder().uri(target);
@@ -29,21 +44,24 @@ fn facts(target: &str, headers: &[(&str, &str)]) -> RequestFacts {
             signed_at: Some(UnixMillis(NOW.0 - 100)),
             payload: PayloadMode::Unsigned,
         }),
+        keys: row("PUT /bkt/k copy"),
         overrides: ConditionOverrides::default(),
     }
 }
 
-/// Returns the value of a condition key, for a listing if the key is a parameter of listings, and otherwise for a PUT.
+/// Returns the value of a condition key, for a listing if the key is a parameter of listings, and otherwise for a copy.
 fn asked(request: &RequestFacts, key: &str) -> Values<'static> {
     let is_for_listings = ["s3:prefix", "s3:delimiter", "s3:max-keys"].contains(&key);
-    asked_for(if is_for_listings { Action::ListBucket } else { Action::PutObject }, request, key)
+    if is_for_listings {
+        return asked_for(Action::ListBucket, &RequestFacts { keys: row("GET /bkt"), ..request.clone() }, key);
+    }
+    asked_for(Action::PutObject, request, key)
 }
 
 fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'static> {
     let tags = [("team".to_owned(), "red".to_owned())];
     let context = ConditionValues {
         action,
-        is_creation: action == Action::PutObject,
         request,
         user_tags: &tags,
         caller_namespace: Namespace::parse("team").expect("a namespace"),
@@ -52,6 +70,7 @@ fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'stati
         namespace: "",
         version: Some(VersionId::Null),
         was_version_tested: false.into(),
+        lacks_upload: false.into(),
         prefix: None,
         object_tags: &tags,
         new_tags: OnceCell::new(),
@@ -61,6 +80,7 @@ fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'stati
         Values::Absent => Values::Absent,
         Values::One(value) => Values::One(owned(&value)),
         Values::Many(values) => Values::Many(values.iter().map(owned).collect()),
+        Values::Ambiguous(values) => Values::Ambiguous(values.iter().map(owned).collect()),
     }
 }
 
@@ -208,16 +228,57 @@ fn only_presigned_urls_and_forms_have_a_signature_age() {
 }
 
 #[test]
-fn a_value_that_the_action_ignores_is_absent() {
-    let headers = [("x-amz-tagging", "team=blue"), ("x-amz-acl", "private"), ("referer", "http://a/")];
-    let request = facts("/b/k?prefix=home", &headers);
-    assert_eq!(asked_for(Action::PutObject, &request, "s3:prefix"), Values::Absent);
-    assert_eq!(asked_for(Action::PutObjectAcl, &request, "s3:x-amz-acl"), one("private"));
-    assert_eq!(asked_for(Action::PutObjectAcl, &request, "s3:RequestObjectTag/team"), Values::Absent);
-    for action in [Action::GetObject, Action::DeleteObjectVersion, Action::PutObjectRetention] {
-        for key in ["s3:prefix", "s3:RequestObjectTag/team", "s3:x-amz-acl"] {
-            assert_eq!(asked_for(action, &request, key), Values::Absent, "{action:?} {key}");
-        }
+fn a_value_that_the_operation_ignores_is_absent() {
+    let headers = [
+        ("x-amz-tagging", "team=blue"),
+        ("x-amz-acl", "private"),
+        ("x-amz-storage-class", "GLACIER"),
+        ("x-amz-metadata-directive", "COPY"),
+        ("x-amz-object-ownership", "ObjectWriter"),
+        ("x-amz-server-side-encryption", "AES256"),
+        ("if-match", "a"),
+        ("if-none-match", "*"),
+        ("referer", "http://a/"),
+    ];
+    let (tag, acl, class) = ("RequestObjectTag/team", "x-amz-acl", "x-amz-storage-class");
+    let (directive, ownership) = ("x-amz-metadata-directive", "x-amz-object-ownership");
+    let (sse, creation) = ("x-amz-server-side-encryption", "ObjectCreationOperation");
+    let all = [tag, acl, class, sse, creation, "if-match", "if-none-match", directive, ownership, "prefix", "max-keys"];
+    let cases: [(&str, Action, &[&str]); 14] = [
+        ("PUT /bkt/k copy", Action::PutObject, &all[..8]),
+        ("PUT /bkt/k copy", Action::GetObject, &[]),
+        ("PUT /bkt/k", Action::PutObject, &all[..7]),
+        ("POST /bkt/k?uploads", Action::PutObject, &all[..5]),
+        ("PUT /bkt/k?partNumber=1&uploadId=0123456789abcdef0123456789abcdef", Action::PutObject, &[creation]),
+        ("GET /bkt/k", Action::GetObject, &[]),
+        ("DELETE /bkt/k", Action::DeleteObject, &["if-match"]),
+        ("PUT /bkt/k?acl", Action::PutObjectAcl, &[acl]),
+        ("PUT /bkt", Action::CreateBucket, &[acl, ownership]),
+        ("PUT /bkt?ownershipControls", Action::PutBucketOwnershipControls, &[]),
+        ("PUT /bkt?policy", Action::PutBucketPolicy, &[]),
+        ("GET /bkt", Action::ListBucket, &["prefix", "max-keys"]),
+        ("HEAD /bkt", Action::ListBucket, &[]),
+        ("GET /", Action::ListAllMyBuckets, &["prefix"]),
+    ];
+    for (line, action, expected) in cases {
+        let request = RequestFacts { keys: row(line), ..facts("/b/k?prefix=home&max-keys=1", &headers) };
+        let is_present = |key: &&str| asked_for(action, &request, &format!("s3:{key}")) != Values::Absent;
+        assert_eq!(all.into_iter().filter(is_present).collect::<Vec<_>>(), expected, "{line} {action:?}");
         assert_eq!(asked_for(action, &request, "aws:Referer"), one("http://a/"));
+    }
+}
+
+#[test]
+fn the_keys_of_tags_ignore_case() {
+    let request = facts("/b/k", &[("x-amz-tagging", "Team=blue&%C3%84=1&a=1&A=2&b=1&B=1")]);
+    for (key, wanted) in [
+        ("aws:PrincipalTag/TEAM", one("red")),
+        ("s3:ExistingObjectTag/Team", one("red")),
+        ("s3:RequestObjectTag/team", one("blue")),
+        ("s3:RequestObjectTag/ä", one("1")),
+        ("s3:RequestObjectTag/a", Values::Ambiguous(vec!["1".into(), "2".into()])),
+        ("s3:RequestObjectTag/b", one("1")),
+    ] {
+        assert_eq!(asked(&request, key), wanted, "{key}");
     }
 }

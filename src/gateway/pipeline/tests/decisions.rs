@@ -20,7 +20,7 @@ use cairn_types::{ConfigVersion, ObjectKey};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri};
 
 use super::{PUBLIC, Photos, owner, version};
-use crate::access::{Access, AuthorisedBucket, CheckedVersion, READ_TAGS, Right, WhenFound};
+use crate::access::{Access, AuthorisedBucket, CheckedVersion, READ_TAGS, Right, WhenFound, condition_keys_of};
 use crate::cluster_key::SecretOwner;
 use crate::entrance::Client;
 use crate::gateway::Gateway;
@@ -51,6 +51,7 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
         client: Client::plain(Ipv4Addr::LOCALHOST.into()),
         now: clock.wall(),
         signature: None,
+        keys: condition_keys_of(&operation(&Method::GET, "/photos/k")),
         overrides: ConditionOverrides::default(),
     };
     Exchange {
@@ -157,6 +158,34 @@ fn an_unreadable_acl_refuses_every_right_that_the_bucket_policy_has_not_already_
         let exchange = known(&context, Photos::under(SILENT), None).await;
         let mut bucket = decide_get(&exchange).await.expect("the caller owns the bucket");
         assert_eq!(code(bucket.check_version(&damaged)), Some(S3ErrorCode::AccessDenied));
+    });
+}
+
+#[test]
+fn only_its_owner_can_replace_an_unreadable_acl() {
+    const OPEN: &str =
+        r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::photos/*"}}"#;
+    const FROZEN: &str =
+        r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:Put*Acl","Resource":"arn:aws:s3:::photos/*"}}"#;
+    const ALL: &str = r#"{"Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}"#;
+    sim::run(1, |context| async move {
+        let mut damaged = version(("a", "b"));
+        damaged.meta.acl = Some(Bytes::from_static(&[0xff]));
+        let mut foreign = damaged.clone();
+        foreign.meta.owner.digits = "b".repeat(64);
+        for (case, policy, user, version, is_allowed) in [
+            ("the owner", SILENT, None, &damaged, true),
+            ("a user of the owner", OPEN, Some(ALL), &damaged, false),
+            ("the owner of only the bucket", OPEN, None, &foreign, false),
+            ("the owner under a Deny", FROZEN, None, &damaged, false),
+        ] {
+            let exchange = known(&context, Photos::under(policy), user).await;
+            for target in ["/photos/k?acl", "/photos/k?acl&versionId=null"] {
+                let Operation::PutObjectAcl(put) = operation(&Method::PUT, target) else { panic!("another operation") };
+                let mut bucket = put.access().authorise(&exchange, None).await.expect("the version will decide");
+                assert_eq!(bucket.check_version(version).is_ok(), is_allowed, "{case} {target}");
+            }
+        }
     });
 }
 

@@ -17,6 +17,7 @@ use http::StatusCode;
 use super::Change;
 use crate::access::AuthorisedBucket;
 use crate::buckets::Bucket;
+use crate::policy_format::refusal_by_format;
 use crate::request::{AccountIdentifier, Exchange, catalog_failed, find_account};
 
 /// Returns the policy's text; `None` without a policy.
@@ -47,6 +48,9 @@ pub(crate) async fn change(
     let text = BucketPolicyText::parse(document)?;
     let mut kept = KeptPolicy { text: text.as_str().to_owned(), users: Vec::new() };
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
+    if let Some(error) = refusal_by_format(&exchange.gateway, document).await.map_err(|error| catalog_failed(&error))? {
+        return Err(malformed(&error));
+    }
     kept.users = find_named_users(exchange, &policy).await?;
     // Compile again, so that the policy refers to its users by their ids.
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;

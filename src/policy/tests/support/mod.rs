@@ -98,7 +98,7 @@ pub(crate) fn object_acl(canned: CannedAcl, owner: char) -> Acl {
     Acl::canned(canned, target).expect("an ACL of objects")
 }
 
-/// The values of condition keys in a request. The names are in lower case, except for a tag's key after `/`.
+/// The values of condition keys in a request. The names are in lower case.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Facts(pub(crate) BTreeMap<String, Vec<String>>);
 

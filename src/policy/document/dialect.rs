@@ -1,0 +1,133 @@
+//! Finds statements in a user's policy that mean more on MinIO than on AWS. Cairn follows AWS, so such a statement does
+//! less than its author may expect.
+
+use std::collections::BTreeSet;
+
+use super::json::Json;
+use crate::action::{ActionScope, actions_matching};
+use crate::pattern::Glob;
+
+/// A part of a valid policy that does less than it seems to.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, thiserror::Error)]
+pub enum DialectWarning {
+    /// MinIO matches an action on the bucket `b` against `b/`, so `b/*` covers the bucket there.
+    #[error(
+        "{action} on {resource} covers only objects. On MinIO it also covers the bucket, for example its listing. To \
+         get that, add the resource {bucket}"
+    )]
+    ObjectsOnly { action: String, resource: String, bucket: String },
+    #[error("{action} has no effect: Cairn has no such action")]
+    UnknownAction { action: String },
+    #[error(r#"${{...}} is plain text in this policy. To use variables, add "Version": "2012-10-17""#)]
+    VariablesWithoutVersion,
+}
+
+/// Returns the warnings for the policy of a user. A document that is not JSON has none.
+pub fn dialect_warnings(document: &[u8]) -> BTreeSet<DialectWarning> {
+    let mut warnings = BTreeSet::new();
+    let Ok(policy) = Json::parse(document) else { return warnings };
+    if policy.count("${") > 0 && !texts(&policy, "Version").any(|version| version == "2012-10-17") {
+        warnings.insert(DialectWarning::VariablesWithoutVersion);
+    }
+    let statements = policy.items_of("Statement");
+    for statement in statements {
+        for action in texts(statement, "Action") {
+            if is_unknown(statement, action) {
+                warnings.insert(DialectWarning::UnknownAction { action: action.to_owned() });
+            }
+            warnings.extend(uncovered_bucket(statements, statement, action));
+        }
+    }
+    warnings
+}
+
+/// Returns whether `action` belongs to S3 or to MinIO, and Cairn lacks it. Policies from AWS often name actions of
+/// other services, so those get no warning. The exception is a `Deny` for KMS, which seems to protect something.
+fn is_unknown(statement: &Json, action: &str) -> bool {
+    let service = action.split(':').next().unwrap_or_default().to_ascii_lowercase();
+    let is_deny = texts(statement, "Effect").any(|effect| effect == "Deny");
+    (service == "s3" || service == "admin" || (service == "kms" && is_deny)) && actions_matching(action).is_empty()
+}
+
+/// Warns if `action` includes actions on buckets, and `statement` names all objects of a bucket, while no statement
+/// with the same effect applies any of those actions to the bucket itself.
+fn uncovered_bucket(statements: &[Json], statement: &Json, action: &str) -> Option<DialectWarning> {
+    let on_buckets: Vec<_> =
+        actions_matching(action).iter().filter(|action| action.scope() == ActionScope::Bucket).collect();
+    if on_buckets.is_empty() {
+        return None;
+    }
+    let covers = |other: &Json, bucket: &str| {
+        other.items_of("Effect") == statement.items_of("Effect")
+            && texts(other, "Resource").any(|pattern| Glob::parse(pattern).matches(bucket))
+            && texts(other, "Action").map(actions_matching).any(|set| on_buckets.iter().any(|one| set.contains(*one)))
+    };
+    texts(statement, "Resource").find_map(|resource| {
+        let (bucket, keys) = resource.split_once('/')?;
+        let names_all_objects = resource.starts_with("arn:aws:s3:") && keys.bytes().all(|byte| byte == b'*');
+        (names_all_objects && !statements.iter().any(|other| covers(other, bucket))).then(|| {
+            DialectWarning::ObjectsOnly {
+                action: action.to_owned(),
+                resource: resource.to_owned(),
+                bucket: bucket.to_owned(),
+            }
+        })
+    })
+}
+
+fn texts<'j>(json: &'j Json, name: &str) -> impl Iterator<Item = &'j str> + use<'j> {
+    json.items_of(name).iter().filter_map(Json::as_text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DialectWarning, dialect_warnings};
+
+    /// Returns the warnings for statements that are written as `EFFECT ACTION BUCKET_AND_KEYS`.
+    fn warnings(statements: &[&str]) -> Vec<DialectWarning> {
+        let statement = |text: &&str| {
+            let words: Vec<_> = text.split(' ').collect();
+            let resource = format!("arn:aws:s3:::{}", words[2]);
+            serde_json::json!({"Effect": words[0], "Action": words[1], "Resource": [resource]})
+        };
+        let policy = serde_json::json!({"Statement": statements.iter().map(statement).collect::<Vec<_>>()});
+        dialect_warnings(policy.to_string().as_bytes()).into_iter().collect()
+    }
+
+    #[test]
+    fn actions_on_a_bucket_need_the_arn_of_the_bucket() {
+        for statements in [
+            &["Allow s3:* b/*"][..],
+            &["Allow s3:ListBucket b/*", "Allow s3:GetBucketLocation b"],
+            &["Allow s3:* b/*", "Allow s3:ListBucket other"],
+            &["Deny s3:* b/*", "Allow s3:* *"],
+        ] {
+            let found = warnings(statements);
+            let is_about_b =
+                matches!(&found[..], [DialectWarning::ObjectsOnly { bucket, .. }] if bucket == "arn:aws:s3:::b");
+            assert!(is_about_b, "{statements:?}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn a_policy_in_the_dialect_of_aws_gets_no_warning() {
+        for statements in [
+            &["Allow s3:* b/*", "Allow s3:ListBucket b"][..],
+            &["Allow s3:* b/*", "Allow s3:List* *"],
+            &["Allow s3:* b*"],
+            &["Allow s3:* b/home/*"],
+            &["Allow s3:GetObject b/*", "Allow kms:Encrypt *", "Allow ec2:* *", "Deny kms:* *"],
+        ] {
+            assert_eq!(warnings(statements), [], "{statements:?}");
+        }
+    }
+
+    #[test]
+    fn actions_and_variables_without_effect_are_named() {
+        for (effect, action) in [("Allow", "admin:*"), ("Allow", "s3:HeadBucket"), ("Deny", "kms:Encrypt")] {
+            let expected = DialectWarning::UnknownAction { action: action.to_owned() };
+            assert_eq!(warnings(&[&format!("{effect} {action} *")]), [expected]);
+        }
+        assert_eq!(warnings(&["Allow s3:GetObject b/${aws:username}/*"]), [DialectWarning::VariablesWithoutVersion]);
+    }
+}
