@@ -52,8 +52,7 @@ fn role_command(role: Role) -> Command {
         Role::Gateway => "Runs a gateway, which serves S3",
         Role::Replicator => "Runs a replicator, which copies new versions to other buckets and regions",
     };
-    // Every user of the machine can read the arguments of a process, so secrets have no flag.
-    let keys = keys_of(role).filter(|key| !key.secret);
+    let keys = keys_of(role).filter(|key| key.has_flag(role));
     Command::new(role.name()).about(about).arg(file_argument()).args(keys.map(|key| {
         // The help names the environment variable, but clap does not read it. `config::resolve` reads it, and is thus
         // the only place that decides whether a flag, a variable or the file wins.
@@ -63,7 +62,8 @@ fn role_command(role: Role) -> Command {
             }
             _ => format!("{} ({}) [env {}]", key.purpose, key.value, key.variable()),
         };
-        Arg::new(key.name).long(key.name).value_name("VALUE").help(help).action(ArgAction::Append)
+        let is_hidden = key.secret || key.successor.is_some();
+        Arg::new(key.name).long(key.name).value_name("VALUE").help(help).hide(is_hidden).action(ArgAction::Append)
     }))
 }
 
@@ -134,7 +134,7 @@ fn config_command(matches: &ArgMatches) -> Result<()> {
         print!("{}", config::print(role, &resolved));
         return Ok(());
     }
-    for warning in config::warnings() {
+    for warning in config::warnings(role, &resolved) {
         eprintln!("warning: {warning}");
     }
     config::check(role, &resolved)?;

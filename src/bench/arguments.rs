@@ -23,7 +23,7 @@ pub struct BenchArguments {
 /// The subcommands of `cairn bench`.
 #[derive(Subcommand)]
 pub(crate) enum BenchCommand {
-    /// Run one workload against any S3 endpoint.
+    /// Run one workload against any S3 endpoint. The secret key is read from AWS_SECRET_ACCESS_KEY.
     Run(Box<RunArguments>),
     /// Start a server on six directories and measure the standard table.
     Table(TableArguments),
@@ -55,6 +55,9 @@ pub(crate) struct RunArguments {
     /// The access key.
     #[arg(long, env = "AWS_ACCESS_KEY_ID")]
     pub(crate) access_key: String,
+    /// The secret key. Kept for the scripts of an earlier release.
+    #[arg(long, hide = true)]
+    pub(crate) secret_key: Option<String>,
     /// The kind of operations to send.
     #[arg(long, value_enum, default_value = "put")]
     pub(crate) workload: Workload,

@@ -31,15 +31,25 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
     }
 }
 
+fn secret_key(arguments: &RunArguments) -> Result<String> {
+    if let Some(secret_key) = &arguments.secret_key {
+        eprintln!(
+            "warning: --secret-key: other users of this machine can see this secret in the list of processes. Use the \
+             variable AWS_SECRET_ACCESS_KEY instead"
+        );
+        return Ok(secret_key.clone());
+    }
+    std::env::var("AWS_SECRET_ACCESS_KEY")
+        .context("set the secret key in the environment variable AWS_SECRET_ACCESS_KEY")
+}
+
 fn run_one(arguments: &RunArguments) -> Result<()> {
-    let secret_key = std::env::var("AWS_SECRET_ACCESS_KEY")
-        .context("set the secret key in the environment variable AWS_SECRET_ACCESS_KEY")?;
     let target = BenchTarget {
         endpoint: arguments.endpoint.clone(),
         bucket: arguments.bucket.clone(),
         region: arguments.region.clone(),
         access_key: arguments.access_key.clone(),
-        secret_key: SecretKey::new(secret_key),
+        secret_key: SecretKey::new(secret_key(arguments)?),
     };
     let probe = ServerProbe { pid: arguments.pid, metrics: arguments.metrics_url.clone() };
     let load = load_of(arguments)?;

@@ -123,10 +123,9 @@ def test_a_secret_is_never_printed(tmp_path):
     assert secret not in printed_configuration(tmp_path, **environment)
 
 
-@pytest.mark.parametrize("flag", ["--root-secret-key", "--cluster-key"])
-def test_a_secret_cannot_be_given_as_a_flag(flag):
-    done = run([cairn_binary(), "server", flag, "ab" * 32], check=False)
-    assert done.returncode != 0 and f"unexpected argument '{flag}'" in done.stderr.decode()
+def test_a_secret_has_no_flag_unless_a_release_had_one():
+    done = run([cairn_binary(), "replicator", "--cluster-key", "ab" * 32], check=False)
+    assert done.returncode != 0 and "unexpected argument '--cluster-key'" in done.stderr.decode()
 
 
 def test_the_help_lists_every_subcommand():

@@ -170,6 +170,15 @@ impl MemoryBudget {
     }
 }
 
+/// Returns the size that the key `gateway-memory` gives to a part, or `None` if the key does not cover the part.
+pub(super) fn part_of_gateway_memory(bytes: u64, rule: &Rule) -> Option<u64> {
+    match rule.key {
+        "upload-memory" => Some(bytes - bytes / 4),
+        "download-memory" => Some(bytes / 4),
+        _ => None,
+    }
+}
+
 /// The assumed size of the memory if the system has no `/proc`.
 const ASSUMED_BYTES: u64 = 512 * MIB;
 

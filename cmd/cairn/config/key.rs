@@ -56,12 +56,23 @@ pub(crate) struct Key {
     /// Describes valid values, with unit and bounds.
     pub(crate) value: &'static str,
     pub(crate) purpose: &'static str,
-    /// Whether the value is a secret. A secret is never printed. It also has no flag, because every user of the machine
-    /// can read the arguments of a process.
+    /// Whether the value is a secret. A secret is never printed. Its flag is hidden and causes a warning, because every
+    /// user of the machine can read the arguments of a process.
     pub(crate) secret: bool,
+    /// Whether an empty text is a valid value. For a list, the empty text means no items.
+    pub(crate) may_be_empty: bool,
+    /// Names the replacement of a key that is kept only for the configurations of earlier releases. Such a key works,
+    /// but is hidden from the help and causes a warning.
+    pub(crate) successor: Option<&'static str>,
 }
 
 impl Key {
+    /// Returns whether `role` takes the key as a flag. A secret keeps the flags that a release has given it, and gets no
+    /// new ones.
+    pub(crate) fn has_flag(&self, role: Role) -> bool {
+        !self.secret || matches!((self.name, role), ("root-secret-key" | "cluster-key", Role::Server | Role::Gateway))
+    }
+
     /// Returns the name of the key's environment variable.
     pub(crate) fn variable(&self) -> String {
         format!("CAIRN_{}", self.name.to_uppercase().replace('-', "_"))

@@ -17,7 +17,17 @@ const STORES: &[Role] = &[Role::Server, Role::Metadata, Role::Storage];
 /// Returns a key that takes a single value. The parameter `value` describes the valid values. For a key that takes a
 /// list, use the function `many`.
 const fn one(name: &'static str, roles: &'static [Role], value: &'static str, purpose: &'static str) -> Key {
-    Key { name, roles, count: Count::One, default: None, value, purpose, secret: false }
+    Key {
+        name,
+        roles,
+        count: Count::One,
+        default: None,
+        value,
+        purpose,
+        secret: false,
+        may_be_empty: false,
+        successor: None,
+    }
 }
 
 const fn many(name: &'static str, roles: &'static [Role], value: &'static str, purpose: &'static str) -> Key {
@@ -30,6 +40,14 @@ const fn with_default(default: &'static str, key: Key) -> Key {
 
 const fn secret(key: Key) -> Key {
     Key { secret: true, ..key }
+}
+
+const fn may_be_empty(key: Key) -> Key {
+    Key { may_be_empty: true, ..key }
+}
+
+const fn replaced_by(successor: &'static str, key: Key) -> Key {
+    Key { successor: Some(successor), ..key }
 }
 
 /// The key `stop-delay`, without its default. `KEYS` lists it twice, with a different default for each role: gateways
@@ -80,12 +98,12 @@ const KEYS: &[Key] = &[
     ),
     with_default(
         "",
-        one(
+        may_be_empty(one(
             "zone",
             &[Role::Storage],
             "text",
             "failure domain of this process, such as a rack; fragments of an object are spread over zones",
-        ),
+        )),
     ),
     with_default(
         "us-east-1",
@@ -141,7 +159,12 @@ const KEYS: &[Key] = &[
             "whether trusted proxies send a PROXY header (version 1 or 2) instead of X-Forwarded-For and -Proto",
         ),
     ),
-    many("domain", S3, "host names", "domain under which each bucket has its own host name (BUCKET.DOMAIN)"),
+    may_be_empty(many(
+        "domain",
+        S3,
+        "host names",
+        "domain under which each bucket has its own host name (BUCKET.DOMAIN)",
+    )),
     with_default(
         "true",
         one("path-style", S3, "true or false", "whether requests may name the bucket in the path (/BUCKET/KEY)"),
@@ -235,8 +258,9 @@ const KEYS: &[Key] = &[
     one(
         "segment-size",
         &[Role::Server, Role::Storage],
-        "size, 32MiB to 16GiB",
-        "maximum size of a segment (a file in which a disk keeps fragments); by default 1GiB, and less below 32GiB",
+        "size, 16MiB to 16GiB",
+        "maximum size of a segment (a file in which a disk keeps fragments); by default 1GiB, and less below 32GiB; a \
+         value below 32MiB acts as 32MiB",
     ),
     one(
         "memory",
@@ -431,12 +455,12 @@ const KEYS: &[Key] = &[
     ),
     with_default(
         "info,openraft=error",
-        one(
+        may_be_empty(one(
             "log-level",
             ALL,
             "error, warn, info, debug, trace, or directives such as cairn_metadata=debug",
             "how much is logged",
-        ),
+        )),
     ),
     with_default("text", one("log-format", ALL, "text or json", "format of the log")),
     one("access-log", S3, "file, or stdout", "where one JSON line for each request is written; off unless set"),
@@ -468,6 +492,24 @@ const KEYS: &[Key] = &[
         "/etc/ssl/certs/ca-certificates.crt",
         one("trace-ca-file", ALL, "PEM file", "certificate authorities to trust if trace-endpoint uses HTTPS"),
     ),
+    replaced_by(
+        "`upload-memory` and `download-memory`",
+        one(
+            "gateway-memory",
+            S3,
+            "size, 64MiB to 2TiB",
+            "memory for the data of requests: three quarters for uploads, one quarter for downloads",
+        ),
+    ),
+    replaced_by(
+        "the name in the certificate (`certificates`)",
+        may_be_empty(one(
+            "name",
+            &[Role::Metadata, Role::Storage, Role::Gateway],
+            "text",
+            "name of this process in its log; listings show the name in the certificate",
+        )),
+    ),
 ];
 
 /// Returns the keys that `role` uses.
@@ -482,7 +524,7 @@ const PAGE_START: &str = "\
 This page is generated: `cairn config reference` prints it from the table in `cmd/cairn/config/keys.rs`.
 
 Set a key with a flag (`--key`), an environment variable (`CAIRN_KEY`) or a line of the TOML file (`key = …`). The flag
-wins over the environment, and the environment over the file. Secrets have no flag, because every user of a machine can
+wins over the environment, and the environment over the file. Keep secrets out of flags: every user of a machine can
 read the arguments of its processes. Put commas between the items of a list; in the file a list may also be an array.
 Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min, h and d (days).
 
@@ -499,28 +541,38 @@ The defaults of `connections-max` and of all keys that end in `-memory` are comp
 |---|---|---|---|---|
 ";
 
+const REPLACED_START: &str = "
+## Keys of earlier releases
+
+These keys work as flags, as variables and in the file. `--help` leaves them out, and a process that gets one logs a
+warning. If a key and its successor are both set, the successor wins.
+
+The flags `--root-secret-key` and `--cluster-key` of `cairn server`, `--cluster-key` of `cairn gateway`, and
+`--secret-key` of `cairn bench run` work too. They warn that other users of the machine can see the secret.
+
+| Key | Roles | Value | Purpose | Successor |
+|---|---|---|---|---|
+";
+
 /// Returns the text of `docs/config.md`.
 pub(crate) fn reference() -> String {
-    let mut page = String::from(PAGE_START);
+    let (mut page, mut replaced) = (String::from(PAGE_START), String::from(REPLACED_START));
     for key in KEYS {
-        let roles: Vec<&str> = key.roles.iter().map(|role| role.name()).collect();
+        let Key { name, value, purpose, .. } = key;
+        let roles = key.roles.iter().map(|role| role.name()).collect::<Vec<_>>().join(", ");
         let default = match key.default {
             Some("") | None => "–".to_owned(),
             Some(default) => format!("`{default}`"),
         };
-        let no_flag = if key.secret { "; no flag" } else { "" };
+        let secret = if key.secret { "; a secret" } else { "" };
         let list = if key.count == Count::Many { "list of " } else { "" };
-        writeln!(
-            page,
-            "| `{}` | {} | {list}{} | {default} | {}{no_flag} |",
-            key.name,
-            roles.join(", "),
-            key.value,
-            key.purpose
-        )
-        .expect("writing to a String cannot fail");
+        let written = match key.successor {
+            Some(successor) => writeln!(replaced, "| `{name}` | {roles} | {list}{value} | {purpose} | {successor} |"),
+            None => writeln!(page, "| `{name}` | {roles} | {list}{value} | {default} | {purpose}{secret} |"),
+        };
+        written.expect("writing to a String cannot fail");
     }
-    page + &fixed_limits::section()
+    page + &replaced + &fixed_limits::section()
 }
 
 #[cfg(test)]

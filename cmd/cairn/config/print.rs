@@ -13,6 +13,9 @@ pub(crate) fn print(role: Role, resolved: &Resolved) -> String {
     let budget = memory_budget(role, resolved);
     for key in keys_of(role) {
         let Some((values, source)) = resolved.with_source(key.name) else {
+            if key.successor.is_some() {
+                continue;
+            }
             let computed = budget.value_of(key.name).map(|value| format!(": here it is {value}")).unwrap_or_default();
             writeln!(page, "# {} is not set{computed}", key.name).expect("writing to a String cannot fail");
             continue;

@@ -138,8 +138,9 @@ fn resolve_from(
 /// Parses the strings that a flag, an environment variable or the file gives for `key`. Lists are split at commas.
 fn parse(key: &Key, given: &[String]) -> Result<Vec<String>, String> {
     match (key.count, given) {
+        (Count::Many, [one]) if key.may_be_empty && one.trim().is_empty() => Ok(Vec::new()),
         (Count::Many, texts) => list(texts),
-        (Count::One, [one]) if one.is_empty() && key.default != Some("") => Err("is empty".to_owned()),
+        (Count::One, [one]) if one.is_empty() && !key.may_be_empty => Err("is empty".to_owned()),
         (Count::One, [one]) => Ok(vec![one.clone()]),
         (Count::One, _) => Err(format!("takes one value, not {}", given.len())),
     }
@@ -187,7 +188,7 @@ fn unknown(role: Role, name: &str) -> String {
     if let Some(elsewhere) = elsewhere {
         return format!("{name}: {} does not use this key, {} does", role.name(), elsewhere.name());
     }
-    match nearest(name, keys_of(role).map(|key| key.name)) {
+    match nearest(name, keys_of(role).filter(|key| key.successor.is_none()).map(|key| key.name)) {
         Some(near) => format!("{name}: unknown key; did you mean {near}?"),
         None => format!("{name}: unknown key"),
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
 use cairn_gateway::{ClientLimits, EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
 use cairn_repair::CollectorSettings;
@@ -16,6 +17,7 @@ use cairn_types::{Address, GIB, Host, KIB, MIB};
 use super::budget::{MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
 use super::key::Role;
 use super::resolve::{Faults, Resolved, Source, list};
+use super::warnings::warnings;
 use super::{budget, value};
 use crate::braces;
 use crate::cluster_key::ClusterKeySource;
@@ -34,6 +36,10 @@ pub(crate) struct Common {
     pub(crate) log_level: String,
     pub(crate) log_json: bool,
     pub(crate) traces: Option<TraceSettings>,
+    /// The key `name` of an earlier release.
+    pub(crate) name: Option<String>,
+    /// Minor mistakes in the configuration, to be logged at the start.
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Settings of the roles that serve S3: gateway and server.
@@ -243,6 +249,7 @@ pub(super) fn memory_budget(role: Role, resolved: &Resolved) -> MemoryBudget {
 /// Parses the values of one role, and collects the errors. A method that meets an invalid value adds an error to
 /// `faults` and returns `None`. Parsing goes on, so that `finish` can report all errors at once.
 struct Reader<'a> {
+    role: Role,
     resolved: &'a Resolved,
     faults: Faults,
     memory: MemoryBudget,
@@ -255,15 +262,20 @@ impl<'a> Reader<'a> {
         let total =
             size("memory", MEMORY_BYTES_MIN, u64::MAX).unwrap_or_else(|| budget::available_bytes(Path::new("/")));
         let disks = expand(resolved.list("data")).map_or(0, |directories| directories.len());
-        let memory = MemoryBudget::divide(total, role, disks, |rule| size(rule.key, rule.least, PART_BYTES_MAX));
-        if memory.assigned > memory.total {
+        let shared = size("gateway-memory", 64 * MIB, 2 * PART_BYTES_MAX);
+        let memory = MemoryBudget::divide(total, role, disks, |rule| {
+            size(rule.key, rule.least, PART_BYTES_MAX).or_else(|| budget::part_of_gateway_memory(shared?, rule))
+        });
+        // The release with `gateway-memory` had no budget, and started with a value above the machine's memory.
+        let has_budget = shared.is_none() || resolved.one("memory").is_some();
+        if has_budget && memory.assigned > memory.total {
             faults.add(format!(
                 "memory: the process has {} MiB, but the keys that end in -memory add up to {} MiB",
                 memory.total / MIB,
                 memory.assigned / MIB
             ));
         }
-        Self { resolved, faults, memory }
+        Self { role, resolved, faults, memory }
     }
 
     fn required<T>(&mut self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
@@ -344,6 +356,8 @@ impl<'a> Reader<'a> {
         let log_json = self.required("log-format", |text| value::choice(text, &["text", "json"]));
         Some(Common {
             traces: self.traces(),
+            name: self.resolved.one("name").filter(|name| !name.is_empty()).map(str::to_owned),
+            warnings: warnings(self.role, self.resolved),
             admin_certificates: self.certificate_files("admin-tls"),
             admin_listen: admin_listen?,
             stop_timeout: stop_timeout?,
@@ -486,10 +500,10 @@ impl<'a> Reader<'a> {
     }
 
     fn segment_bytes(&mut self) -> Option<u64> {
-        // The minimum is 32 MiB, because a segment must hold a fragment plus its header, and a fragment can be as large
-        // as a whole blob (16 MiB by default).
         let text = self.resolved.one("segment-size")?;
-        self.faults.ok_or_add("segment-size", value::size(text, 32 * MIB, 16 * GIB))
+        let bytes = self.faults.ok_or_add("segment-size", value::size(text, 16 * MIB, 16 * GIB))?;
+        // A segment must hold a fragment plus its header, and a fragment can be as large as a whole blob (16 MiB).
+        Some(bytes.max(SEGMENT_BYTES_DEFAULT_MIN))
     }
 
     fn root(&self) -> RootPairSource {

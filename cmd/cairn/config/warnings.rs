@@ -1,14 +1,15 @@
-//! Finds minor mistakes in a process's environment. They cause a warning, but the process still starts.
+//! Finds minor mistakes in a process's configuration and environment. They cause a warning, but the process still starts.
 
 use std::path::Path;
 
+use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
 use cairn_types::MIB;
 
-use super::budget;
 use super::budget::MEMORY_BYTES_MIN;
 use super::key::{Key, Role};
 use super::keys::keys_of;
-use super::resolve::distance;
+use super::resolve::{Resolved, Source, distance};
+use super::{budget, value};
 
 /// An environment variable counts as a misspelt configuration key if it differs from the key's variable by at most this
 /// many letters. The limit is low because many valid `CAIRN_*` variables are not keys: Kubernetes sets
@@ -18,9 +19,30 @@ const WRONG_LETTERS_MAX: usize = 2;
 const PREFIX: &str = "CAIRN_";
 
 /// Returns the warnings that a role logs at its start, and that `cairn config check` prints.
-pub(crate) fn warnings() -> Vec<String> {
+pub(crate) fn warnings(role: Role, resolved: &Resolved) -> Vec<String> {
+    let keys = keys_of(role).filter_map(|key| outdated_use(key, resolved.with_source(key.name)?.1));
     let variables = std::env::vars_os().filter_map(|(name, _)| misspelt_variable(name.to_str()?));
-    variables.chain(too_little_memory(budget::available_bytes(Path::new("/")))).collect()
+    let memory = too_little_memory(budget::available_bytes(Path::new("/")));
+    keys.chain(small_segments(resolved)).chain(variables).chain(memory).collect()
+}
+
+/// Returns a warning if the key has a successor, or if a secret was given as a flag.
+fn outdated_use(key: &Key, source: Source) -> Option<String> {
+    let name = key.name;
+    if key.secret && source == Source::Flag {
+        return Some(format!(
+            "--{name}: other users of this machine can see this secret in the list of processes. Use --{name}-file or \
+             the variable {} instead",
+            key.variable()
+        ));
+    }
+    Some(format!("{name}: this key of an earlier release still works. Use {} instead", key.successor?))
+}
+
+fn small_segments(resolved: &Resolved) -> Option<String> {
+    let bytes = value::size(resolved.one("segment-size")?, 0, SEGMENT_BYTES_DEFAULT_MIN - 1).ok()?;
+    let (given, used) = (value::size_text(bytes), value::size_text(SEGMENT_BYTES_DEFAULT_MIN));
+    Some(format!("segment-size: {given} acts as {used}, because a segment must hold the largest fragment"))
 }
 
 /// Returns a warning if `name` looks like a misspelling of the environment variable of a configuration key. The keys of

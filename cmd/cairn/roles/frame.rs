@@ -33,12 +33,23 @@ pub(crate) struct Process {
     pub(crate) metadata: RunningMembers,
     /// `None` in `cairn server`, which has no connections to other processes.
     trust: Option<Trust>,
+    /// The key `name` of an earlier release.
+    name: Option<String>,
 }
 
 impl Process {
     /// Reads the certificate of this process. Every role except `cairn server` does this first.
     pub(super) fn open_trust(&mut self, certificates: &Path, role: Role) -> Result<Trust> {
-        Ok(self.trust.insert(Trust::open(&self.context, certificates, role)?).clone())
+        let trust = Trust::open(&self.context, certificates, role)?;
+        // Other processes grant rights by the name in the certificate, so a setting cannot replace that name.
+        match (self.name.as_deref(), trust.name()) {
+            (Some(name), certified) if name == certified => tracing::info!(name, "the name of this process"),
+            (Some(name), certified) => {
+                tracing::warn!(name, "listings show this process as {certified}, the name in its certificate");
+            }
+            (None, _) => {}
+        }
+        Ok(self.trust.insert(trust).clone())
     }
 
     pub(super) fn credentials(&self) -> Option<Credentials> {
@@ -65,7 +76,7 @@ pub(crate) fn run_process(
     start: impl AsyncFnOnce(Process) -> Result<Stop>,
 ) -> Result<()> {
     telemetry::start(&common.log_level, common.log_json)?;
-    for warning in config::warnings() {
+    for warning in &common.warnings {
         tracing::warn!("{warning}");
     }
     raise_descriptor_limit();
@@ -100,8 +111,13 @@ async fn run_until_stopped(
     let readiness = Readiness::default();
     let metadata = RunningMembers::default();
     let systemd = Systemd::from_environment().context("cannot use NOTIFY_SOCKET")?;
-    let process =
-        Process { context: context.clone(), readiness: readiness.clone(), metadata: metadata.clone(), trust: None };
+    let process = Process {
+        context: context.clone(),
+        readiness: readiness.clone(),
+        metadata: metadata.clone(),
+        trust: None,
+        name: common.name.clone(),
+    };
     // Use one listener during and after the start. A signal that arrives between two listeners would be lost.
     let mut told = pin!(told_to_stop());
     let stop = match select(told.as_mut(), start(process)).await {

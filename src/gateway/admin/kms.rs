@@ -72,7 +72,13 @@ pub struct ShareKmsKey {
 pub struct DeleteKmsKey {
     pub account: Option<AccountReference>,
     pub name: KmsKeyName,
+    /// Left out by the programs that were written for an earlier release.
+    #[serde(default = "after_longest_wait")]
     pub when: KmsKeyDeletion,
+}
+
+fn after_longest_wait() -> KmsKeyDeletion {
+    KmsKeyDeletion::AfterDays(*KEY_DELETION_DAYS.end())
 }
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]

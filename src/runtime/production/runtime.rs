@@ -17,7 +17,7 @@ use super::TcpNetwork;
 use crate::clock::WallClock;
 use crate::entropy::EntropySource;
 use crate::select::select;
-use crate::tasks::{ExitHook, NodeParts, OnExit, Owner};
+use crate::tasks::{BoxFuture, ExitHook, NodeParts, OnExit, Owner};
 use crate::{Clock, Context, Entropy};
 
 /// The runtime could not be started.
@@ -119,8 +119,14 @@ impl EntropySource for SystemEntropy {
 struct LoggingHook;
 
 impl ExitHook for LoggingHook {
+    fn begins(&self, name: &'static str, future: BoxFuture) -> BoxFuture {
+        // Prometheus notices the first increase of a counter only if it has seen the value 0 before.
+        metrics::counter!("cairn_task_panics_total", "task" => name).increment(0);
+        future
+    }
+
     fn panicked(&self, name: &'static str, on_exit: OnExit, message: &str) {
-        metrics::counter!("cairn_task_panics_total").increment(1);
+        metrics::counter!("cairn_task_panics_total", "task" => name).increment(1);
         tracing::error!(task = name, message, "a task panicked");
         abort_if_needed(name, on_exit);
     }

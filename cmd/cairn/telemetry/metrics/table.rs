@@ -133,11 +133,12 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     Section {
         title: "Disks",
-        note: "Each process reports its own disks. Reads and writes of RocksDB are left out.",
+        note: "Each process reports its own disks. Reads and writes of RocksDB are left out. Where a metric has both\n\
+               labels, `disk` repeats `directory`.",
         metrics: &[
-            counter("cairn_disk_read_bytes_total", &["directory"], "Bytes read."),
-            counter("cairn_disk_written_bytes_total", &["directory"], "Bytes written."),
-            counter("cairn_disk_syncs_total", &["directory"], "Syncs."),
+            counter("cairn_disk_read_bytes_total", &["directory", "disk"], "Bytes read."),
+            counter("cairn_disk_written_bytes_total", &["directory", "disk"], "Bytes written."),
+            counter("cairn_disk_syncs_total", &["directory", "disk"], "Syncs."),
             counter("cairn_rebuilt_bytes_total", &["disk"], "Bytes that were rebuilt on the disk or moved to it."),
             counter("cairn_compaction_failures_total", &["disk"], "Segments that could not be compacted."),
             counter("cairn_scrub_bytes_total", &[], "Bytes that the scrub has verified."),
@@ -217,7 +218,7 @@ pub(super) const SECTIONS: &[Section] = &[
             gauge("cairn_clock_timestamp_seconds", &[], "The machine's time when the scrape began."),
             gauge("cairn_limit_capacity", &["limit"], "Size of a limit."),
             gauge("cairn_limit_used", &["limit"], "The part of a limit that is in use."),
-            counter("cairn_task_panics_total", &[], "Tasks that ended because of a bug."),
+            counter("cairn_task_panics_total", &["task"], "Tasks that ended because of a bug."),
             counter("cairn_status_pages_total", &[], "Status pages that were built for administrators."),
             counter("cairn_access_log_lost_lines_total", &[], "Lines that the access log could not write."),
             counter("cairn_trace_lost_spans_total", &[], "Spans that could not be sent."),

@@ -87,10 +87,12 @@ struct Counters {
 
 impl Counters {
     fn new(directory: &str) -> Self {
+        // The label `disk` repeats the directory, for the dashboards of an earlier release.
+        let labels = [("directory", directory.to_owned()), ("disk", directory.to_owned())];
         Self {
-            syncs: metrics::counter!("cairn_disk_syncs_total", "directory" => directory.to_owned()),
-            written_bytes: metrics::counter!("cairn_disk_written_bytes_total", "directory" => directory.to_owned()),
-            read_bytes: metrics::counter!("cairn_disk_read_bytes_total", "directory" => directory.to_owned()),
+            syncs: metrics::counter!("cairn_disk_syncs_total", &labels),
+            written_bytes: metrics::counter!("cairn_disk_written_bytes_total", &labels),
+            read_bytes: metrics::counter!("cairn_disk_read_bytes_total", &labels),
         }
     }
 }
