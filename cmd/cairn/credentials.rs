@@ -6,44 +6,11 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use cairn_gateway::admin::KeyPair;
+use cairn_gateway::admin::{ChosenPair, KeyPair};
 use cairn_runtime::Entropy;
 
 /// Name of the file to which a generated pair is written.
 pub(crate) const ROOT_PAIR_FILE: &str = "root-credentials";
-
-/// Secrets that attackers try first, in lower case. S3 servers and clients use them as defaults or in examples.
-const WELL_KNOWN: [&str; 29] = [
-    "minioadmin",
-    "minioadmin123",
-    "minio123",
-    "miniosecret",
-    "miniopassword",
-    "changeme123",
-    "miniostorage",
-    "minio-secret-key",
-    "rustfsadmin",
-    "rustfssecret",
-    "cairnadmin",
-    "admin123",
-    "adminadmin",
-    "administrator",
-    "password",
-    "password1",
-    "password123",
-    "passw0rd",
-    "rootroot",
-    "changeme",
-    "changeit",
-    "secretkey",
-    "secret_key",
-    "secret123",
-    "accesskey",
-    "testtest",
-    "12345678",
-    "123456789",
-    "wjalrxutnfemi/k7mdeng/bpxrficyexamplekey",
-];
 
 /// The key pair of the root account. It does not implement `Debug`, to keep the secret out of logs.
 #[derive(PartialEq)]
@@ -103,41 +70,24 @@ fn value(key: &str, plain: Option<&str>, file: Option<&Path>) -> Result<Option<S
 }
 
 impl RootPair {
-    /// Checks lengths and characters. Access keys may have up to 128 characters, as on AWS, so that operators can reuse
-    /// a key pair from another S3 server.
+    /// Checks lengths and characters.
     pub(crate) fn checked(self) -> Result<Self> {
-        let name = &self.access_key;
-        let letters =
-            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'@'));
-        if name.is_empty() {
-            bail!("root-access-key: is empty");
+        if let Some(fault) = self.chosen().access_key_fault() {
+            bail!("root-access-key: {fault}");
         }
-        if !(3..=128).contains(&name.len()) || !letters {
-            bail!("root-access-key: must be 3 to 128 letters, digits or the signs - _ . @");
-        }
-        let secret = &self.secret_key;
-        if secret.is_empty() {
-            bail!("root-secret-key: is empty");
-        }
-        if !(8..=128).contains(&secret.len()) {
-            bail!("root-secret-key: has {} characters, not 8 to 128", secret.len());
-        }
-        if !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-            bail!("root-secret-key: has spaces or characters that are not ASCII");
+        if let Some(fault) = self.chosen().secret_fault() {
+            bail!("root-secret-key: {fault}");
         }
         Ok(self)
     }
 
     /// Returns the reason why the secret is easy to guess, or `None` if there is none.
     pub(crate) fn weakness(&self) -> Option<&'static str> {
-        let lower = self.secret_key.to_ascii_lowercase();
-        if lower == self.access_key.to_ascii_lowercase() {
-            Some("is the access key itself")
-        } else if WELL_KNOWN.contains(&lower.as_str()) {
-            Some("is publicly known")
-        } else {
-            lower.bytes().all(|byte| Some(&byte) == lower.as_bytes().first()).then_some("repeats a single character")
-        }
+        self.chosen().weakness()
+    }
+
+    fn chosen(&self) -> ChosenPair<'_> {
+        ChosenPair { access_key: &self.access_key, secret_key: &self.secret_key }
     }
 }
 

@@ -84,7 +84,7 @@ pub const BUCKETS_PER_QUERY: u32 = 1_000;
 
 /// Maximum number of access keys in the cache; each takes about 300 bytes.
 pub const IDENTITIES_KEPT_MAX: usize = 16_384;
-/// Longest access key id. The operator can choose the id of the root key pair; all others have 20 characters.
+/// Longest access key id. A generated id has 20 characters; an administrator can choose a longer one.
 pub const ACCESS_KEY_BYTES_MAX: usize = 128;
 /// Maximum number of unknown access key ids that are remembered; each takes at most about 200 bytes.
 pub const UNKNOWN_KEYS_MAX: usize = 4_096;

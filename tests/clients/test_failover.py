@@ -17,7 +17,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from harness import manual
-from harness.accounts import Refused, admin_cli
+from harness.accounts import Keys, Refused, admin_cli, create_fixed_key
 from harness.errors import refused
 from harness.processes import cairn_binary
 from harness.regions import admin_environment, administer, versions_of, wait_for_object
@@ -113,6 +113,42 @@ def test_a_carried_account_works_in_both_regions_and_changes_only_at_home(own_re
     assert abroad.call("account", "show", "private")["canonical_id"] == namesake.canonical_id
     namesake.user("still-changeable")
     assert at_home.call("region", "homes", "west")["accounts"] == []
+
+
+def test_a_fixed_key_pair_is_carried_also_when_its_id_changes_hands(own_regions):
+    east, west = own_regions.east, own_regions.west
+    at_home, abroad = admin_cli(east), admin_cli(west)
+    shop, local = at_home.account("shop"), abroad.account("local")
+    ann, bob, of = shop.user("ann"), shop.user("bob"), ["--account", "shop"]
+    first, second = Keys("app", "the-first-secret"), Keys("app", "the-second-secret")
+
+    def arn_in_west(keys):
+        try:
+            return keys.client(west, "sts").get_caller_identity()["Arn"]
+        except ClientError:
+            return None
+
+    create_fixed_key(east, first, *of, "--user", "ann")
+    own_regions.link("--accounts", "shop")
+    assert arn_in_west(first) == ann.arn
+    with pytest.raises(Refused, match="its home is region east"):
+        create_fixed_key(west, first, *of, "--user", "ann")
+
+    # West never sees the account without the key.
+    assert west.stop() == 0
+    at_home.call("key", "delete", "app")
+    create_fixed_key(east, second, *of, "--user", "bob")
+    west.start()
+    wait_until(lambda: arn_in_west(second) == bob.arn, "west follows the key to its new user")
+    assert arn_in_west(first) is None
+
+    own, carried = Keys("twice", "the-secret-of-west"), Keys("twice", "the-secret-of-east")
+    create_fixed_key(west, own, "--account", "local")
+    create_fixed_key(east, carried, *of, "--user", "ann")
+    wait_until(lambda: "another account has an access key with this id" in west.logs(), "west names the collision")
+    assert (arn_in_west(own), arn_in_west(carried)) == (local.arn, None)
+    abroad.call("key", "delete", "twice")
+    wait_until(lambda: arn_in_west(carried) == ann.arn, "the key is copied")
 
 
 def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_regions):

@@ -1,12 +1,22 @@
 //! The commands of `cairn admin key`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{CreateKey, DeleteKey, EnabledState, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState};
+use cairn_gateway::admin::{
+    CreateKey, DeleteKey, EnabledState, ImportKey, KeyCreated, KeyImported, KeyInfo, KeyList, ListKeys, SetKeyState,
+    ShownSecret,
+};
+use cairn_s3::auth::SecretKey;
 use clap::{ArgMatches, Command};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required, user, user_argument};
-use super::signed_client::SignedClient;
+use super::signed_client::{GivenPair, SignedClient, pair_from_environment};
 use crate::output::{OutputFormat, fields, table};
+
+const CREATE_HELP: &str = "\
+Makes an access key. A generated secret key is shown only now.
+
+For a fixed key pair, set CAIRN_NEW_ACCESS_KEY and CAIRN_NEW_SECRET_KEY. CAIRN_NEW_ACCESS_KEY_FILE and
+CAIRN_NEW_SECRET_KEY_FILE name files that contain the values instead. The command can then be repeated.";
 
 pub(super) fn command() -> Command {
     let of_user = |name, about| {
@@ -17,7 +27,13 @@ pub(super) fn command() -> Command {
     Command::new("key")
         .about("Manages access keys. Each account and user may have two active keys")
         .subcommand_required(true)
-        .subcommand(of_user("create", "Makes an access key. The secret key is shown only now"))
+        .subcommand(
+            of_user(
+                "create",
+                "Makes an access key, or takes the pair in CAIRN_NEW_ACCESS_KEY and CAIRN_NEW_SECRET_KEY",
+            )
+            .long_about(CREATE_HELP),
+        )
         .subcommand(of_user("list", "Lists access keys"))
         .subcommand(about("disable", "Disables an access key, within 5 seconds"))
         .subcommand(about("enable", "Lets an access key work again"))
@@ -27,10 +43,7 @@ pub(super) fn command() -> Command {
 pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
     let id = || required(matches, "name").to_owned();
     match verb {
-        "create" => {
-            let create = CreateKey { account: account(matches)?, user: user(matches)? };
-            output.print(&client.call(&create)?, created)
-        }
+        "create" => create(client, output, matches),
         "list" => output.print(&client.call(&ListKeys { account: account(matches)?, user: user(matches)? })?, list),
         "disable" => {
             output.print(&client.call(&SetKeyState { access_key: id(), state: EnabledState::Disabled })?, info)
@@ -42,6 +55,24 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         }
         other => unreachable!("clap knows no admin key {other}"),
     }
+}
+
+fn create(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let (account, user) = (account(matches)?, user(matches)?);
+    let Some(GivenPair { access_key, secret_key }) = pair_from_environment("NEW")? else {
+        return output.print(&client.call(&CreateKey { account, user })?, created);
+    };
+    let secret_key = ShownSecret::new(SecretKey::new(secret_key));
+    output.print(&client.call(&ImportKey { account, user, access_key, secret_key })?, imported)
+}
+
+fn imported(key: &KeyImported) -> String {
+    let result = if key.is_new { "The key pair is stored.\n" } else { "The key pair exists already.\n" };
+    fields(&[
+        ("account id", &key.account_id),
+        ("user", key.user_name.as_deref().unwrap_or("-")),
+        ("access key", &key.access_key),
+    ]) + result
 }
 
 fn created(key: &KeyCreated) -> String {

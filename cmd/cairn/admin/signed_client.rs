@@ -37,7 +37,7 @@ impl SignedClient {
             let endpoint = Endpoint::for_operator(url, &trust.credentials)?;
             return Ok(Self { endpoint, signer: None, clock });
         }
-        let AdministratorKey { access_key, secret_key } = key_from_environment()?;
+        let GivenPair { access_key, secret_key } = key_from_environment()?;
         let signer = Signer::new(access_key, SecretKey::new(secret_key), REGION.to_owned()).with_service(SERVICE);
         Ok(Self { endpoint: Endpoint::new(url, matches.get_one("ca-file"))?, signer: Some(signer), clock })
     }
@@ -60,6 +60,9 @@ impl SignedClient {
                 .context("cannot read the answer: does the server run the same version as this command?");
         }
         match serde_json::from_str::<AdminFailure>(&answer.body) {
+            Ok(AdminFailure { code, message }) if code == "NoSuchOperation" => bail!(
+                "{code}: {message}. The server may run an earlier release than this command: upgrade the server first"
+            ),
             Ok(failure) => bail!("{}: {}", failure.code, failure.message),
             Err(_) => {
                 bail!("{} refuses the request with {}: {}", self.endpoint.url, answer.line, answer.body.trim_end())
@@ -85,23 +88,17 @@ impl SignedClient {
     }
 }
 
-/// The key pair of an administrator. It does not implement `Debug`, to keep the secret out of logs.
-struct AdministratorKey {
-    access_key: String,
-    secret_key: String,
+/// A key pair from the environment. It does not implement `Debug`, to keep the secret out of logs.
+pub(super) struct GivenPair {
+    pub(super) access_key: String,
+    pub(super) secret_key: String,
 }
 
 /// Reads the key pair from the `CAIRN_ADMIN_…` variables, falling back to `CAIRN_ROOT_…`.
-fn key_from_environment() -> Result<AdministratorKey> {
+fn key_from_environment() -> Result<GivenPair> {
     for owner in ["ADMIN", "ROOT"] {
-        let access = variable(&format!("CAIRN_{owner}_ACCESS_KEY"))?;
-        let secret = variable(&format!("CAIRN_{owner}_SECRET_KEY"))?;
-        match (access, secret) {
-            (Some(access_key), Some(secret_key)) => return Ok(AdministratorKey { access_key, secret_key }),
-            (None, None) => {}
-            _ => bail!(
-                "CAIRN_{owner}_ACCESS_KEY and CAIRN_{owner}_SECRET_KEY must be set together: one of them is missing"
-            ),
+        if let Some(pair) = pair_from_environment(owner)? {
+            return Ok(pair);
         }
     }
     bail!(
@@ -110,12 +107,25 @@ fn key_from_environment() -> Result<AdministratorKey> {
     )
 }
 
+/// Reads `CAIRN_{owner}_ACCESS_KEY` and `CAIRN_{owner}_SECRET_KEY`. Returns `None` if neither is set.
+pub(super) fn pair_from_environment(owner: &str) -> Result<Option<GivenPair>> {
+    let access = variable(&format!("CAIRN_{owner}_ACCESS_KEY"))?;
+    let secret = variable(&format!("CAIRN_{owner}_SECRET_KEY"))?;
+    match (access, secret) {
+        (Some(access_key), Some(secret_key)) => Ok(Some(GivenPair { access_key, secret_key })),
+        (None, None) => Ok(None),
+        _ => {
+            bail!("CAIRN_{owner}_ACCESS_KEY and CAIRN_{owner}_SECRET_KEY must be set together: one of them is missing")
+        }
+    }
+}
+
 /// Returns the value of the environment variable `name`, or the content of the file whose path is in `{name}_FILE`.
 fn variable(name: &str) -> Result<Option<String>> {
     let file_name = format!("{name}_FILE");
-    match (env::var(name).ok(), env::var_os(&file_name)) {
+    match (env::var_os(name), env::var_os(&file_name)) {
         (Some(_), Some(_)) => bail!("{name} and {file_name} are both set: remove one of them"),
-        (Some(plain), None) => Ok(Some(plain)),
+        (Some(plain), None) => Ok(Some(plain.to_string_lossy().into_owned())),
         (None, Some(file)) => crate::text_file::read_value(&PathBuf::from(file)).map(Some),
         (None, None) => Ok(None),
     }

@@ -18,6 +18,7 @@ use super::disk_control::DiskControl;
 use super::error::AdminError;
 use super::failover::{CancelHandover, CarryAccounts, HandOver, ListStranded, ShowHomes, TakeOver};
 use super::key::{CreateKey, DeleteKey, ListKeys, SetKeyState};
+use super::key_import::ImportKey;
 use super::kms::{
     CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, ListKmsKeys, RotateKmsKey, SetKmsKeyState, ShareKmsKey,
     ShowKmsKey,
@@ -127,6 +128,7 @@ impl AdminApi {
             ShowUser::PATH => perform::<ShowUser>(&by, body).await,
             DeleteUser::PATH => perform::<DeleteUser>(&by, body).await,
             CreateKey::PATH => perform::<CreateKey>(&by, body).await,
+            ImportKey::PATH => perform::<ImportKey>(&by, body).await,
             ListKeys::PATH => perform::<ListKeys>(&by, body).await,
             SetKeyState::PATH => perform::<SetKeyState>(&by, body).await,
             DeleteKey::PATH => perform::<DeleteKey>(&by, body).await,

@@ -45,6 +45,12 @@ pub(crate) enum AdminError {
     /// The body cannot be parsed as the operation's parameters.
     #[error("the request body is not valid: {0}")]
     Malformed(#[source] serde_json::Error),
+    /// A chosen key pair is malformed or weak. The text never quotes the pair.
+    #[error("{0}")]
+    BadKeyPair(String),
+    /// The id of a chosen key pair is in use. `how` says how the stored key differs, and what to do.
+    #[error("access key '{id}' exists already, {how}")]
+    KeyDiffers { id: String, how: &'static str },
     #[error("there is no {}{}", .0, .0.where_to_look())]
     NotFound(Entity),
     /// `linked` holds the names of the regions that this cluster is linked with.
@@ -197,8 +203,9 @@ impl AdminError {
         match self {
             Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::NoSuchOperation(_) | Self::NotFound(_) | Self::NoSuchRegion { .. } => StatusCode::NOT_FOUND,
-            Self::BadBody | Self::Malformed(_) | Self::BadPolicy(_) => StatusCode::BAD_REQUEST,
+            Self::BadBody | Self::Malformed(_) | Self::BadPolicy(_) | Self::BadKeyPair(_) => StatusCode::BAD_REQUEST,
             Self::Exists(_)
+            | Self::KeyDiffers { .. }
             | Self::Taken(_)
             | Self::InUse { .. }
             | Self::TooManyKeys
@@ -226,7 +233,8 @@ impl AdminError {
             Self::BadBody => "BadBody",
             Self::Malformed(_) => "MalformedRequest",
             Self::NotFound(_) | Self::NoSuchRegion { .. } => "NoSuchEntity",
-            Self::Exists(_) => "EntityAlreadyExists",
+            Self::BadKeyPair(_) => "InvalidKeyPair",
+            Self::Exists(_) | Self::KeyDiffers { .. } => "EntityAlreadyExists",
             Self::Taken(_) => "AliasTaken",
             Self::InUse { .. } => "EntityInUse",
             Self::TooManyKeys => "TooManyKeys",

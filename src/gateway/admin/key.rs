@@ -2,10 +2,13 @@
 
 use cairn_catalog::command::{self, PutAccessKey, VersionCheck};
 use cairn_catalog::query::{AccessKeyFound, ListAccessKeys};
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
+use cairn_metadata::MetadataError;
 use cairn_runtime::Entropy;
 use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::LISTED_MAX;
@@ -108,7 +111,7 @@ impl KeyInfo {
 }
 
 /// Describes the owner of keys for the log: a user, an account, or the administrator's own account.
-fn owner_of_keys(account: Option<&AccountReference>, user: Option<&UserName>) -> String {
+pub(super) fn owner_of_keys(account: Option<&AccountReference>, user: Option<&UserName>) -> String {
     match (account, user) {
         (account, Some(user)) => Entity::User(user.to_string()).of(account),
         (Some(account), None) => Entity::Account(account.to_string()).to_string(),
@@ -123,22 +126,33 @@ fn some_name(user: &str) -> Option<String> {
 
 /// Creates an access key for a user, or for the account itself if `user` is empty.
 pub(super) async fn add_key(by: &Administrator, account: &CanonicalId, user: &str) -> Result<KeyPair, AdminError> {
-    let context = by.gateway.context();
-    let pair = KeyPair::generate(&context.entropy);
+    let pair = KeyPair::generate(&by.gateway.context().entropy);
+    store_new_key(by, account, user, &pair).await.map(|()| pair)
+}
+
+/// Stores `pair` as an active key. Fails with [`AdminError::Exists`] if its id is in use.
+pub(super) async fn store_new_key(
+    by: &Administrator,
+    account: &CanonicalId,
+    user: &str,
+    pair: &KeyPair,
+) -> Result<(), AdminError> {
     let owner = SecretOwner { access_key: &pair.access_key, account, user };
     let row = AccessKeyRow {
         account: account.clone(),
         user: user.to_owned(),
         wrapped_secret: by.gateway.cluster_key().wrap(owner, &pair.secret),
         state: AccessKeyState::Active,
-        created: context.clock.wall(),
+        created: by.gateway.context().clock.wall(),
         ..AccessKeyRow::default()
     };
     let put = PutAccessKey { id: pair.access_key.clone(), only_new: true, row, ..PutAccessKey::default() };
     // The key is being created, so a "not found" error must refer to its account or user.
     let entity = if user.is_empty() { Entity::Account(account.to_string()) } else { Entity::User(user.to_owned()) };
-    by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
-    Ok(pair)
+    by.submit(put).await.map(drop).map_err(|error| match error {
+        MetadataError::Refused(Refusal::VersionDiffers(_)) => AdminError::Exists(Entity::Key(pair.access_key.clone())),
+        other => AdminError::of(other, entity),
+    })
 }
 
 impl Perform for CreateKey {
@@ -248,13 +262,13 @@ const ACCESS_KEY_PREFIX: &str = "CAIRN";
 
 /// An access key and its secret. Has no `Debug`, so that the secret is never logged.
 pub struct KeyPair {
-    /// The id of the access key: 20 upper-case letters and digits.
+    /// The id of the access key. A generated id has 20 upper-case letters and digits.
     pub access_key: String,
-    /// The secret: 40 letters and digits.
+    /// The secret. A generated secret has 40 letters and digits.
     pub secret: SecretKey,
 }
 
-/// The secret of a new key, on its way to the client. Has no `Debug`, so that it is never logged.
+/// The secret of a new key, on its way to or from the client. Has no `Debug`, so that it is never logged.
 pub struct ShownSecret(SecretKey);
 
 impl KeyPair {
@@ -290,6 +304,9 @@ impl Serialize for ShownSecret {
 
 impl<'de> Deserialize<'de> for ShownSecret {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(|text| Self(SecretKey::new(text)))
+        // The error of serde would quote the value, such as a secret that was sent as a number. Errors are logged.
+        let text =
+            String::deserialize(deserializer).map_err(|_| D::Error::custom("the secret key must be a string"))?;
+        Ok(Self(SecretKey::new(text)))
     }
 }

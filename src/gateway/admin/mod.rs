@@ -13,8 +13,8 @@
 //! A request with an operator's certificate needs no signature, and acts as the root account. All other requests get
 //! 403, even if the operation does not exist.
 //!
-//! A secret is sent only once, in the answer to the request that creates it (invariant X5 in `docs/architecture.md`).
-//! It is stored encrypted with the cluster key.
+//! A generated secret is sent only once, in the answer to the request that creates it. A chosen secret is in no answer
+//! (invariant X5 in `docs/architecture.md`). Both are stored encrypted with the cluster key.
 //!
 //! # Cancel safety
 //! A command that was sent to the root shard takes effect even if the client disconnects.
@@ -31,11 +31,13 @@ mod account;
 mod administrator;
 mod api;
 mod authentication;
+mod chosen_pair;
 mod disk;
 mod disk_control;
 mod error;
 mod failover;
 mod key;
+mod key_import;
 mod kms;
 mod names;
 mod node;
@@ -51,6 +53,7 @@ pub use account::{
     AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
 };
 pub use api::{AdminAnswer, AdminApi, require_operator};
+pub use chosen_pair::ChosenPair;
 pub use disk::{AddDisk, AdmitDisk, DiskAdded, DiskReplaced, DrainDisk, RemoveDisk, ReplaceDisk};
 pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::AdminFailure;
@@ -59,6 +62,7 @@ pub use failover::{
     StrandedList, TakeOver, TookOver, Undelivered,
 };
 pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, KeyPair, ListKeys, SetKeyState, ShownSecret};
+pub use key_import::{ImportKey, KeyImported};
 pub use kms::{
     CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, KmsKeyDeletion, KmsKeyInfo, KmsKeyList, KmsState, ListKmsKeys,
     RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,

@@ -10,6 +10,7 @@ use cairn_catalog::command::{
     CommandBody, DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
     VersionCheck,
 };
+use cairn_catalog::query::FindAccessKey;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, BucketAddress, POLICY_KIND};
 use cairn_metadata::{MetadataError, Route};
@@ -126,6 +127,10 @@ pub(super) fn differing(wanted: &Image, copy: &Image) -> BTreeSet<AccountPart> {
         }
         _ => AccountPart::RevokedKey(id),
     }));
+    // A key cannot change its user, so the copy is removed and made again.
+    for id in wanted.keys.keys().filter(|id| has_other_user(id, wanted, copy)) {
+        items.extend([AccountPart::RevokedKey(id.clone()), AccountPart::ActiveKey(id.clone())]);
+    }
     items.extend(names_that_differ(&wanted.users, &copy.users).map(|name| match wanted.users.contains_key(&name) {
         true => AccountPart::User(name),
         false => AccountPart::RemovedUser(name),
@@ -136,6 +141,11 @@ pub(super) fn differing(wanted: &Image, copy: &Image) -> BTreeSet<AccountPart> {
     items.extend(names_that_differ(&wanted.kms_keys, &copy.kms_keys).map(AccountPart::KmsKey));
     items.extend(names_that_differ(&wanted.buckets, &copy.buckets).map(AccountPart::Bucket));
     items
+}
+
+/// Returns whether the home has deleted an access key, and has given its id to another user of the account.
+fn has_other_user(id: &str, wanted: &Image, copy: &Image) -> bool {
+    wanted.keys.get(id).zip(copy.keys.get(id)).is_some_and(|(wanted, copy)| wanted.row.user != copy.row.user)
 }
 
 fn names_that_differ<'a, T: PartialEq>(
@@ -190,7 +200,12 @@ impl Mirror<'_> {
         let command = match item {
             AccountPart::KmsKey(name) => return self.change_kms_key(name).await,
             AccountPart::Bucket(name) => return self.change_bucket(name).await,
-            AccountPart::RevokedKey(id) | AccountPart::ActiveKey(id) => self.key_command(id)?,
+            AccountPart::RevokedKey(id) if has_other_user(id, wanted, &self.copy.image) => delete_key(id),
+            AccountPart::RevokedKey(id) => self.key_command(id)?,
+            AccountPart::ActiveKey(id) => {
+                self.refuse_foreign_key(id).await?;
+                self.key_command(id)?
+            }
             AccountPart::Account => {
                 let (check, row) = (unchanged(versions.account.as_ref()), wanted.account.clone().ok_or_else(invalid)?);
                 CommandBody::PutAccount(PutAccount { id: account, check, row, ..PutAccount::default() }.into())
@@ -226,20 +241,29 @@ impl Mirror<'_> {
         }
     }
 
+    /// Fails if another account of this region has an access key with this id. Administrators can choose ids.
+    async fn refuse_foreign_key(&self, id: &str) -> Result<(), HomeError> {
+        let find = FindAccessKey { id: id.to_owned(), ..FindAccessKey::default() };
+        match self.peer.gateway.metadata().query(Route::ROOT, find, self.peer.deadline()).await {
+            Ok(found) if found.key.account != *self.id => Err(HomeError::Refused(
+                "another account has an access key with this id in the receiving region: delete one of the two keys"
+                    .to_owned(),
+            )),
+            Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     fn key_command(&self, id: &str) -> Result<CommandBody, HomeError> {
-        let Some(key) = self.wanted.keys.get(id) else {
-            return Ok(CommandBody::DeleteAccessKey(DeleteAccessKey {
-                id: id.to_owned(),
-                ..DeleteAccessKey::default()
-            }));
-        };
+        let Some(key) = self.wanted.keys.get(id) else { return Ok(delete_key(id)) };
+        let version = self.copy.versions.keys.get(id).filter(|_| !has_other_user(id, &self.wanted, &self.copy.image));
         let secret = SecretKey::new(String::from_utf8(key.secret.to_vec()).map_err(|_| invalid())?);
         let wrapped_secret = self.peer.gateway.cluster_key().wrap(SecretOwner::of_row(id, &key.row), &secret);
         let put = PutAccessKey {
             id: id.to_owned(),
             row: AccessKeyRow { wrapped_secret, ..key.row.clone() },
             // This check also prevents overwriting another account's access key that has the same id.
-            check: unchanged(self.copy.versions.keys.get(id)),
+            check: unchanged(version),
             ..PutAccessKey::default()
         };
         Ok(CommandBody::PutAccessKey(put.into()))
@@ -262,6 +286,10 @@ impl Mirror<'_> {
             _ => Ok(()),
         }
     }
+}
+
+fn delete_key(id: &str) -> CommandBody {
+    CommandBody::DeleteAccessKey(DeleteAccessKey { id: id.to_owned(), ..DeleteAccessKey::default() })
 }
 
 /// Returns the condition that a row still has the version that was read, or is still absent.
@@ -321,6 +349,20 @@ mod tests {
         ];
         assert_eq!(changes(original.clone(), &copy), expected);
         assert_eq!(changes(original.clone(), &original), []);
+    }
+
+    #[test]
+    fn a_key_whose_id_went_to_another_user_is_removed_and_made_again() {
+        for state in [AccessKeyState::Active, AccessKeyState::Inactive] {
+            let (mut original, mut copy, mut moved) = (shop(), shop(), key(state));
+            moved.row.user = "ann".into();
+            original.keys.insert("K".into(), moved);
+            copy.keys.insert("K".into(), key(AccessKeyState::Active));
+            assert_eq!(
+                changes(original, &copy),
+                [AccountPart::RevokedKey("K".into()), AccountPart::ActiveKey("K".into())]
+            );
+        }
     }
 
     #[test]

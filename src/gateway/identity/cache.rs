@@ -26,8 +26,8 @@ use crate::limits::{
 ///
 /// While an access key is in use, its entry is refreshed every few seconds in the background. Requests wait for the
 /// catalog only if the cached entry is missing or older than [`IDENTITY_FRESH_MAX`]. Unknown ids are remembered for a
-/// few seconds, so a client that keeps using a deleted key puts little load on the catalog. A new key still works
-/// immediately, because nobody can have tried its random id before.
+/// few seconds, so a client that keeps using a deleted key puts little load on the catalog. A generated key still
+/// works immediately, because nobody can have tried its random id before.
 #[derive(Clone)]
 pub(crate) struct Identities(Arc<Shared>);
 
@@ -83,6 +83,12 @@ impl Identities {
             }
             result => result.map_err(|error| refusal(id, &error)),
         }
+    }
+
+    /// Makes the next request with this access key ask the catalog.
+    pub(crate) fn forget(&self, id: &str) {
+        self.0.kept.write().remove(id);
+        self.0.unknown.write().remove(id);
     }
 
     /// Refreshes an identity in a task of its own, unless such a task is already running.

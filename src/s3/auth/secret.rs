@@ -35,7 +35,7 @@ impl SecretKey {
     }
 
     /// Returns whether both secrets are equal, in constant time.
-    fn equals(&self, other: &Self) -> bool {
+    pub fn equals(&self, other: &Self) -> bool {
         self.fingerprint.ct_eq(other.fingerprint.as_slice()).into()
     }
 }

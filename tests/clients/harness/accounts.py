@@ -99,8 +99,9 @@ class User(Keys):
 class AdminCli:
     """Runs `cairn admin …` against one gateway's admin listener. Uses the root key pair unless `keys` is given."""
 
-    def __init__(self, store, keys=None, gateway=0):
+    def __init__(self, store, keys=None, gateway=0, variables=None):
         self.url = admin_url(store, gateway)
+        self.variables = variables or {}
         self.keys = keys or Keys(store.access_key, store.secret_key)
 
     def run(self, *arguments):
@@ -109,6 +110,7 @@ class AdminCli:
             CAIRN_ADMIN_ENDPOINT=self.url,
             CAIRN_ADMIN_ACCESS_KEY=self.keys.access_key,
             CAIRN_ADMIN_SECRET_KEY=self.keys.secret_key,
+            **self.variables,
         )
         return run([cairn_binary(), "admin", *arguments], environment=environment, seconds=60, check=False)
 
@@ -138,6 +140,12 @@ def admin_url(store, gateway=0):
 
 def admin_cli(store, keys=None, gateway=0):
     return AdminCli(store, keys, gateway)
+
+
+def create_fixed_key(store, keys, *owner):
+    """Runs `cairn admin key create` with a fixed key pair. `owner` are the flags for the account and the user."""
+    variables = {"CAIRN_NEW_ACCESS_KEY": keys.access_key, "CAIRN_NEW_SECRET_KEY": keys.secret_key}
+    return AdminCli(store, variables=variables).call("key", "create", *owner)
 
 
 def new_account(store, name=None):
