@@ -38,7 +38,7 @@ use crate::metrics::Metrics;
 use crate::pipeline::{HttpDate, MinioPages, answer};
 use crate::renames::Renames;
 use crate::replication_host::{GatewayHost, HostParts};
-use crate::request::{DocumentMemory, RefusalLog, RequestIdSource};
+use crate::request::{AnswerMemory, DocumentMemory, RefusalLog, RequestIdSource};
 use crate::settings::GatewaySettings;
 
 pub struct Components {
@@ -70,6 +70,7 @@ struct Core {
     watches: Watches,
     signing_keys: SigningKeyCache,
     documents: DocumentMemory,
+    answers: AnswerMemory,
     archive_memory: ArchiveMemory,
     minio_pages: OnceLock<Box<dyn MinioPages>>,
     request_ids: RequestIdSource,
@@ -129,6 +130,7 @@ impl Gateway {
             renames: Renames::default(),
             watches: Watches::default(),
             signing_keys: SigningKeyCache::default(),
+            answers: AnswerMemory::new(&context.clock, settings.limits.document_memory_bytes),
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
             archive_memory: ArchiveMemory::new(settings.limits.archive_memory_bytes),
             minio_pages: OnceLock::new(),
@@ -304,6 +306,10 @@ impl Gateway {
     }
 
     /// The memory budget for XML and JSON request bodies.
+    pub(crate) fn answers(&self) -> &AnswerMemory {
+        &self.0.answers
+    }
+
     pub(crate) fn documents(&self) -> &DocumentMemory {
         &self.0.documents
     }

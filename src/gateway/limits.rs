@@ -166,7 +166,7 @@ pub const ARCHIVE_PUBLISHES_AT_ONCE: usize = 32;
 /// Maximum number of input bytes for one step of gzip decompression. A step also ends after about 32 KiB of output.
 pub const INFLATE_STEP_BYTES: usize = 32 * KIB as usize;
 
-/// Default memory for documents (XML or JSON request bodies) and for the fields of posted forms.
+/// Default memory for documents (XML or JSON request bodies), for the fields of posted forms, and for large answers.
 pub const DOCUMENT_MEMORY_DEFAULT: u64 = 144 * MIB;
 /// Minimum memory for documents. Anonymous callers get a ninth of it, which must hold the largest body of
 /// `DeleteObjects`.
@@ -176,6 +176,25 @@ pub const DOCUMENT_MEMORY_MIN: u64 = 9 * cairn_s3::limits::DELETE_OBJECTS_BODY_B
 pub const DOCUMENT_STEP_BYTES: u64 = 4 * KIB;
 /// How long a document may take to arrive. Enough for the largest document (4 MiB) at 128 kbit/s.
 pub const DOCUMENT_WAIT_MAX: Duration = Duration::from_secs(300);
+
+/// An answer up to this size needs no room in the memory for answers. The memory of its connection covers it, in place
+/// of a piece of a download. An error never exceeds this size.
+pub const ANSWER_BYTES_UNCOUNTED: usize = 64 * KIB as usize;
+/// Size of the pieces in which a larger answer is sent. hyper queues up to 16 pieces, which the memory of the connection
+/// covers.
+pub const ANSWER_PIECE_BYTES: usize = 8 * KIB as usize;
+/// An answer can lose its memory to another request if its client has read nothing for this long.
+pub const ANSWER_STALL_MAX: Duration = Duration::from_secs(2);
+/// An answer can lose its memory to another request after this time, even if its client still reads. Enough for a usual
+/// listing of 1,000 keys at 256 kbit/s.
+pub const ANSWER_HOLD_MAX: Duration = Duration::from_secs(10);
+/// Longest wait for memory for an answer. Above [`ANSWER_HOLD_MAX`], and well below [`CATALOG_WAIT_MAX`].
+pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(15);
+/// Pause between two searches for an answer that can lose its memory.
+pub const ANSWER_SEARCH_PAUSE: Duration = Duration::from_millis(100);
+/// Number of queues in which requests wait for memory for their answers. Few callers wait at the same time, so two of
+/// them rarely share a queue.
+pub const ANSWER_QUEUES: usize = 61;
 
 /// Maximum number of accounts that two linked regions share (*carried accounts*). Both regions read all rows of these
 /// accounts every 2 s.

@@ -284,7 +284,8 @@ const KEYS: &[Key] = &[
         "document-memory",
         S3,
         "size, 18MiB or more",
-        "memory for XML and JSON bodies and for form fields; when it is full, further requests get SlowDown",
+        "memory for XML and JSON bodies, form fields and large answers; when it is full, further requests wait or get \
+         SlowDown",
     ),
     one(
         "archive-memory",

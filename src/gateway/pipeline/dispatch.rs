@@ -13,12 +13,13 @@ use super::authenticate::{Authenticated, authenticate};
 use super::cross_origin::{claimed_namespace, unparsed_preflight};
 use super::form::serve_form;
 use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
+use super::large_answer::reserve;
 use super::report::KnownCaller;
 use crate::access::{Access, condition_keys_of};
 use crate::http1::RequestBody;
 use crate::limits::CATALOG_WAIT_MAX;
 use crate::operations::{Serve, serve_preflight, serve_sts};
-use crate::request::{Answer, DocumentCheck, DocumentPlan, Sender, read_document};
+use crate::request::{Answer, DocumentCheck, DocumentPlan, Sender, delete_answer_bytes, read_document};
 
 /// The service names that STS clients sign for.
 const STS: &[&str] = &["sts"];
@@ -44,6 +45,7 @@ pub(super) fn dispatch(
             condition_keys: condition_keys_of(&request.operation),
             body_kind: request.operation.body(),
             has_customer_key: request.operation.has_customer_key(),
+            repeats_document: matches!(request.operation, Operation::DeleteObjects(_)),
             namespace: request.namespace,
             expected_owner: request.expected_bucket_owner,
             is_paying: request.is_requester_paying,
@@ -105,8 +107,15 @@ impl<O: Serve> Run for O {
         async move {
             let AuthorisedRequest { exchange, mut granted, body } =
                 incoming.authenticate_and_authorise(self.access(), O::CONDITION_SOURCE, body).await?;
+            let room = match incoming.repeats_document.then(|| delete_answer_bytes(body.document())).flatten() {
+                Some(bytes) => Some(Box::pin(reserve(incoming.arrival, bytes)).await?),
+                None => None,
+            };
             let is_charged = O::Access::is_charged(&granted);
-            let answer: Answer = self.serve(&exchange, &mut granted, body).await?.into();
+            let mut answer: Answer = self.serve(&exchange, &mut granted, body).await?.into();
+            if let Some(room) = room {
+                answer = answer.counted_in(room);
+            }
             Ok(if is_charged { answer.charged() } else { answer })
         }
     }

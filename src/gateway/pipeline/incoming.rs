@@ -54,6 +54,8 @@ pub(super) struct IncomingRequest<'a> {
     pub(super) condition_keys: OperationKeys,
     pub(super) body_kind: BodyKind,
     pub(super) has_customer_key: bool,
+    /// Whether the answer repeats the request's document, and so needs its memory before anything is changed.
+    pub(super) repeats_document: bool,
     /// The namespace that the request names, if any.
     pub(super) namespace: Option<Namespace>,
     pub(super) expected_owner: Option<AccountId>,

@@ -16,6 +16,8 @@
 //! - Three small documents (tags, retention, legal hold), because policy conditions can test their values. An
 //!   anonymous request is authorised twice: without the values before the document is read, and with them afterwards.
 //!
+//! X2: every answer that is built in memory counts against a budget until it is sent. See `large_answer.rs`.
+//!
 //! X5: neither signatures nor secrets are logged.
 
 mod authenticate;
@@ -24,6 +26,7 @@ mod dispatch;
 mod form;
 mod http_date;
 mod incoming;
+mod large_answer;
 mod minio;
 mod report;
 mod serve;

@@ -12,13 +12,14 @@ use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
 use http::header::{CONNECTION, DATE, SERVER};
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, Request, Response};
+use http::{HeaderName, HeaderValue, Method, Request, Response};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
 use super::cross_origin::{CorsLookup, add_default_headers};
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
+use super::large_answer::{count_read, recipient};
 use super::minio::{MinioCall, minio_refusal};
 use super::report::{CallerSlot, Report, ReportedBody};
 use crate::connections::UnauthenticatedSender;
@@ -74,12 +75,17 @@ pub(crate) async fn answer(
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
     let caller_slot = report.caller_slot();
+    let arrival = Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, caller_slot };
     let served = {
-        let arrival =
-            Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, caller_slot };
         // Pinned here, so that the tracing wrappers on the next line do not copy this large future.
         let serving = pin!(dispatch(arrival, parsed, &mut body));
-        trace::within(report.span(), serving).instrument(span).await
+        trace::within(report.span(), serving).instrument(span.clone()).await
+    };
+    let served = match served {
+        Ok(answer) if parts.method == Method::GET && answer.uncounted_bytes().is_some() => {
+            trace::within(report.span(), Box::pin(count_read(arrival, answer, &mut body))).instrument(span).await
+        }
+        other => other,
     };
 
     let known = caller_slot.get();
@@ -154,18 +160,35 @@ impl Responder<'_> {
     /// Returns the error document, and notes the error for the request's report.
     fn refuse(&self, parts: &Parts, error: &S3Error, format: ErrorFormat) -> Answer {
         Notes::keep_error(parts, error.code);
-        match format {
-            ErrorFormat::S3 => {
-                let error = error.clone().about(&RequestHead::of(parts), &self.gateway.settings().addressing);
-                error.to_response(&parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
+        let document = |error: &S3Error| -> Answer {
+            match format {
+                ErrorFormat::S3 => {
+                    error.to_response(&parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
+                }
+                ErrorFormat::Sts => sts_error_response(error, self.request_id.as_str()).into(),
+                ErrorFormat::Minio => minio_refusal(error),
             }
-            ErrorFormat::Sts => sts_error_response(error, self.request_id.as_str()).into(),
-            ErrorFormat::Minio => minio_refusal(error),
+        };
+        let answer = document(&error.clone().about(&RequestHead::of(parts), &self.gateway.settings().addressing));
+        // An error is large only if it repeats much of the request. Without that, it needs no room in the memory.
+        match answer.uncounted_bytes() {
+            Some(_) => Answer { body: document(&error.code.into()).body, ..answer },
+            None => answer,
         }
     }
 
-    /// Adds the headers that every answer has. The report ends when the response's body is dropped.
-    fn finish(&self, answer: Answer, report: Report, ending: Ending, received_bytes: u64) -> Response<ReportedBody> {
+    /// Counts a large answer that is not counted yet, and adds the headers that every answer has. The report ends when
+    /// the response's body is dropped.
+    fn finish(
+        &self,
+        mut answer: Answer,
+        report: Report,
+        ending: Ending,
+        received_bytes: u64,
+    ) -> Response<ReportedBody> {
+        if answer.uncounted_bytes().is_some() {
+            answer = answer.counted_in(self.gateway.answers().room_for(recipient(report.caller_slot(), self.client)));
+        }
         let Answer { head: ResponseHead { status, mut headers }, body } = answer;
         headers.insert(REQUEST_ID, self.request_id.header());
         headers.insert(HOST_ID, self.gateway.request_ids().host_header());

@@ -3,9 +3,12 @@
 use std::marker::PhantomData;
 
 use cairn_s3::response::{self, IntoResponse, Response, ResponseHead};
+use futures::stream;
 use http::{HeaderName, HeaderValue};
 
+use super::answer_memory::AnswerRoom;
 use crate::http1::ResponseBody;
+use crate::limits::ANSWER_BYTES_UNCOUNTED;
 
 pub(crate) struct Answer {
     pub(crate) head: ResponseHead,
@@ -18,6 +21,27 @@ impl Answer {
         let name = HeaderName::from_static("x-amz-request-charged");
         self.head.headers.insert(name, HeaderValue::from_static("requester"));
         self
+    }
+
+    /// Returns the size of the document if it needs room in the memory for answers, and has none yet.
+    pub(crate) fn uncounted_bytes(&self) -> Option<u64> {
+        match &self.body {
+            ResponseBody::Whole(bytes) if bytes.len() > ANSWER_BYTES_UNCOUNTED => Some(bytes.len() as u64),
+            _ => None,
+        }
+    }
+
+    /// Makes a large document hold `room` until it is sent. The room grows to the document's size if memory is free.
+    /// The answer is sent in any case, because it may report a change.
+    pub(crate) fn counted_in(self, mut room: AnswerRoom) -> Self {
+        let bytes = self.uncounted_bytes();
+        match (self.body, bytes) {
+            (ResponseBody::Whole(document), Some(bytes)) => {
+                let _has_grown = room.try_grow_to(bytes);
+                Self { head: self.head, body: room.send(document) }
+            }
+            (body, _) => Self { head: self.head, body },
+        }
     }
 }
 
@@ -46,6 +70,13 @@ impl<T> Reply<T> {
 
     /// Adds the bytes of an object.
     pub(crate) fn with_body(self, body: ResponseBody) -> Self {
+        let body = match body {
+            // These bytes count against the memory for downloads. A large `Whole` would be counted again as a document.
+            ResponseBody::Whole(bytes) if bytes.len() > ANSWER_BYTES_UNCOUNTED => {
+                ResponseBody::Stream { left: bytes.len() as u64, first: Some(bytes), rest: Box::pin(stream::empty()) }
+            }
+            other => other,
+        };
         Self::new(Answer { body, ..self.answer })
     }
 }

@@ -46,13 +46,13 @@ pub(crate) struct DocumentMemory {
 
 impl DocumentMemory {
     /// Divides `bytes` among the three kinds of sender. Anonymous callers get only a ninth, because they send few
-    /// documents: mainly `DeleteObjects` in public buckets.
+    /// documents: mainly `DeleteObjects` in public buckets. Two ninths are left for `AnswerMemory`.
     pub(crate) fn new(bytes: u64) -> Self {
         let ninth = bytes / 9;
         Self {
             authenticated: ByteBudget::new(4 * ninth).shown_as("document_bytes"),
             anonymous: ByteBudget::new(ninth).shown_as("anonymous_document_bytes"),
-            form: ByteBudget::new(4 * ninth).shown_as("form_bytes"),
+            form: ByteBudget::new(2 * ninth).shown_as("form_bytes"),
         }
     }
 

@@ -11,6 +11,7 @@
 
 mod accounts;
 mod answer;
+mod answer_memory;
 mod body;
 mod document;
 mod errors;
@@ -25,6 +26,7 @@ mod slow;
 
 pub(crate) use accounts::{AccountIdentifier, Owners, account_number, find_account};
 pub(crate) use answer::{Answer, Reply};
+pub(crate) use answer_memory::{AnswerMemory, AnswerRoom, Recipient, delete_answer_bytes};
 pub(crate) use body::Body;
 pub(crate) use document::{DocumentCheck, DocumentMemory, DocumentPlan, Sender, read_document};
 pub(crate) use errors::{

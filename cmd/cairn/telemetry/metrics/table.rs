@@ -240,6 +240,8 @@ pub(super) const LIMITS: &[(&str, &str)] = &[
     ("document_bytes", "Memory for XML and JSON bodies of signed requests (`document-memory`)."),
     ("anonymous_document_bytes", "Memory for XML and JSON bodies of anonymous requests (`document-memory`)."),
     ("form_bytes", "Memory for the fields of posted forms (`document-memory`)."),
+    ("answer_bytes", "Memory for large answers to signed requests, until they are sent (`document-memory`)."),
+    ("anonymous_answer_bytes", "Memory for large answers to anonymous requests (`document-memory`)."),
     ("archive_bytes", "Memory for archives that are being unpacked (`archive-memory`)."),
     ("access_log_bytes", "Memory for lines that wait for the access log (`access-log-buffer-size`)."),
     ("proposed_bytes", "Memory for metadata commands that wait to be committed (`metadata-queue-memory`)."),
