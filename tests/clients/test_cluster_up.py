@@ -7,7 +7,8 @@ import socket
 
 import pytest
 
-from harness.processes import pid_alive
+from harness.deployment import Admin
+from harness.processes import cairn_binary, pid_alive, run
 from harness.waiting import DEADLINE_SECONDS, wait_until
 
 
@@ -84,6 +85,34 @@ def test_no_other_program_can_take_the_ports_of_a_process_that_starts_later(clus
         "the cluster is announced",
     )
     assert cluster.s3().list_buckets()["Buckets"] == []
+
+
+@pytest.mark.parametrize("name", ["metadata-1", "gateway-1"])
+def test_no_other_program_can_take_the_ports_of_a_process_that_has_not_bound_them_yet(cluster, name):
+    paused = PausedStart(cluster, name)
+    for key in ("address", "admin_address"):
+        with pytest.raises(OSError, match=os.strerror(errno.EADDRINUSE)):
+            listen_on(cluster.process(name)[key]).close()
+    paused.resume()
+    wait_until(
+        lambda: cluster.daemon.require_running() and "S3 is served" in cluster.daemon.log(),
+        "the cluster is announced",
+    )
+    assert cluster.s3().list_buckets()["Buckets"] == []
+    # Only the process itself has kept the sockets.
+    cluster.kill_processes([cluster.process(name)])
+    for key in ("address", "admin_address"):
+        listen_on(cluster.process(name)[key]).close()
+
+
+def test_cluster_start_does_not_take_another_program_for_its_process(cluster, own_server):
+    victim = cluster.start().process("storage-1")
+    cluster.kill_processes([victim])
+    own_server.disk_count, own_server.admin_port = 1, int(victim["admin_address"].rpartition(":")[2])
+    own_server.admin = Admin(f"http://{victim['admin_address']}")
+    own_server.start()
+    done = run([cairn_binary(), "cluster", "start", "--dir", cluster.state, "storage-1"], check=False)
+    assert done.returncode == 1 and f"storage-1 cannot listen on {victim['admin_address']}" in done.stderr.decode()
 
 
 def test_a_later_start_names_a_taken_port_before_it_starts_any_process(cluster):

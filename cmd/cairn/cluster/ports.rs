@@ -16,8 +16,8 @@ const LISTENING_PORTS: Range<u16> = 15_000..32_000;
 /// How many random ports to try before giving up. The range contains 17,000 ports.
 const PORT_ATTEMPTS_MAX: usize = 1_000;
 
-/// The ports of processes that have not started yet, by their address in `cluster.json`. Each port stays bound until
-/// it is released.
+/// The ports of processes that have not started yet, by their address in `cluster.json`. Each port stays bound, and its
+/// process inherits the socket.
 #[derive(Default)]
 pub(crate) struct HeldPorts(BTreeMap<String, TcpListener>);
 
@@ -29,10 +29,7 @@ impl HeldPorts {
             for address in [&entry.admin_address, &entry.address] {
                 // A replicator has the same address twice.
                 if !held.contains_key(address) {
-                    let listener = TcpListener::bind(address).with_context(|| {
-                        format!("{} cannot listen on {address}: stop the program that uses this port", entry.name)
-                    })?;
-                    held.insert(address.clone(), listener);
+                    held.insert(address.clone(), bind(entry, address)?);
                 }
             }
         }
@@ -50,10 +47,9 @@ impl HeldPorts {
         Ok(address)
     }
 
-    /// Frees the ports of a process that is about to start.
-    pub(crate) fn release(&mut self, entry: &ProcessEntry) {
-        self.0.remove(&entry.admin_address);
-        self.0.remove(&entry.address);
+    /// Returns the sockets of a process that is about to start.
+    pub(crate) fn take(&mut self, entry: &ProcessEntry) -> Vec<TcpListener> {
+        [&entry.admin_address, &entry.address].into_iter().filter_map(|address| self.0.remove(address)).collect()
     }
 
     fn bind_next(&self, first: u16) -> Result<TcpListener> {
@@ -62,6 +58,12 @@ impl HeldPorts {
         TcpListener::bind(("127.0.0.1", port))
             .with_context(|| format!("cannot listen on 127.0.0.1:{port}: choose another --first-port"))
     }
+}
+
+/// Binds one of the addresses of a process.
+pub(super) fn bind(entry: &ProcessEntry, address: &str) -> Result<TcpListener> {
+    TcpListener::bind(address)
+        .with_context(|| format!("{} cannot listen on {address}: stop the program that uses this port", entry.name))
 }
 
 fn bind_random(entropy: &Entropy) -> Result<TcpListener> {

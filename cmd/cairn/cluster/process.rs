@@ -2,16 +2,18 @@
 
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::file::{ProcessEntry, ProcessId};
-use crate::roles::SUPERVISED;
+use crate::roles::{LISTENERS, SUPERVISED};
 
 /// How long to wait for a process to answer.
 const READY_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -25,8 +27,15 @@ pub(crate) enum Lifetime {
     Independent,
 }
 
-/// Starts the process of an entry. Its output goes to its log file.
-pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
+/// Starts the process of an entry. Its output goes to its log file. The process inherits `listeners`, and this process
+/// closes them.
+pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime, listeners: Vec<TcpListener>) -> Result<Child> {
+    // No other child gets these sockets, because only one thread starts processes.
+    let mut numbers = Vec::new();
+    for listener in &listeners {
+        fcntl_setfd(listener, FdFlags::empty()).context("cannot pass on a socket")?;
+        numbers.push(listener.as_raw_fd().to_string());
+    }
     let log = OpenOptions::new().create(true).append(true).open(&entry.log);
     let log = log.with_context(|| format!("cannot open {}", entry.log.display()))?;
     let binary = std::env::current_exe().context("cannot find this binary")?;
@@ -38,6 +47,7 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime) -> Result<Child> {
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with("CAIRN_")))
         .envs((lifetime == Lifetime::Supervised).then_some((SUPERVISED, "1")))
+        .envs((!numbers.is_empty()).then(|| (LISTENERS, numbers.join(","))))
         // A supervised child watches its standard input, a pipe to which the parent never writes. The pipe closes when
         // the parent ends, and the child then stops.
         .stdin(if lifetime == Lifetime::Supervised { Stdio::piped() } else { Stdio::null() })
@@ -63,7 +73,7 @@ pub(crate) fn wait_for(entries: &[ProcessEntry], path: &str) -> Result<()> {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
-    Ok(())
+    entries.iter().try_for_each(refuse_ended)
 }
 
 /// Fails if the entry's process was started and has ended.

@@ -16,7 +16,7 @@ use anyhow::{Context, Result, bail};
 use super::file::{ClusterFile, ProcessEntry, ProcessId};
 use super::init::{self, InitRequest, Initialised, initialise, root_pair_source};
 use super::layout::{Shape, cluster_key_file, lay_out};
-use super::ports::HeldPorts;
+use super::ports::{self, HeldPorts};
 use super::process::{Lifetime, is_alive, kill, process_id, refuse_ended, spawn, terminate, wait_for};
 use crate::cluster_key::ClusterKeySource;
 use crate::credentials::{self, RootPair};
@@ -85,9 +85,13 @@ pub(crate) fn start(directory: &Path, names: &[String]) -> Result<()> {
         }
         chosen.insert(place);
     }
+    // Another program on an admin port could answer in place of the process.
+    for entry in chosen.iter().map(|place| &file.processes[*place]) {
+        drop(ports::bind(entry, &entry.admin_address)?);
+    }
     for place in chosen {
         let entry = &mut file.processes[place];
-        let child = spawn(entry, Lifetime::Independent)?;
+        let child = spawn(entry, Lifetime::Independent, Vec::new())?;
         entry.set_process(process_id(child.id()));
         // Record each process at once, because the next one may fail to start.
         file.write(directory)?;
@@ -117,7 +121,6 @@ impl Supervisor<'_> {
         self.run_step(move || init::grow(&contacts, disks))?;
         self.start_role("gateway", "/health/ready")?;
         self.start_role("replicator", "/health/ready")?;
-        // A process that could not get its port has ended, although the port's owner may have answered in its place.
         self.check_start()?;
         self.announce();
         self.signals.wait(1);
@@ -163,11 +166,8 @@ impl Supervisor<'_> {
     /// Starts all processes of a role, and waits until each answers `path` with 200.
     fn start_role(&mut self, role: &str, path: &'static str) -> Result<()> {
         self.check_start()?;
-        // Release all ports of the role before the first child starts. For a moment, a new child shares every socket
-        // of its parent, and could keep a port from the next child.
-        self.file.processes.iter().filter(|entry| entry.role == role).for_each(|entry| self.ports.release(entry));
         for entry in self.file.processes.iter_mut().filter(|entry| entry.role == role) {
-            let child = spawn(entry, Lifetime::Supervised)?;
+            let child = spawn(entry, Lifetime::Supervised, self.ports.take(entry))?;
             entry.set_process(process_id(child.id()));
             self.children.push(child);
         }

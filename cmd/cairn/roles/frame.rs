@@ -18,6 +18,7 @@ use futures::FutureExt;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::unix::pipe::Receiver;
 
+use super::inherited;
 use super::members::RunningMembers;
 use super::systemd::Systemd;
 use super::trust::Trust;
@@ -75,12 +76,13 @@ pub(crate) fn run_process(
     common: &Common,
     start: impl AsyncFnOnce(Process) -> Result<Stop>,
 ) -> Result<()> {
+    let listeners = inherited::listeners()?;
     telemetry::start(&common.log_level, common.log_json)?;
     for warning in &common.warnings {
         tracing::warn!("{warning}");
     }
     raise_descriptor_limit();
-    let runtime = ProductionRuntime::new(0).context("cannot start the process")?;
+    let runtime = ProductionRuntime::with_listeners(0, listeners).context("cannot start the process")?;
     let result = runtime.block_on(async { run_until_stopped(role, common, runtime.context(), start).await });
     runtime.shutdown(Duration::from_secs(2));
     result.map_err(|error| {

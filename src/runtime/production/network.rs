@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use cairn_types::{Address, Host};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use socket2::{Domain, Protocol, SockFilter, SockRef, Socket, TcpKeepalive, Type};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -19,6 +20,23 @@ use crate::net::{BoxStream, Listener, Network};
 #[derive(Default)]
 pub struct TcpNetwork {
     resolver: Resolver,
+    /// Sockets that the parent process has bound for this one, until `listen` asks for their ports.
+    inherited: Mutex<Vec<std::net::TcpListener>>,
+}
+
+impl TcpNetwork {
+    pub(super) fn with_listeners(inherited: Vec<std::net::TcpListener>) -> Self {
+        Self { resolver: Resolver::default(), inherited: Mutex::new(inherited) }
+    }
+
+    /// Takes the inherited socket with this address. A socket with the same port and another IP address is closed,
+    /// because it could block the port.
+    fn take_inherited(&self, address: SocketAddr) -> Option<Socket> {
+        let mut inherited = self.inherited.lock();
+        let place = inherited.iter().position(|one| one.local_addr().is_ok_and(|own| own.port() == address.port()))?;
+        let listener = inherited.swap_remove(place);
+        (listener.local_addr().ok()? == address).then(|| listener.into())
+    }
 }
 
 #[async_trait]
@@ -39,14 +57,19 @@ impl Network for TcpNetwork {
     }
 
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>> {
-        let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-        // Allows a restarted process to use its port while old connections are still in TIME_WAIT.
-        socket.set_reuse_address(true)?;
+        let socket = self.take_inherited(address).map_or_else(|| bind(address), Ok)?;
         socket.set_nonblocking(true)?;
-        socket.bind(&address.into())?;
         socket.listen(LISTEN_BACKLOG)?;
         Ok(Arc::new(RealListener(TcpListener::from_std(socket.into())?)))
     }
+}
+
+fn bind(address: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+    // Allows a restarted process to use its port while old connections are still in TIME_WAIT.
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    Ok(socket)
 }
 
 /// Tries the IP addresses in order, and returns the first connection that succeeds. The next attempt starts when an

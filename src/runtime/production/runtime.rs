@@ -45,6 +45,11 @@ pub struct ProductionRuntime {
 impl ProductionRuntime {
     /// Starts `worker_threads` executor threads; 0 means one for each core.
     pub fn new(worker_threads: usize) -> Result<Self, RuntimeError> {
+        Self::with_listeners(worker_threads, Vec::new())
+    }
+
+    /// Like [`ProductionRuntime::new`]. To listen on the address of one of `listeners`, the network uses that socket.
+    pub fn with_listeners(worker_threads: usize, listeners: Vec<std::net::TcpListener>) -> Result<Self, RuntimeError> {
         let mut builder = Builder::new_multi_thread();
         if worker_threads > 0 {
             builder.worker_threads(worker_threads);
@@ -53,7 +58,7 @@ impl ProductionRuntime {
         let parts = NodeParts {
             clock: Clock::new(Arc::new(SystemWall)),
             entropy: Entropy::new(Arc::new(SystemEntropy)),
-            net: Arc::new(TcpNetwork::default()),
+            net: Arc::new(TcpNetwork::with_listeners(listeners)),
         };
         let owner = Owner::root(parts, runtime.handle().clone(), Arc::new(LoggingHook));
         Ok(Self { runtime, owner })

@@ -149,8 +149,8 @@ def rust_code(sources, *folders):
 def variables_in_code(sources):
     """Yields the variables that no help shows, such as those of MinIO."""
     names = set(re.findall(r'"((?:CAIRN|MINIO)_[A-Z_]*[A-Z])"', rust_code(sources, "cmd")))
-    # `cluster up` sets this one for its own children.
-    return (Item("variable", "in the code", name) for name in names - {"CAIRN_SUPERVISED"})
+    # `cluster up` sets the variables `CAIRN_SUPERVISED…` for its own children.
+    return (Item("variable", "in the code", name) for name in names if not name.startswith("CAIRN_SUPERVISED"))
 
 
 def takes_flag(command, flag):
