@@ -113,6 +113,7 @@ def test_a_delete_and_a_listing_wait_for_the_memory_of_an_unread_answer_and_smal
     assert_broken_off(listing)
 
 
+@pytest.mark.heavy
 def test_clients_that_read_all_get_their_answers_although_memory_is_short(server):
     s3, keys = server.s3(), [f"{number:0200}" for number in range(1000)]
     s3.create_bucket(Bucket="busy")
@@ -127,13 +128,12 @@ def test_clients_that_read_all_get_their_answers_although_memory_is_short(server
 
 def test_an_error_that_would_repeat_a_long_request_is_short(server):
     def refusal(length):
-        request = plain("GET", "/private/k", server.host, [("x-note", "n" * length)])
-        answer = send(server.address, server.signer(secret_key="wrong").sign(request))
-        assert (answer.status, answer.error_code()) == (403, "SignatureDoesNotMatch")
-        return answer.body
+        answer = send(server.address, plain("GET", "/" + "&" * length, server.host))
+        assert (answer.status, answer.error_code()) == (400, "InvalidBucketName")
+        return answer
 
-    assert b"n" * 100 in refusal(100)
-    assert len(refusal(16_200)) < 64 * 1024
+    assert refusal(100).xml().findtext("BucketName") == "&" * 100
+    assert len(refusal(16_000).body) < 1024
 
 
 @pytest.mark.heavy

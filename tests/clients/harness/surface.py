@@ -12,6 +12,7 @@ import re
 import sys
 import tempfile
 from collections import defaultdict
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
 from itertools import zip_longest
@@ -38,7 +39,7 @@ class Item(NamedTuple):
     name: str
 
 
-def to_text(items):
+def to_text(items: set[Item]) -> str:
     """Returns a list with one line for each kind and place: `flag cairn server: --data --listen`."""
     names = defaultdict(list)
     for item in sorted(items):
@@ -46,20 +47,20 @@ def to_text(items):
     return "".join(f"{kind} {place}: {' '.join(found)}\n" for (kind, place), found in names.items())
 
 
-def from_text(text):
+def from_text(text: str) -> set[Item]:
     lines = [re.fullmatch(r"(\S+) (.+?): (.+)", line).groups() for line in text.splitlines()]
     return {Item(kind, place, name) for kind, place, names in lines for name in names.split()}
 
 
 @cache
-def call(command, *arguments, variables=()):
+def call(command: str, *arguments: str, variables: tuple[tuple[str, str], ...] = ()) -> str:
     """Runs a command, such as "mc alias set", and returns all that it prints."""
     environment = clean_environment(**dict(variables))
     done = run([*command.split(), *arguments], environment, check=False, executable=cairn_binary())
     return (done.stdout + done.stderr).decode()
 
 
-def from_help(command):
+def from_help(command: str) -> Iterator[Item]:
     """Yields the items in the help of a command and of its subcommands."""
     page = call(command, "-h")
     for variable in re.findall(r"\b(?:CAIRN|AWS|MC)_[A-Z_]*[A-Z]\b", page):
@@ -89,17 +90,17 @@ def from_help(command):
                 yield Item("choice", command, f"{name}={choice}")
 
 
-def settings():
+def settings() -> Iterator[tuple[str, str, str, str]]:
     """Yields role, key, the description of the values, and the fourth cell for each row of `config reference`."""
     rows = re.findall(r"^\| `(\S+)` \| (.*?) \| (.*?) \| (.*?) \|", call("cairn config reference"), re.MULTILINE)
     return ((role, key, values, cell) for key, roles, values, cell in rows for role in roles.split(", "))
 
 
-def variable_of(key):
+def variable_of(key: str) -> str:
     return "CAIRN_" + key.upper().replace("-", "_")
 
 
-def from_settings():
+def from_settings() -> Iterator[Item]:
     """Yields the settings that the binary takes both from a file and from the environment, and their defaults."""
     keys = defaultdict(list)
     for role, key, _, cell in settings():
@@ -118,13 +119,13 @@ def from_settings():
                 yield Item("variable", f"cairn {role}", variable_of(key))
 
 
-def refused_keys(role, values):
+def refused_keys(role: str, values: dict[str, str]) -> set[str]:
     """Returns the keys of `values` that `config check` complains about. The sum of the memory does not count."""
     said = call("cairn config check", role, variables=tuple((variable_of(key), text) for key, text in values.items()))
     return set(re.findall(r"^(?:cairn: |  )([\w-]+): (?!the process has)", said, re.MULTILINE)) & set(values)
 
 
-def values_to_try(description):
+def values_to_try(description: str) -> set[str]:
     """Returns the bounds and the choices in the description of a setting's values."""
     if description.startswith(("size", "duration", "number", "0 to")):
         return {"0", "0s", "1TiB", *re.findall(r"\b\d\w*", description)}
@@ -133,39 +134,44 @@ def values_to_try(description):
     return {"", *(re.findall(r"(\w+)(?=,| or |$)", description) if " or " in description else ())}
 
 
-def accepted_values():
+def accepted_values() -> Iterator[Item]:
     for role, key, description, _ in settings():
         for value in values_to_try(description):
             if not refused_keys(role, {key: value}):
                 yield Item("value", role, f"{key}={value}")
 
 
-def rust_code(sources, *folders):
+def rust_code(sources: Path, *folders: str) -> str:
     """Returns the code in these folders, without the unit tests."""
     files = [file for folder in folders for file in sorted((sources / folder).rglob("*.rs"))]
     return "".join(file.read_text().partition("mod tests {")[0] for file in files)
 
 
-def variables_in_code(sources):
+def variables_in_code(sources: Path) -> Iterator[Item]:
     """Yields the variables that no help shows, such as those of MinIO."""
     names = set(re.findall(r'"((?:CAIRN|MINIO)_[A-Z_]*[A-Z])"', rust_code(sources, "cmd")))
     # `cluster up` sets the variables `CAIRN_SUPERVISED…` for its own children.
     return (Item("variable", "in the code", name) for name in names if not name.startswith("CAIRN_SUPERVISED"))
 
 
-def takes_flag(command, flag):
+def takes_flag(command: str, flag: str) -> bool:
     """Returns whether a command knows a flag, which may be hidden. If so, it prints its help or refuses the value."""
     said = call(command, f"{flag}=1", "--help")
-    return "Print help" in said or f"for '{flag}" in said
+    return bool(re.search("Print help|error: (invalid|unexpected) value", said))
 
 
-def hidden_flags(sources, commands):
+def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
     """Yields the hidden aliases. A hidden flag that is no alias comes from an earlier release, and is in its list."""
     aliases = set(re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', rust_code(sources, "cmd", "src/bench")))
-    return (Item("flag", command, f"--{name}") for command in commands for name in aliases if takes_flag(command, f"--{name}"))
+    return (
+        Item("flag", command, f"--{name}")
+        for command in commands
+        for name in aliases
+        if takes_flag(command, f"--{name}")
+    )
 
 
-def routes_in_code(sources):
+def routes_in_code(sources: Path) -> Iterator[Item]:
     code = rust_code(sources, "cmd", "src/gateway/admin")
     for path in re.findall(r'const PATH: .* = "(.*)"', code):
         yield Item("route", "POST", f"/admin/v1/{path}")
@@ -175,7 +181,7 @@ def routes_in_code(sources):
         yield Item("route", "GET", path)
 
 
-def metrics(sources):
+def metrics(sources: Path) -> Iterator[Item]:
     """Yields each metric with its type and labels, and the values of the label `limit`."""
     page = call("cairn config metrics")
     found = re.findall(r"^\| `(\w+)` \| (counter|gauge|histogram) \|(.*?)\|", page, re.MULTILINE)
@@ -194,13 +200,13 @@ def metrics(sources):
 
 class NewServer(NamedTuple):
     directory: Path
-    admin_address: tuple
+    admin_address: tuple[str, int]
 
-    def files(self):
+    def files(self) -> set[Item]:
         paths = (path.relative_to(self.directory) for name in FILES for path in self.directory.rglob(name))
         return {Item("file", "cairn server", str(path)) for path in paths}
 
-    def has_route(self, method, path):
+    def has_route(self, method: str, path: str) -> bool:
         """Returns whether the route exists. The body is no JSON, so an operation that takes parameters does nothing."""
         pair = re.findall("=(.*)", next(self.directory.rglob("root-credentials")).read_text())
         request = plain(method, path, "admin", body=b"?" if method == "POST" else b"")
@@ -210,7 +216,7 @@ class NewServer(NamedTuple):
 
 
 @contextmanager
-def new_server():
+def new_server() -> Iterator[NewServer]:
     """Runs a server that makes its own keys."""
     with tempfile.TemporaryDirectory() as directory:
         port = free_port()
@@ -224,7 +230,7 @@ def new_server():
             daemon.kill()
 
 
-def shown(sources, server):
+def shown(sources: Path, server: NewServer) -> set[Item]:
     """Returns the items that the binary shows of itself, and the variables in its code."""
     items = {*from_settings(), *variables_in_code(sources), *metrics(sources), *server.files()}
     for program in PROGRAMS:
@@ -234,7 +240,7 @@ def shown(sources, server):
     return items
 
 
-def refused_values(items):
+def refused_values(items: set[Item]) -> Iterator[Item]:
     """Yields the values that the binary refuses. Each call of the binary tries one value of every key."""
     by_key = defaultdict(lambda: defaultdict(list))
     for item in sorted(items):
@@ -245,7 +251,7 @@ def refused_values(items):
             yield from (Item("value", role, f"{key}={values[key]}") for key in refused_keys(role, values))
 
 
-def missing(listed, server):
+def missing(listed: set[Item], server: NewServer) -> set[Item]:
     """Returns the listed items that the binary lacks. `server` is a `new_server` of that binary."""
     rest = listed - shown(CHECKOUT, server)
     values = {item for item in rest if item.kind == "value"}
@@ -254,7 +260,7 @@ def missing(listed, server):
     return (rest - values - hidden - routes) | set(refused_values(values))
 
 
-def main(name, sources=CHECKOUT):
+def main(name: str, sources: str | Path = CHECKOUT) -> None:
     sources = Path(sources)
     with new_server() as server:
         items = shown(sources, server) | set(accepted_values())
