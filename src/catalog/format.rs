@@ -37,6 +37,9 @@ pub const LEFT_OUT_FILTER_FORMAT: FormatNumber = FormatNumber(2);
 /// - A pair of buckets remembers the prefixes of its rule.
 pub const SECOND_COPY_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, a new replica gets the default encryption and the default retention of its bucket.
+pub const REPLICA_DEFAULTS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, the logs of metadata nodes count renewals, which reveal a snapshot of a running node.
 pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
 

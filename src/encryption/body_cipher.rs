@@ -22,6 +22,16 @@ pub struct BodyCipher {
     /// The key from which `entity_tag` computes the ETag. It is not used for authentication tags.
     tag_key: DerivedKey,
     lengths: SegmentLengths,
+    span: Span,
+}
+
+/// The consecutive segments of a body that a [`Sealer`] encrypts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Span {
+    /// Number of the first segment, counted from 0.
+    pub first_segment: u64,
+    /// Whether the body ends with this span. Any other span must consist of full segments.
+    pub ends_body: bool,
 }
 
 /// The position of a segment in its body.
@@ -46,7 +56,12 @@ impl SegmentPlace {
 impl BodyCipher {
     pub(crate) fn new(keys: impl Iterator<Item = DerivedKey>, tag_key: DerivedKey, lengths: SegmentLengths) -> Self {
         let layers = keys.map(|key| Aes256Gcm::new(<&Key<Aes256Gcm>>::from(&*key))).collect();
-        Self { layers, tag_key, lengths }
+        Self { layers, tag_key, lengths, span: Span { first_segment: 0, ends_body: true } }
+    }
+
+    /// Returns the cipher for one piece of a body whose pieces are encrypted separately.
+    pub fn for_span(self, span: Span) -> Self {
+        Self { span, ..self }
     }
 
     pub fn lengths(&self) -> SegmentLengths {
@@ -104,7 +119,7 @@ pub struct Sealer {
 
 impl Sealer {
     pub fn new(cipher: BodyCipher) -> Self {
-        Self { cipher, number: 0, segment: Vec::new() }
+        Self { number: cipher.span.first_segment, cipher, segment: Vec::new() }
     }
 
     pub fn cipher(&self) -> &BodyCipher {
@@ -129,7 +144,7 @@ impl Sealer {
 
     /// Ends the body and returns its last segment, or `None` if the body is empty.
     pub fn finish(&mut self) -> Option<Bytes> {
-        (!self.segment.is_empty()).then(|| self.take(true))
+        (!self.segment.is_empty()).then(|| self.take(self.cipher.span.ends_body))
     }
 
     fn take(&mut self, is_last: bool) -> Bytes {

@@ -26,7 +26,7 @@ mod lengths;
 mod sealing_key;
 mod wrapping_key;
 
-pub use body_cipher::{BodyCipher, Damaged, Opener, Sealer};
+pub use body_cipher::{BodyCipher, Damaged, Opener, Sealer, Span};
 pub use customer::{DerivedCustomerKey, WrongCustomerKey};
 pub use lengths::{Layers, SEGMENT_BYTES, SegmentLengths};
 pub use sealing_key::{ChecksumKey, EncryptionId, PartSalt, SealingKey, SecretError};

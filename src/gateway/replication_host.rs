@@ -15,17 +15,19 @@ use cairn_policy::{
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
 use cairn_replication::site::{
-    DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, SiteHost, reason,
+    BodyKey, BucketDefaults, DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, SiteHost,
+    reason,
 };
 use cairn_runtime::{Context, Instant};
 use cairn_s3::address::Namespace;
-use cairn_s3::encryption::BlockedEncryption;
+use cairn_s3::encryption::{BlockedEncryption, RequestedEncryption};
+use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
 use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, UnixMillis};
 
 use crate::account_names::{AccountNames, KnownAccount};
 use crate::buckets::{Bucket, Buckets, Moment, QualifiedName};
-use crate::encryption::Vault;
+use crate::encryption::{KeyOwners, NewEncryption, Vault, choose};
 use crate::kms::{KeyError, KeyId, KeyName};
 use crate::settings::EncryptAll;
 
@@ -158,6 +160,23 @@ impl SiteHost for GatewayHost {
         Ok(self.compiled(bucket).await?.access.policy.is_some())
     }
 
+    async fn defaults(&self, bucket: &LocalBucket) -> Result<BucketDefaults, SiteError> {
+        let bucket = self.compiled(bucket).await?;
+        let encryption = bucket.encryption.as_ref().map_err(unreadable)?;
+        let retention = *bucket.retention.as_ref().map_err(unreadable)?;
+        Ok(BucketDefaults { encrypts: encryption.default.is_some(), retention })
+    }
+
+    async fn default_key(&self, bucket: &LocalBucket) -> Result<Option<BodyKey>, SiteError> {
+        let (compiled, owner) = (self.compiled(bucket).await?, Some(self.key_user(bucket).await?));
+        let rule = compiled.encryption.as_ref().map_err(unreadable)?;
+        let owners = KeyOwners { writer: owner, bucket: owner };
+        let chosen = choose(&RequestedEncryption::default(), rule, self.parts.encrypt_all, owners);
+        let Some(chosen) = chosen.map_err(default_key_failed)? else { return Ok(None) };
+        let NewEncryption { row, key } = self.parts.vault.encrypt(&chosen, owner).await.map_err(default_key_failed)?;
+        Ok(Some(BodyKey { row, key }))
+    }
+
     async fn accepts_encryption(&self, bucket: &LocalBucket, row: Option<&Encryption>) -> Result<bool, SiteError> {
         match row.map(|row| row.mode) {
             None => Ok(self.parts.encrypt_all != EncryptAll::On),
@@ -218,6 +237,24 @@ impl RequestContext for ArrivalContext {
             Fact::EpochTime => Values::One(Value::Number(self.0.0 / 1_000)),
             _ => Values::Absent,
         }
+    }
+}
+
+fn unreadable(error: &impl std::fmt::Display) -> SiteError {
+    SiteError::refused(reason::DST_PUT_NOT_PERMITTED, format!("at the destination, {error}"))
+}
+
+/// Converts the error that a PUT would get for the bucket's default encryption.
+fn default_key_failed(error: S3Error) -> SiteError {
+    let message = format!("the default encryption of the destination cannot be applied: {}", error.message);
+    match error.code {
+        S3ErrorCode::KmsNotFoundException | S3ErrorCode::AccessDenied => {
+            SiteError::refused(DESTINATION_KEYS.missing, message)
+        }
+        S3ErrorCode::KmsDisabledException | S3ErrorCode::KmsInvalidStateException => {
+            SiteError::refused(DESTINATION_KEYS.unusable, message)
+        }
+        _ => SiteError::Unavailable(message),
     }
 }
 

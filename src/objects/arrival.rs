@@ -5,10 +5,12 @@
 //! and an internal multipart upload (the *arriving upload*) collects its parts.
 //!
 //! # Invariants
-//! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. An
-//! unencrypted body or part is checked against the CRC-64 that the source computed during the original upload. A large
-//! body that was uploaded in one PUT has no parts, so the sender cuts it into *pieces*. The source has a CRC-64 only
-//! for the whole body, so the pieces are checked together, before they become a version.
+//! Bytes are stored as the source stored them: an encrypted body is neither decrypted nor encrypted again. Only an
+//! unencrypted body can be *sealed* (encrypted) here, and it keeps its ETag, its checksums and its parts.
+//!
+//! An unencrypted body or part is checked against the CRC-64 that the source computed during the original upload. A
+//! large body that was uploaded in one PUT has no parts, so the sender cuts it into *pieces*. The source has a CRC-64
+//! only for the whole body, so the pieces are checked together, before they become a version.
 //! # Crash
 //! Every call can be repeated. The garbage collector deletes staged bytes that no arrival has used.
 //! # Cancel safety
@@ -22,7 +24,8 @@ use cairn_catalog::command::{
     BeginArrivingUpload, ForgetRemoval, KeyScope, NoteRemoval, PartState, Replacements, SenderAccess,
 };
 use cairn_catalog::reply::{Arrived, Refusal};
-use cairn_catalog::rows::{BodyFacts, RemovalRow, VersionName, VersionState};
+use cairn_catalog::rows::{BodyFacts, RemovalRow, UploadEncryption, VersionName, VersionState};
+use cairn_encryption::{PartSalt, SealingKey};
 use cairn_metadata::MetadataError;
 use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, HasKind, ObjectKey, UploadId, VersionOrder};
@@ -30,9 +33,10 @@ use crc_fast::{CrcAlgorithm, checksum_combine};
 use futures::Stream;
 
 use crate::bucket_view::BucketView;
+use crate::checksum::{decrypt_part_state, sealed};
 use crate::error::{ObjectError, StageError};
 use crate::objects::Objects;
-use crate::stage::{StageTarget, Staged};
+use crate::stage::{BodySeal, StageTarget, Staged};
 
 /// The object key that an arrival writes to, and the sender of the arrival.
 #[derive(Clone, Debug)]
@@ -63,6 +67,8 @@ pub enum ArrivingBytes<'a> {
     Staged(&'a Staged),
     /// The parts or pieces of an arriving upload.
     Upload(UploadId),
+    /// The parts or pieces of an arriving upload, which were sealed here with this data key.
+    SealedUpload(UploadId, &'a SealingKey),
 }
 
 /// The upload that collects the parts of a large version.
@@ -83,21 +89,20 @@ pub struct ArrivingPart {
 }
 
 impl Objects {
-    /// Stages `length` bytes for a version that arrives at `key`. The bytes are stored unchanged: they are neither
-    /// encrypted nor decrypted.
+    /// Stages `length` bytes for a version that arrives at `key`. Without `seal`, the bytes are stored unchanged.
     pub fn stage_stored<S, E>(
         &self,
         bucket: &BucketView,
         key: &ObjectKey,
         length: u64,
+        seal: Option<BodySeal>,
         bytes: S,
     ) -> impl Future<Output = Result<Staged, StageError<E>>>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Error + Send + 'static,
     {
-        let target =
-            StageTarget { bucket: bucket.id, key: key.clone(), length: Some(length), checksum: None, seal: None };
+        let target = StageTarget { bucket: bucket.id, key: key.clone(), length: Some(length), checksum: None, seal };
         self.stage(target, bytes)
     }
 
@@ -120,10 +125,12 @@ impl Objects {
         &self,
         bucket: &BucketView,
         arrival: &Arrival,
-        state: VersionState,
+        version: ArrivingVersion,
         bytes: ArrivingBytes<'_>,
     ) -> Result<Arrived, ArrivalError> {
-        self.submit_arrival(bucket, arrival, Arrive { state, replaces_body: true, ..Arrive::default() }, bytes).await
+        let ArrivingVersion { state, replacements } = version;
+        let command = Arrive { state, replacements, replaces_body: true, ..Arrive::default() };
+        self.submit_arrival(bucket, arrival, command, bytes).await
     }
 
     /// Checks the bytes, adds them and the terms to `command`, and submits the command.
@@ -131,19 +138,26 @@ impl Objects {
         &self,
         bucket: &BucketView,
         arrival: &Arrival,
-        command: Arrive,
+        mut command: Arrive,
         bytes: ArrivingBytes<'_>,
     ) -> Result<Arrived, ArrivalError> {
-        let state = &command.state;
+        let (state, entropy) = (&command.state, &self.0.context.entropy);
         let (body, held) = match bytes {
             ArrivingBytes::Absent => (ArrivingBody::Absent, None),
             ArrivingBytes::ChangeOnly => (ArrivingBody::ChangeOnly, None),
             ArrivingBytes::Upload(upload) => {
-                self.check_pieces(&bucket.key_scope(&arrival.key), state, upload).await?;
+                self.check_pieces(&bucket.key_scope(&arrival.key), state, upload, None).await?;
+                (ArrivingBody::Upload(upload), None)
+            }
+            ArrivingBytes::SealedUpload(upload, key) => {
+                self.check_pieces(&bucket.key_scope(&arrival.key), state, upload, Some(key)).await?;
+                let facts = sealed(state.facts.clone(), &key.checksums(PartSalt::Whole), entropy);
+                command.replacements.sealed_facts = Some(facts);
                 (ArrivingBody::Upload(upload), None)
             }
             ArrivingBytes::Staged(staged) => {
                 check_bytes(&state.facts, staged)?;
+                command.replacements.sealed_facts = staged.sealed_facts(&state.facts, entropy);
                 (ArrivingBody::Whole(staged.body()), staged.held())
             }
         };
@@ -155,9 +169,19 @@ impl Objects {
     /// Checks a body that was sent in pieces: combines the CRC-64 values of the pieces, and compares the result with
     /// the source's CRC-64 of the whole body. An incomplete upload is not checked here: the shard will refuse it
     /// anyway.
-    async fn check_pieces(&self, scope: &KeyScope, state: &VersionState, upload: UploadId) -> Result<(), ArrivalError> {
+    async fn check_pieces(
+        &self,
+        scope: &KeyScope,
+        state: &VersionState,
+        upload: UploadId,
+        key: Option<&SealingKey>,
+    ) -> Result<(), ArrivalError> {
         let (None, Some(expected)) = (&state.parts, state.facts.crc64_xz) else { return Ok(()) };
-        let pieces = self.all_parts(scope, upload, None).await?;
+        let mut pieces = self.all_parts(scope, upload, None).await?;
+        if let Some(key) = key {
+            let opened: Result<_, _> = pieces.into_iter().map(|piece| decrypt_part_state(piece, key)).collect();
+            pieces = opened.map_err(|_| ArrivalError::BodyDamaged)?;
+        }
         let is_complete = pieces.iter().map(|piece| piece.length).sum::<u64>() == state.stored_length;
         // Start with 0, which is the CRC-64 of an empty body.
         let measured = pieces.iter().try_fold(0, |whole, piece| {
@@ -195,17 +219,20 @@ impl Objects {
         }
     }
 
-    /// Begins the arriving upload of a version, or finds the unfinished upload of an earlier attempt.
+    /// Begins the arriving upload of a version, or finds the unfinished upload of an earlier attempt. `encryption`
+    /// applies only to a new upload.
     #[boxed]
     pub async fn begin_arriving_upload(
         &self,
         bucket: &BucketView,
         arrival: &Arrival,
         order: VersionOrder,
+        encryption: Option<Box<UploadEncryption>>,
     ) -> Result<ArrivingUpload, ArrivalError> {
         let scope = bucket.key_scope(&arrival.key);
         let new = self.0.new_upload_id();
-        let command = BeginArrivingUpload { terms: arrival.terms(bucket), order, upload: new, ..Default::default() };
+        let command =
+            BeginArrivingUpload { terms: arrival.terms(bucket), order, upload: new, encryption, ..Default::default() };
         let upload = self.0.submit(scope.clone(), command, None).await?;
         let parts = if upload == new { Vec::new() } else { self.all_parts(&scope, upload, None).await? };
         Ok(ArrivingUpload { upload, parts })
@@ -225,6 +252,12 @@ impl Objects {
         // A piece comes without a checksum. Store the CRC-64 that was measured here, for `check_pieces` to combine.
         if part == PartState::piece(part.number, part.length) {
             part.facts.crc64_xz = Some(staged.measured().crc64_xz);
+        }
+        if let Some(facts) = staged.sealed_facts(&part.facts, &self.0.context.entropy) {
+            if facts.size != part.length {
+                return Err(ArrivalError::Invalid);
+            }
+            part = PartState { facts, encryption_salt: staged.salt(), length: staged.stored_length(), ..part };
         }
         let terms = arrival.terms(bucket);
         let command = ArrivePart { terms, order, upload, part, body: staged.body(), ..ArrivePart::default() };

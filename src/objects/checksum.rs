@@ -5,6 +5,7 @@
 //! (X4 in docs/architecture.md). For example, two CRC-64 values of a 16-byte body are enough to compute its bytes.
 
 use bytes::Bytes;
+use cairn_catalog::command::PartState;
 use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumOrigin, PartRow, SecretChecksums};
 use cairn_encryption::{ChecksumKey, Damaged, PartSalt, SealingKey};
 use cairn_runtime::Entropy;
@@ -51,6 +52,14 @@ pub fn decrypt_part_checksums(part: PartRow, key: Option<&SealingKey>) -> Result
     let Some(secret) = open(&part.sealed_checksums, key, salt)? else { return Ok(part) };
     let SecretChecksums { checksums, crc64_xz, .. } = secret;
     Ok(PartRow { checksums, crc64_xz, sealed_checksums: Bytes::new(), ..part })
+}
+
+/// Returns the description that an encrypted part would have in clear text.
+pub fn decrypt_part_state(part: PartState, key: &SealingKey) -> Result<PartState, Damaged> {
+    let salt = PartSalt::from_bytes(&part.encryption_salt).ok_or(Damaged)?;
+    let SecretChecksums { checksums, crc64_xz, .. } = open(&part.facts.sealed_checksums, key, salt)?.ok_or(Damaged)?;
+    let facts = BodyFacts { checksums, crc64_xz, sealed_checksums: Bytes::new(), ..part.facts };
+    Ok(PartState { length: facts.size, facts, encryption_salt: Bytes::new(), ..part })
 }
 
 fn open(sealed: &[u8], key: &SealingKey, salt: PartSalt) -> Result<Option<SecretChecksums>, Damaged> {

@@ -13,7 +13,7 @@ use cairn_catalog::query::{
     ListArrivingUploads, ListFingerprints, ListRemovals, LookupTarget, PartRows, RangeDigest, RemovalPage, TypedQuery,
     VersionCursor, VersionFilter,
 };
-use cairn_catalog::rows::{BodyPlace, VersionName, VersionRow};
+use cairn_catalog::rows::{ArrivingUploadRow, BodyPlace, VersionName, VersionRow};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::boxed;
 use cairn_types::{ObjectKey, UploadId};
@@ -177,6 +177,20 @@ impl Objects {
     ) -> Result<ArrivingUploadPage, ObjectError> {
         let query = ListArrivingUploads(cursor_range(bucket, from.clone()..VersionCursor::end()));
         Ok(self.ask_at(bucket, &from.raw, query).await?)
+    }
+
+    /// Returns the arriving upload of a version, if there is one.
+    #[boxed]
+    pub async fn find_arriving_upload(
+        &self,
+        bucket: &BucketView,
+        version: &VersionName,
+    ) -> Result<Option<ArrivingUploadRow>, ObjectError> {
+        let from = VersionCursor::before(&version.key, version.order);
+        let until = VersionCursor { raw: [&from.raw[..], &[0]].concat().into() };
+        let query = ListArrivingUploads(cursor_range(bucket, from..until));
+        let page = self.ask_at(bucket, version.key.as_bytes(), query).await?;
+        Ok(page.entries.into_iter().find(|entry| entry.name == *version).map(|entry| entry.row))
     }
 
     /// Reads all part rows of an upload. If the object was renamed, `home` is the old key, under which the rows are

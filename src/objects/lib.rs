@@ -44,7 +44,7 @@ mod upload;
 pub use append::{AppendRequest, Appended};
 pub use arrival::{Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingUpload, ArrivingVersion};
 pub use bucket_view::BucketView;
-pub use checksum::{checksum_value, decrypt_part_checksums};
+pub use checksum::{checksum_value, decrypt_part_checksums, decrypt_part_state};
 pub use delete::DeleteRequest;
 pub use error::{BlobError, BucketRefusal, ObjectError, StageError, StreamError};
 pub use list::{ListPage, ListRequest};

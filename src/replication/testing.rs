@@ -3,14 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::rows::Encryption;
-use cairn_encryption::WrappingKey;
+use cairn_catalog::rows::{Encryption, EncryptionMode};
+use cairn_encryption::{EncryptionId, SealingKey, WrappingKey};
+use cairn_objects::layers_of;
 use cairn_runtime::Clock;
+use cairn_s3::lock::DefaultRetention;
 use cairn_types::{AccountId, CanonicalId, ClusterId};
 use futures::StreamExt;
 use parking_lot::Mutex;
@@ -18,7 +20,9 @@ use parking_lot::Mutex;
 use crate::limits::LINK_HEAD_BYTES_MAX;
 use crate::link::{Link, LinkBody, LinkError, LinkService};
 use crate::regions::Region;
-use crate::site::{DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, SiteError, SiteHost, reason};
+use crate::site::{
+    BodyKey, BucketDefaults, DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, SiteError, SiteHost, reason,
+};
 
 /// Connects clusters of one process. Clones share all state.
 #[derive(Clone)]
@@ -142,6 +146,9 @@ pub struct SimpleHost {
     wrapping: WrappingKey,
     refuses_bodies: AtomicBool,
     delay: Mutex<Option<(Clock, Duration)>>,
+    default_encryption: Mutex<Option<EncryptionMode>>,
+    default_retention: Mutex<Option<DefaultRetention>>,
+    created_keys: AtomicU64,
 }
 
 impl SimpleHost {
@@ -155,7 +162,20 @@ impl SimpleHost {
             wrapping: WrappingKey::new(secret.into()),
             refuses_bodies: false.into(),
             delay: Mutex::default(),
+            default_encryption: Mutex::default(),
+            default_retention: Mutex::default(),
+            created_keys: AtomicU64::default(),
         }
+    }
+
+    /// Sets the default encryption of all buckets.
+    pub fn set_default_encryption(&self, mode: Option<EncryptionMode>) {
+        *self.default_encryption.lock() = mode;
+    }
+
+    /// Sets the default retention of all buckets that have object lock.
+    pub fn set_default_retention(&self, retention: Option<DefaultRetention>) {
+        *self.default_retention.lock() = retention;
     }
 
     /// While `refuses` is set, all buckets refuse new versions. The reason that they give is the version's encryption.
@@ -198,6 +218,22 @@ impl SiteHost for SimpleHost {
 
     async fn has_policy(&self, _bucket: &LocalBucket) -> Result<bool, SiteError> {
         Ok(false)
+    }
+
+    async fn defaults(&self, bucket: &LocalBucket) -> Result<BucketDefaults, SiteError> {
+        let retention = self.default_retention.lock().filter(|_| bucket.view.object_lock);
+        Ok(BucketDefaults { encrypts: self.default_encryption.lock().is_some(), retention })
+    }
+
+    async fn default_key(&self, bucket: &LocalBucket) -> Result<Option<BodyKey>, SiteError> {
+        let Some(mode) = *self.default_encryption.lock() else { return Ok(None) };
+        // The id makes the derived keys differ, so the secret can be the same each time.
+        let id = u128::from(self.created_keys.fetch_add(1, Ordering::Relaxed)).to_be_bytes();
+        let secret = DataKey::new(vec![1; layers_of(mode).secret_bytes()]);
+        let row = Encryption { mode, encryption_id: Bytes::copy_from_slice(&id), ..Encryption::default() };
+        let row = self.wrap_key(bucket, &row, &secret, None).await?;
+        let key = SealingKey::new(secret, EncryptionId(id), layers_of(mode));
+        Ok(Some(BodyKey { row, key: key.map_err(|error| SiteError::unavailable(&error))? }))
     }
 
     async fn accepts_encryption(&self, _bucket: &LocalBucket, _row: Option<&Encryption>) -> Result<bool, SiteError> {

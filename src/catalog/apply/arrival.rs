@@ -7,7 +7,9 @@
 //! An arriving version keeps its `VersionOrder` (its position among the key's versions), and becomes the latest only if
 //! it is the newest. Once a version has a removal row, every later arrival of that version is ignored. So a key always
 //! ends up with the same versions. It does not matter in which order the arrivals come, or whether one comes twice. An
-//! arrival never weakens an active compliance retention.
+//! arrival never weakens an active compliance retention, nor the default retention that a replica got here.
+
+use std::borrow::Cow;
 
 use cairn_types::planted::Bug;
 use cairn_types::record::Record;
@@ -21,19 +23,20 @@ use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
 use super::{arriving_upload, removal, sender};
 use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, NoteRemoval, SenderAccess};
-use crate::format::{SECOND_COPY_FORMAT, SHARED_REMOVALS_FORMAT};
+use crate::format::{REPLICA_DEFAULTS_FORMAT, SECOND_COPY_FORMAT, SHARED_REMOVALS_FORMAT};
 use crate::keys::{removal_key, reserved_id_key, version_key};
 use crate::limits::ARRIVING_METADATA_BYTES_MAX;
 use crate::reply::{Arrived, Refusal};
 use crate::rows::{
-    BodyPlace, FeedEvent, FeedMark, ObjectLock, ObjectMeta, OriginalOwner, RemovalRow, Replica, ReservedIdRow, Stamps,
-    VersionRow, VersionState,
+    BodyPlace, ClearBody, Encryption, FeedEvent, FeedMark, ObjectLock, ObjectMeta, OriginalOwner, RemovalRow, Replica,
+    ReservedIdRow, Retentions, Stamps, VersionRow, VersionState,
 };
 use crate::state::CatalogRead;
 
 /// Creates the arriving version. If the version already exists, merges the arriving attributes (tags, ACL, retention
 /// and legal hold) into it.
 pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive) -> Result<Arrived, Halt> {
+    let command = &*within_format(draft, command)?;
     let (terms, state) = (&command.terms, &command.state);
     let mut share = sender::enter(draft, terms)?;
     check_state(draft, state)?;
@@ -56,6 +59,22 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
     Ok(outcome)
 }
 
+/// Returns the command without the bucket's defaults, if the shard's format does not know them.
+fn within_format<'a, S: CatalogRead>(draft: &Draft<'_, S>, command: &'a Arrive) -> Result<Cow<'a, Arrive>, Halt> {
+    let has_defaults = command.replacements.sealed_facts.is_some() || command.replacements.retention.is_some();
+    if !has_defaults || draft.has_reached(REPLICA_DEFAULTS_FORMAT)? {
+        return Ok(Cow::Borrowed(command));
+    }
+    let mut command = command.clone();
+    (command.replacements.sealed_facts, command.replacements.retention) = (None, None);
+    Ok(Cow::Owned(command))
+}
+
+/// Returns the encryption that this cluster has given to a body that arrived in clear text.
+pub(super) fn added_encryption(command: &Arrive) -> Option<&Encryption> {
+    command.replacements.encryption.as_ref().filter(|_| command.replacements.sealed_facts.is_some())
+}
+
 /// Removes a version. Writes a removal row even if this bucket does not have the version, because the version may still
 /// arrive later.
 pub(super) fn arrive_removal<S: CatalogRead>(
@@ -75,7 +94,8 @@ pub(super) fn arrive_removal<S: CatalogRead>(
             let stamps = Stamps { retention: stamps.retention, legal_hold: stamps.legal_hold, ..Stamps::default() };
             let meta = ObjectMeta { lock: command.removal.lock.clone(), ..ObjectMeta::default() };
             merge(&mut version, &VersionState { meta, stamps, ..VersionState::default() }, draft.now)?;
-            let bypasses = has_bypassed(&command.removal, &version) && draft.has_reached(SHARED_REMOVALS_FORMAT)?;
+            let bypasses =
+                has_bypassed(&command.removal, &version, draft.now) && draft.has_reached(SHARED_REMOVALS_FORMAT)?;
             check_removable(&version, draft.now, if bypasses { Bypass::Governance } else { Bypass::No })?;
             share.feed_arrival(draft, &scope.key, &version, FeedEvent::Removed, source);
             let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
@@ -97,11 +117,15 @@ pub(super) fn arrive_removal<S: CatalogRead>(
 }
 
 /// Returns whether the sender has removed its copy in spite of the retention that `version` has. Only a bypass allows
-/// that. A retention that was set later in this bucket is another one, and still protects the version.
-fn has_bypassed(removal: &RemovalRow, version: &VersionRow) -> bool {
+/// that. A retention that was set later in this bucket is another one, and still protects the version. So does
+/// this bucket's default retention.
+fn has_bypassed(removal: &RemovalRow, version: &VersionRow, now: UnixMillis) -> bool {
+    if version.retentions().is_some_and(|retentions| retentions.by_default.until > now) {
+        return false;
+    }
     let retention = |lock: &Option<ObjectLock>| lock.as_ref().and_then(|lock| lock.retention);
     let overridden = retention(&removal.lock).filter(|retention| retention.until > removal.removed);
-    overridden.is_some() && overridden == retention(&version.meta.lock)
+    overridden.is_some() && overridden == retention(&version.shared_lock())
 }
 
 /// Marks a replica whose source has removed the version. Changes nothing that a client can see.
@@ -198,6 +222,11 @@ fn replace_body<S: CatalogRead>(
 ) -> Result<Arrived, Halt> {
     let (terms, scope) = (&command.terms, &command.terms.scope);
     check_same_version(draft, command, &version)?;
+    // The new body must be encrypted with the data key of the old one.
+    let needed = version.clear_body().and(version.meta.encryption.as_ref());
+    if needed.map(|row| &row.encryption_id) != added_encryption(command).map(|row| &row.encryption_id) {
+        return refuse(Refusal::OutOfBounds);
+    }
     KeyEdit::read(draft, scope, terms.versioning)?.release_body(draft, &version, OldBody::Discard)?;
     let Some(body) = take_body(draft, share, command)? else { return refuse(Refusal::OutOfBounds) };
     // The parts of the upload that created the version are garbage now, so a lookup by that upload must find nothing.
@@ -219,10 +248,11 @@ fn take_body<S: CatalogRead>(
         (ArrivingBody::Upload(upload), false) => arriving_upload::finish(draft, share, command, *upload)?,
         (ArrivingBody::Whole(_) | ArrivingBody::Upload(_), true) => return refuse(Refusal::OutOfBounds),
     };
-    if body.stored_length() != state.stored_length || body.parts() != state.parts.as_ref() {
-        return refuse(Refusal::OutOfBounds);
-    }
-    Ok(Some(body))
+    let fits = match added_encryption(command) {
+        Some(_) => body.stored_length() >= state.stored_length && body.parts().is_some() == state.parts.is_some(),
+        None => body.stored_length() == state.stored_length && body.parts() == state.parts.as_ref(),
+    };
+    if fits { Ok(Some(body)) } else { refuse(Refusal::OutOfBounds) }
 }
 
 /// Writes a feed row for a version that was fetched back, as if a client had changed the version. The bucket's other
@@ -275,7 +305,8 @@ fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMillis) -> Res
     if newer.retention || newer.legal_hold {
         // An empty lock is normally dropped. Keep it if the last change was to lift the legal hold, so that a GET can
         // report the hold as off. `update.rs` does the same for a client's change.
-        version.meta.lock = (lock != ObjectLock::default() || stamps.legal_hold > stamps.retention).then_some(lock);
+        let lock = (lock != ObjectLock::default() || stamps.legal_hold > stamps.retention).then_some(lock);
+        version.set_shared_lock(lock, now);
     }
     Ok(true)
 }
@@ -309,13 +340,17 @@ fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
     let mut meta = ObjectMeta { restore: None, ..state.meta.clone() };
     let mut replica = Replica { source: terms.sender.source.clone(), arrived: now, ..Replica::default() };
     replace_values(command, &mut meta, &mut replica)?;
+    add_default_retention(command, &mut meta, &mut replica);
     let is_own = terms.access == SenderAccess::Restore;
+    if is_own && (replica.clear_body.is_some() || replica.retentions.is_some()) {
+        return refuse(Refusal::OutOfBounds);
+    }
     Ok(VersionRow {
         order: state.order,
         null: state.null,
         reserved_id: state.reserved_id,
         kind: state.kind,
-        facts: state.facts.clone(),
+        facts: command.replacements.sealed_facts.as_ref().unwrap_or(&state.facts).clone(),
         meta,
         appends: state.appends,
         config_version: terms.scope.config_version,
@@ -328,7 +363,7 @@ fn new_version(command: &Arrive, now: UnixMillis) -> Result<VersionRow, Halt> {
     })
 }
 
-/// Gives the replica another owner, storage class or encryption key, if the command asks for that. Writes the new
+/// Gives the replica another owner, storage class or encryption, if the command asks for that. Writes the new
 /// values to `meta`, and saves the original ones in `replica`.
 fn replace_values(command: &Arrive, meta: &mut ObjectMeta, replica: &mut Replica) -> Result<(), Halt> {
     let replacements = &command.replacements;
@@ -340,13 +375,28 @@ fn replace_values(command: &Arrive, meta: &mut ObjectMeta, replica: &mut Replica
     if let Some(class) = replacements.class.filter(|class| *class != meta.class) {
         replica.class = Some(std::mem::replace(&mut meta.class, class));
     }
-    match (&mut meta.encryption, &replacements.encryption) {
-        (None, None) => {}
-        (Some(original), Some(wrapped)) if original.encryption_id == wrapped.encryption_id => {
+    match (&mut meta.encryption, &replacements.encryption, &replacements.sealed_facts) {
+        (None, None, None) => {}
+        (None, Some(added), Some(_)) => {
+            let (facts, parts) = (command.state.facts.clone(), command.state.parts.clone());
+            meta.encryption = Some(added.clone());
+            replica.clear_body = Some(ClearBody { facts, parts, ..ClearBody::default() });
+        }
+        (Some(original), Some(wrapped), None) if original.encryption_id == wrapped.encryption_id => {
             let original = std::mem::replace(original, wrapped.clone());
             replica.key_id = (original.key_id != wrapped.key_id).then_some(original.key_id);
         }
         _ => return refuse(Refusal::OutOfBounds),
     }
     Ok(())
+}
+
+/// Gives the replica the bucket's default retention. As with a PUT, a retention of the version's own takes its place.
+fn add_default_retention(command: &Arrive, meta: &mut ObjectMeta, replica: &mut Replica) {
+    let shared = meta.lock.as_ref().and_then(|lock| lock.retention);
+    let is_retained = shared.is_some_and(|retention| retention.until > replica.arrived);
+    if let Some(by_default) = command.replacements.retention.filter(|_| !is_retained) {
+        meta.lock.get_or_insert_default().retention = Some(by_default);
+        replica.retentions = Some(Retentions { by_default, shared, ..Retentions::default() });
+    }
 }

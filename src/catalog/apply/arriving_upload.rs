@@ -12,6 +12,7 @@ use bytes::Bytes;
 use cairn_types::record::Record;
 use cairn_types::{UploadId, VersionOrder};
 
+use super::arrival::added_encryption;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::multipart::{stored_length, write_part};
@@ -20,6 +21,7 @@ use super::share::Share;
 use crate::command::{
     AbortArrivingUpload, ArrivalTerms, Arrive, ArrivePart, BeginArrivingUpload, KeyScope, PublishPart, SenderAccess,
 };
+use crate::format::REPLICA_DEFAULTS_FORMAT;
 use crate::keys::{ObjectRowKey, arriving_upload_key, parts_prefix, prefix_range};
 use crate::limits::{ARRIVING_PART_METADATA_BYTES_MAX, PART_ROW_NUMBER_MAX};
 use crate::reply::{Refusal, WrongPart};
@@ -39,7 +41,11 @@ pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArr
         Some(_) => refuse(Refusal::VersionConflict),
         None => {
             let (upload, source) = (command.upload, uploader(terms));
-            draft.put(key, &ArrivingUploadRow { upload, source, begun: draft.now, ..ArrivingUploadRow::default() });
+            let mut row = ArrivingUploadRow { upload, source, begun: draft.now, ..ArrivingUploadRow::default() };
+            if command.encryption.is_some() && draft.has_reached(REPLICA_DEFAULTS_FORMAT)? {
+                row.encryption = command.encryption.clone();
+            }
+            draft.put(key, &row);
             share.row.arriving_uploads += 1;
             share.store(draft);
             Ok(upload)
@@ -112,22 +118,27 @@ pub(super) fn finish<S: CatalogRead>(
     upload: UploadId,
 ) -> Result<BodyPlace, Halt> {
     let (scope, state) = (&command.terms.scope, &command.state);
-    find(draft, &command.terms, state.order, upload)?;
-    let mut parts = PartIndex::default();
+    let encryption = find(draft, &command.terms, state.order, upload)?.encryption;
+    let has_same_key = encryption.as_ref().map(|upload| &upload.row.encryption_id)
+        == added_encryption(command).map(|row| &row.encryption_id);
+    // The parts as they are stored, and as they were sent. The lengths differ if the parts were encrypted here.
+    let (mut parts, mut sent) = (PartIndex::default(), PartIndex::default());
     let mut size = 0u64;
     let range = prefix_range(parts_prefix(scope.bucket, &scope.key, upload));
     for row in draft.state.scan(&range.start[..]..&range.end[..]) {
         let (key, value) = row?;
         let number = ObjectRowKey::parse(&key).and_then(|key| key.part_number());
         let part: PartRow = decode_row(&key, value)?;
-        parts.push(number.ok_or_else(|| contradiction(&key, "the key is not that of a part"))?, part.length);
+        let number = number.ok_or_else(|| contradiction(&key, "the key is not that of a part"))?;
+        parts.push(number, part.length);
+        sent.push(number, if encryption.is_some() { part.size } else { part.length });
         size = size.saturating_add(part.size);
     }
     let is_complete = match &state.parts {
-        Some(expected) => parts == *expected && size == state.facts.size,
-        None => parts.bytes() == state.stored_length,
+        Some(expected) => sent == *expected && size == state.facts.size,
+        None => sent.bytes() == state.stored_length,
     };
-    if !is_complete || parts.count() == 0 {
+    if !is_complete || !has_same_key || parts.count() == 0 {
         return Err(Refusal::InvalidPart(WrongPart::default()).into());
     }
     remove_row(draft, share, row_key(scope, state.order))?;

@@ -12,7 +12,7 @@ use cairn_types::s3::{Retention, RetentionMode};
 use super::halt::{Halt, refuse};
 use crate::command::RetentionChange;
 use crate::reply::Refusal;
-use crate::rows::{ObjectLock, VersionRow};
+use crate::rows::{ObjectLock, Replica, Retentions, VersionRow};
 
 /// The kind of retention that the caller may ignore.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,29 @@ pub(super) fn check_removable(version: &VersionRow, now: UnixMillis, bypass: Byp
         RetentionMode::Governance => bypass == Bypass::No,
         RetentionMode::Compliance => true,
     };
-    if lock.legal_hold || active_retention(lock, now).is_some_and(protects) { refuse(Refusal::Locked) } else { Ok(()) }
+    let retentions = lock.retention.into_iter().chain(version.retentions().into_iter().flat_map(Retentions::both));
+    let is_retained = retentions.filter(|retention| retention.until > now).any(protects);
+    if lock.legal_hold || is_retained { refuse(Refusal::Locked) } else { Ok(()) }
+}
+
+/// Lets a client change the retention of a replica that has its bucket's default retention. The change must be allowed
+/// for both retentions. The default stays behind a retention that extends it, so that the source cannot lift it later.
+pub(super) fn set_both_retentions(
+    replica: &mut Replica,
+    change: &RetentionChange,
+    now: UnixMillis,
+) -> Result<(), Halt> {
+    let Some(retentions) = replica.retentions.take() else { return Ok(()) };
+    let covers = |old: Retention| {
+        let is_as_strict = |new: Retention| new.mode == old.mode || new.mode == RetentionMode::Compliance;
+        change.retention.is_some_and(|new| is_as_strict(new) && new.until >= old.until)
+    };
+    let is_bypassed = |old: Retention| old.mode == RetentionMode::Governance && change.bypass_governance;
+    if retentions.both().any(|old| old.until > now && !covers(old) && !is_bypassed(old)) {
+        return refuse(Refusal::Locked);
+    }
+    replica.retentions = covers(retentions.by_default).then_some(Retentions { shared: change.retention, ..retentions });
+    Ok(())
 }
 
 /// Sets or removes the retention of a version.

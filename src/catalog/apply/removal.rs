@@ -31,7 +31,7 @@ pub(super) fn row_of(version: &VersionRow, share: &Share, now: UnixMillis) -> Re
         reserved_id: version.reserved_id,
         marker: version.is_marker(),
         tags: version.meta.tags.clone(),
-        lock: version.meta.lock.clone(),
+        lock: version.shared_lock(),
         stamps: version.stamps.as_deref().cloned(),
         config_version: share.row.config_version,
         first_tags: version.first_tags.clone(),

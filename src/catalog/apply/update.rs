@@ -13,7 +13,7 @@ use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{find_by_id, find_head};
-use super::lock::set_retention;
+use super::lock::{set_both_retentions, set_retention};
 use super::publish::version_name;
 use super::share::Share;
 use crate::command::{UpdateVersion, VersionChange};
@@ -90,6 +90,9 @@ fn apply<S: CatalogRead>(
         VersionChange::Retention(change) => {
             set_retention(lock(&mut meta.lock), change, draft.now)?;
             meta.lock = meta.lock.take().filter(|lock| *lock != ObjectLock::default());
+            if let Some(replica) = &mut version.replica {
+                set_both_retentions(replica, change, draft.now)?;
+            }
         }
         // Keep the `ObjectLock` when the legal hold is lifted, so that a GET can report the hold as off.
         VersionChange::LegalHold(on) => lock(&mut meta.lock).legal_hold = *on,

@@ -5,11 +5,13 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_choice, record_enum};
-use cairn_types::s3::StorageClass;
+use cairn_types::s3::{Retention, StorageClass};
 use cairn_types::{CanonicalId, ClusterId, UnixMillis, UploadId, VersionOrder};
 
 use super::object::{Body, KeyScope};
-use crate::rows::{BodyFacts, BucketAddress, Encryption, PartRow, RemovalRow, VersionState, VersioningMode};
+use crate::rows::{
+    BodyFacts, BucketAddress, Encryption, PartRow, RemovalRow, UploadEncryption, VersionState, VersioningMode,
+};
 
 record! {
     /// The bucket from which something arrives.
@@ -66,6 +68,11 @@ record! {
         /// The version's encryption settings, with its data key encrypted by a key of this cluster. Required to create
         /// an encrypted version.
         3 => pub encryption: Option<Encryption>,
+        /// Set if the version has no encryption at the sender, and this cluster has encrypted the body as `encryption`
+        /// says: the version's facts with sealed checksums. Needs format 2.
+        4 => pub sealed_facts: Option<BodyFacts>,
+        /// The bucket's default retention. It applies unless the version has an active retention. Needs format 2.
+        5 => pub retention: Option<Retention>,
     }
 }
 
@@ -124,6 +131,8 @@ record! {
         2 => pub order: VersionOrder,
         /// A random id for a new upload.
         3 => pub upload: UploadId,
+        /// The encryption of a new upload whose parts arrive in clear text. Needs format 2.
+        4 => pub encryption: Option<Box<UploadEncryption>>,
     }
 }
 

@@ -18,6 +18,7 @@ mod reader;
 mod redundancy;
 mod region;
 mod replica;
+mod replica_defaults;
 mod row;
 mod run;
 mod selection;
@@ -49,6 +50,7 @@ pub use reader::{Cursor, Findings, Gap, GapCause, ReaderId, ReaderRow, RecoveryM
 pub use redundancy::{DegradedBlob, DegradedRow, GroupCountsRow};
 pub use region::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};
 pub use replica::{ArrivingUploadRow, FirstTags, OriginalOwner, RemovalRow, Replica, SenderEpochRow, Stamps};
+pub use replica_defaults::{ClearBody, Retentions, UploadEncryption};
 pub use row::{ROW_FORMAT, Row, RowError};
 pub(crate) use run::run_of_replaced;
 pub use run::{BlobPlace, Holder, PartHolder, RunPageRow, RunRow, StagedRun};

@@ -6,6 +6,7 @@ use cairn_types::s3::StorageClass;
 use cairn_types::{CanonicalId, ConfigVersion, UnixMillis, UploadId, VersionOrder};
 
 use super::bucket::BucketAddress;
+use super::replica_defaults::{ClearBody, Retentions, UploadEncryption};
 use super::version::ObjectLock;
 
 record! {
@@ -63,6 +64,10 @@ record! {
         5 => pub key_id: Option<String>,
         /// Whether the source has removed the version by its id. The source never fetches such a replica back.
         6 => pub removed_at_source: bool,
+        /// The original body, if that has no encryption and the replica got the bucket's default. Needs format 2.
+        7 => pub clear_body: Option<ClearBody>,
+        /// Set if the replica got the bucket's default retention. Needs format 2.
+        8 => pub retentions: Option<Retentions>,
     }
 }
 
@@ -118,6 +123,8 @@ record! {
         3 => pub begun: UnixMillis,
         /// Number of parts so far.
         4 => pub parts: u32,
+        /// Set if the parts arrive in clear text, and are encrypted here. Needs format 2.
+        5 => pub encryption: Option<Box<UploadEncryption>>,
     }
 }
 

@@ -153,11 +153,12 @@ impl RuleFilter {
     }
 
     /// Returns whether the rule replicates this kind of version. A delete marker needs the option `markers`. A version
-    /// that is encrypted with a KMS key needs the option `kms_objects`.
+    /// that is encrypted with a KMS key needs the option `kms_objects`, unless it is a replica that is sent in
+    /// clear text.
     fn takes_kind_of(&self, version: &VersionRow) -> bool {
         match version.meta.encryption.as_ref().map(|encryption| encryption.mode) {
             _ if version.is_marker() => self.markers,
-            Some(EncryptionMode::Kms | EncryptionMode::KmsDual) => self.kms_objects,
+            Some(EncryptionMode::Kms | EncryptionMode::KmsDual) => self.kms_objects || version.clear_body().is_some(),
             Some(EncryptionMode::Managed | EncryptionMode::Customer) | None => true,
         }
     }

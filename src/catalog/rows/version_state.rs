@@ -58,9 +58,10 @@ pub(crate) struct Newer {
 }
 
 impl VersionState {
-    /// Returns the state of a stored version. If a replica got another owner or storage class when it arrived, the
-    /// state has the original values.
+    /// Returns the state of a stored version. If a replica got another owner, another storage class or the bucket's
+    /// defaults when it arrived, the state has the original values.
     pub fn of(version: VersionRow) -> Self {
+        let version = version.without_defaults();
         let mut meta = ObjectMeta { restore: None, ..version.meta };
         if let Some(replica) = version.replica {
             meta.class = replica.class.unwrap_or(meta.class);

@@ -623,6 +623,7 @@ fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     let replica = Replica { source: other_bucket(), removed_at_source: true, ..Replica::default() };
     let version = VersionRow { replica: Some(Box::new(replica)), ..VersionRow::default() };
     golden.row("replica that its source has removed", version_key(bucket, key, order(1_000)), version);
+    replica_defaults(golden, bucket, key);
     let reader = reader_key(ShardId(3), bucket, ReaderId::of(&other_bucket()));
     let row = ReaderRow { has_overflowed: true, different_bodies: 2, skipped_replicas: Some(3), ..Default::default() };
     golden.row("reader with an overflow and counts", reader.clone(), row);
@@ -632,6 +633,25 @@ fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     let filter = RuleFilter { adopted: vec![ClusterId([2; 16]), ClusterId([3; 16])], ..RuleFilter::default() };
     let row = BucketDocumentRow { document: filter.encode(), ..BucketDocumentRow::default() };
     golden.row("filter that adopts replicas", bucket_document_key(bucket, "filter"), row);
+}
+
+fn replica_defaults(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
+    let mut parts = PartIndex::default();
+    parts.push(1, 3);
+    let facts = BodyFacts { size: 3, crc64_xz: Some(4), ..BodyFacts::default() };
+    let by_default = Retention { mode: RetentionMode::Compliance, until: UnixMillis(5) };
+    let shared = Some(Retention { mode: RetentionMode::Governance, until: UnixMillis(6) });
+    let replica = Replica {
+        clear_body: Some(ClearBody { facts, parts: Some(parts), ..ClearBody::default() }),
+        retentions: Some(Retentions { by_default, shared, ..Retentions::default() }),
+        ..Replica::default()
+    };
+    let version = VersionRow { replica: Some(Box::new(replica)), ..VersionRow::default() };
+    golden.row("replica with defaults", version_key(bucket, key, order(1_000)), version);
+    let row = Encryption { encryption_id: "id".into(), ..Encryption::default() };
+    let encryption = Some(Box::new(UploadEncryption { row, size: Some(7), ..UploadEncryption::default() }));
+    let upload = ArrivingUploadRow { encryption, ..ArrivingUploadRow::default() };
+    golden.row("arriving upload that is encrypted", arriving_upload_key(bucket, key, order(1_000)), upload);
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {

@@ -129,6 +129,18 @@ impl Staged {
         self.stored_facts(self.measured.part_facts(verified), entropy)
     }
 
+    /// Returns `facts` with sealed checksums; `None` if the body is not encrypted.
+    pub(crate) fn sealed_facts(&self, facts: &BodyFacts, entropy: &Entropy) -> Option<BodyFacts> {
+        self.checksums.as_ref().map(|key| sealed(facts.clone(), key, entropy))
+    }
+
+    pub(crate) fn stored_length(&self) -> u64 {
+        match &self.place {
+            Place::Inline(bytes) => bytes.len() as u64,
+            Place::Run(held) => held.run.length(),
+        }
+    }
+
     fn stored_facts(&self, facts: BodyFacts, entropy: &Entropy) -> BodyFacts {
         match &self.checksums {
             Some(key) => sealed(facts, key, entropy),

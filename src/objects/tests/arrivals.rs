@@ -41,7 +41,7 @@ async fn restage(cluster: &Cluster, row: &VersionRow, range: std::ops::Range<u64
     let name = VersionName { key: key("key"), order: row.order };
     let read = cluster.objects.open_stored(&cluster.bucket, &name, range.start).await.unwrap();
     let length = range.end - range.start;
-    cluster.objects.stage_stored(&cluster.bucket, &key(COPY), length, read.stream_stored(range)).await.unwrap()
+    cluster.objects.stage_stored(&cluster.bucket, &key(COPY), length, None, read.stream_stored(range)).await.unwrap()
 }
 
 async fn arrive(cluster: &Cluster, row: &VersionRow, bytes: ArrivingBytes<'_>) -> Result<Arrived, ArrivalError> {
@@ -54,10 +54,10 @@ async fn arrive(cluster: &Cluster, row: &VersionRow, bytes: ArrivingBytes<'_>) -
 /// the upload still has the earlier parts.
 async fn arrive_in_parts(cluster: &Cluster, row: &VersionRow, parts: Vec<PartState>) {
     let (objects, bucket, arrival) = (&cluster.objects, &cluster.bucket, arrival(cluster));
-    let upload = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap().upload;
+    let upload = objects.begin_arriving_upload(bucket, &arrival, row.order, None).await.unwrap().upload;
     let (mut offset, mut stored) = (0, Vec::new());
     for part in &parts {
-        let resumed = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap();
+        let resumed = objects.begin_arriving_upload(bucket, &arrival, row.order, None).await.unwrap();
         assert_eq!((resumed.upload, &resumed.parts[..]), (upload, &stored[..]));
         assert_eq!(arrive(cluster, row, ArrivingBytes::Upload(upload)).await, Err(ArrivalError::WrongParts));
         let staged = restage(cluster, row, offset..offset + part.length).await;
@@ -81,7 +81,8 @@ fn a_body_arrives_as_it_is_stored_and_damaged_bytes_are_refused() {
         for size in [0, 10, BLOB + 1] {
             cluster.put("key", &body(size, 1)).await;
             let row = original(&cluster).await;
-            let damaged = cluster.objects.stage_stored(&cluster.bucket, &key(COPY), 10, pieces(&body(10, 2))).await;
+            let damaged =
+                cluster.objects.stage_stored(&cluster.bucket, &key(COPY), 10, None, pieces(&body(10, 2))).await;
             let refused = arrive(&cluster, &row, ArrivingBytes::Staged(&damaged.unwrap())).await;
             assert_eq!(refused, Err(ArrivalError::BodyDamaged));
             assert_eq!(arrive(&cluster, &row, ArrivingBytes::Absent).await, Ok(Arrived::Missing));
@@ -99,11 +100,11 @@ fn pieces_with_a_damaged_byte_do_not_become_a_version() {
         let (objects, bucket, arrival) = (&cluster.objects, &cluster.bucket, arrival(&cluster));
         cluster.put("key", b"one two").await;
         let row = original(&cluster).await;
-        let upload = objects.begin_arriving_upload(bucket, &arrival, row.order).await.unwrap().upload;
+        let upload = objects.begin_arriving_upload(bucket, &arrival, row.order, None).await.unwrap().upload;
         for (last, outcome) in [(&b"twn"[..], Err(ArrivalError::BodyDamaged)), (b"two", Ok(Arrived::Created))] {
             for (number, bytes) in (1..).zip([&b"one "[..], last]) {
                 let length = bytes.len() as u64;
-                let staged = objects.stage_stored(bucket, &key(COPY), length, pieces(bytes)).await.unwrap();
+                let staged = objects.stage_stored(bucket, &key(COPY), length, None, pieces(bytes)).await.unwrap();
                 let part = ArrivingPart { order: row.order, upload, part: PartState::piece(number, length) };
                 objects.arrive_part(bucket, &arrival, part, &staged).await.unwrap();
             }
@@ -201,7 +202,8 @@ fn exports_digests_and_lists_see_the_same_versions() {
         let listed = objects.list_fingerprints(bucket, &filter, start.clone()..ends[0].clone()).await.unwrap();
         assert_eq!(listed.entries.iter().map(|entry| &entry.name).collect::<Vec<_>>(), [&names[3], &names[1]]);
 
-        let upload = objects.begin_arriving_upload(bucket, &arrival(&cluster), removed.order).await.unwrap().upload;
+        let upload =
+            objects.begin_arriving_upload(bucket, &arrival(&cluster), removed.order, None).await.unwrap().upload;
         assert_eq!(objects.list_arriving_uploads(bucket, &start).await.unwrap().entries[0].row.upload, upload);
         objects.abort_arriving_upload(bucket, &removed, upload).await.unwrap();
         assert_eq!(objects.list_arriving_uploads(bucket, &start).await.unwrap().entries, []);

@@ -7,7 +7,7 @@
 //! A replica is never forwarded to a third bucket. Only a change of its attributes, or its removal, goes back to its
 //! source. The exception is a replica from a removed region that a rule has adopted (`crate::coverage`).
 //!
-//! Bodies are sent as they are stored and never touch this process's disk.
+//! Bodies are sent as their originals are stored, and never touch this process's disk.
 //!
 //! # Cancel safety
 //! Every call can be dropped. The destination keeps the parts of a large version that it has received, so the next call
@@ -181,8 +181,9 @@ impl Shipper {
                     let translation = self.route.translation_of(key, &version.row);
                     let item =
                         Item::Version(Box::new(VersionItem { translation, ..StoredVersions::item(key, &version.row) }));
+                    let inline = version.inline.filter(|_| version.row.clear_body().is_none());
                     let row = Some(version.row).filter(|row| !row.is_marker());
-                    Some(Planned { item, row, inline: version.inline })
+                    Some(Planned { item, row, inline })
                 }
             },
         }

@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::rows::Encryption;
+use cairn_encryption::SealingKey;
+use cairn_s3::lock::DefaultRetention;
 use cairn_types::{AccountId, CanonicalId, ClusterId, ObjectKey};
 use zeroize::Zeroizing;
 
@@ -10,6 +12,21 @@ use super::{LocalBucket, SiteError};
 
 /// The key that encrypts one body, in clear text. It is wiped from memory when it is dropped.
 pub type DataKey = Zeroizing<Vec<u8>>;
+
+/// The encryption of a body, together with its data key in clear text.
+#[derive(Clone, Debug)]
+pub struct BodyKey {
+    pub row: Encryption,
+    pub key: SealingKey,
+}
+
+/// The protection that a bucket gives to a new version that has none of its own.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct BucketDefaults {
+    /// Whether the bucket has a default encryption.
+    pub encrypts: bool,
+    pub retention: Option<DefaultRetention>,
+}
 
 /// A right that a bucket's policy can give to the owner of a source bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,6 +77,12 @@ pub trait SiteHost: Send + Sync {
 
     /// Returns whether `bucket` has a policy.
     async fn has_policy(&self, bucket: &LocalBucket) -> Result<bool, SiteError>;
+
+    /// Returns the defaults of `bucket`. If they cannot be read, the error is a refusal.
+    async fn defaults(&self, bucket: &LocalBucket) -> Result<BucketDefaults, SiteError>;
+
+    /// Creates a data key for the default encryption of `bucket`, with the rights of the bucket's owner.
+    async fn default_key(&self, bucket: &LocalBucket) -> Result<Option<BodyKey>, SiteError>;
 
     /// Returns whether `bucket` may store a body with this encryption. `None` stands for a body in clear text.
     async fn accepts_encryption(&self, bucket: &LocalBucket, row: Option<&Encryption>) -> Result<bool, SiteError>;

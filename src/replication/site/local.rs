@@ -12,7 +12,7 @@ use cairn_metadata::{MetadataError, Route};
 use cairn_objects::Objects;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant};
-use cairn_types::{BucketName, ClusterId, ShardId};
+use cairn_types::{BucketName, ClusterId, FormatNumber, ShardId};
 use parking_lot::Mutex;
 
 use super::{LocalBucket, SiteError, SiteHost};
@@ -73,7 +73,11 @@ impl LocalSite {
     /// Returns whether this cluster has reached [`SECOND_COPY_FORMAT`]. The root shard is raised last, so all data
     /// shards have then reached the format too.
     pub(crate) async fn has_second_copy_format(&self) -> Result<bool, SiteError> {
-        Ok(self.objects.metadata().format(ShardId::ROOT, self.deadline()).await?.format >= SECOND_COPY_FORMAT)
+        self.has_reached(SECOND_COPY_FORMAT).await
+    }
+
+    pub(super) async fn has_reached(&self, format: FormatNumber) -> Result<bool, SiteError> {
+        Ok(self.objects.metadata().format(ShardId::ROOT, self.deadline()).await?.format >= format)
     }
 
     /// Returns the deadline of a call to the catalog that begins now.

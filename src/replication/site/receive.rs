@@ -7,9 +7,9 @@ use bytes::{Bytes, BytesMut};
 use cairn_catalog::command::{ArrivalSender, Replacements, SenderAccess};
 use cairn_catalog::query::Exported;
 use cairn_catalog::reply::Arrived;
-use cairn_catalog::rows::{Encryption, EncryptionMode, PartIndex, VersionName, VersioningMode};
+use cairn_catalog::rows::{Encryption, EncryptionMode, PartIndex, VersionName, VersionState, VersioningMode};
 use cairn_objects::{
-    Arrival, ArrivalError, ArrivingBytes, ArrivingPart, ArrivingVersion, BlobError, ObjectError, StageError, Staged,
+    Arrival, ArrivalError, ArrivingPart, ArrivingVersion, BlobError, BodySeal, ObjectError, StageError, Staged,
     layers_of,
 };
 use cairn_types::record::Record;
@@ -24,8 +24,9 @@ use super::calls::{
     Batch, BeginUpload, BegunUpload, DeliverPart, Effect, Entries, Item, ItemBody, RemovalItem, SiteAnswer, Verdict,
     Verdicts, VersionItem,
 };
+use super::defaults::{Received, Sealing};
 use super::error::with_causes;
-use super::{ReplicationRight, SiteError, reason};
+use super::{BucketDefaults, ReplicationRight, SiteError, reason};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_CHANGES_MAX, ITEM_BYTES_MAX};
 use crate::link::{LinkBody, whole_body};
 
@@ -35,6 +36,8 @@ struct Delivery<'a> {
     sender: ArrivalSender,
     /// For each owner in the batch: whether it is the same account in both clusters.
     shared_owners: BTreeMap<CanonicalId, bool>,
+    /// An error here stops only the items that need the defaults.
+    defaults: Result<BucketDefaults, SiteError>,
 }
 
 impl Visit<'_> {
@@ -50,6 +53,7 @@ impl Visit<'_> {
             visit: self,
             sender: self.sender(batch.epoch, batch.sent),
             shared_owners: self.shared_owners(&items).await?,
+            defaults: self.defaults().await,
         };
         let results = match <[Item; 1]>::try_from(items) {
             // The body of a single item is not collected in memory, so it may have any length.
@@ -84,9 +88,15 @@ impl Visit<'_> {
     /// Begins the arriving upload of a version, or finds the one that an earlier attempt began.
     pub(super) async fn begin_upload(&self, begin: BeginUpload) -> Result<SiteAnswer, SiteError> {
         let arrival = self.admit_upload(&begin.name, begin.epoch).await?;
-        let begun = self.site.objects.begin_arriving_upload(&self.bucket.view, &arrival, begin.name.order).await?;
+        let begun =
+            self.site.objects.begin_arriving_upload(&self.bucket.view, &arrival, begin.name.order, None).await?;
+        // The caller knows the lengths of the parts as it has sent them, before they were sealed here.
+        let is_sealed = !begun.parts.is_empty() && self.has_sealed_upload(&begin.name).await?;
         let mut parts = PartIndex::default();
-        begun.parts.iter().for_each(|part| parts.push(part.number, part.length));
+        begun
+            .parts
+            .iter()
+            .for_each(|part| parts.push(part.number, if is_sealed { part.facts.size } else { part.length }));
         Ok(SiteAnswer::Upload(BegunUpload { upload: begun.upload, parts, ..BegunUpload::default() }))
     }
 
@@ -98,7 +108,8 @@ impl Visit<'_> {
         let DeliverPart { epoch, name, upload, part, .. } = deliver;
         check_size(&part)?;
         let mut arrival = self.admit_upload(&name, epoch).await?;
-        let staged = self.stage(&name.key, part.length, body).await?;
+        let seal = self.seal_of_part(&name, upload, &part).await?;
+        let staged = self.stage(&name.key, part.length, seal, body).await?;
         // The shard refuses an arrival that was sent too long ago. A part creates no version, so the part's age does
         // not matter. Use the present time, so that a slow transfer is accepted.
         arrival.sender.sent = self.site.context.clock.wall();
@@ -140,8 +151,14 @@ impl Visit<'_> {
         Ok(shared)
     }
 
-    async fn stage(&self, key: &ObjectKey, length: u64, body: &mut LinkBody) -> Result<Staged, SiteError> {
-        self.site.objects.stage_stored(&self.bucket.view, key, length, body).await.map_err(|error| match error {
+    pub(super) async fn stage(
+        &self,
+        key: &ObjectKey,
+        length: u64,
+        seal: Option<BodySeal>,
+        body: &mut LinkBody,
+    ) -> Result<Staged, SiteError> {
+        self.site.objects.stage_stored(&self.bucket.view, key, length, seal, body).await.map_err(|error| match error {
             StageError::TooLong(_) | StageError::TooShort { .. } => SiteError::refused(reason::INVALID_VERSION, error),
             StageError::Blob(BlobError::NoPlacement | BlobError::BelowFloor { .. }) => {
                 SiteError::Unavailable("too many disks are full or down".to_owned())
@@ -217,19 +234,14 @@ impl Delivery<'_> {
     async fn merge(&self, item: VersionItem, body: &mut LinkBody) -> Result<Arrived, SiteError> {
         let Visit { site, bucket, .. } = self.visit;
         self.admit(&item).await?;
-        let replacements = self.replacements(&item).await?;
-        let staged;
-        let bytes = match item.body {
-            ItemBody::Absent => ArrivingBytes::Absent,
-            ItemBody::ChangeOnly => ArrivingBytes::ChangeOnly,
-            ItemBody::Attached => {
-                staged = self.visit.stage(&item.key, item.state.stored_length, body).await?;
-                ArrivingBytes::Staged(&staged)
-            }
-            ItemBody::Upload(upload) => ArrivingBytes::Upload(upload),
-        };
-        let name = VersionName { key: item.key, order: item.state.order };
-        let version = ArrivingVersion { state: item.state, replacements };
+        let mut replacements = self.replacements(&item).await?;
+        let defaults = self.defaults_for(&item)?;
+        let sealing = if is_sealed(&item.state, defaults) { Sealing::ByDefault } else { Sealing::Clear };
+        let name = VersionName { key: item.key.clone(), order: item.state.order };
+        let received = self.visit.receive(&name, &item, sealing, body).await?;
+        replacements.encryption = replacements.encryption.or_else(|| received.added_encryption());
+        replacements.retention = defaults.retention.map(|rule| rule.starting_at(site.context.clock.wall()));
+        let version = ArrivingVersion { state: item.state.clone(), replacements };
         let mut arrival = self.arrival(name.key.clone());
         // `admit` skips the ACL check for a new replica whose owner is unknown here, because such a replica's ACL
         // grants nothing. On a version that was written in this bucket, the unchecked ACL would take effect. So
@@ -238,8 +250,11 @@ impl Delivery<'_> {
         if arrival.access == SenderAccess::OwnVersions && may_create && version.state.meta.acl.is_some() {
             arrival.access = SenderAccess::Replicas;
         }
-        let arrived = site.objects.arrive(&bucket.view, &arrival, version, bytes).await;
+        let arrived = site.objects.arrive(&bucket.view, &arrival, version, received.bytes()).await;
         self.abort_bad_upload(&name, &item.body, &arrived).await?;
+        if may_create && arrived == Ok(Arrived::Missing) {
+            self.visit.prepare_upload(&arrival, &item.state, sealing).await?;
+        }
         let is_restricted = self.visit.access_for_changes() != self.visit.access;
         match (arrived, item.body) {
             (Err(ArrivalError::Conflict), ItemBody::ChangeOnly) if is_restricted => {
@@ -249,25 +264,32 @@ impl Delivery<'_> {
         }
     }
 
+    /// Returns the defaults that apply if the item creates a version.
+    fn defaults_for(&self, item: &VersionItem) -> Result<BucketDefaults, SiteError> {
+        let is_exempt = item.state.is_marker() || matches!(item.body, ItemBody::ChangeOnly);
+        if is_exempt { Ok(BucketDefaults::default()) } else { self.defaults.clone() }
+    }
+
     /// Replaces a body of which this cluster cannot read the piece at `offset`. The sender's word is not enough: it
     /// could otherwise overwrite a good body, even under object lock. An item without bytes gets the answer `Missing`,
     /// so that the sender goes on to send them.
     async fn replace_body(&self, item: VersionItem, offset: u64, body: &mut LinkBody) -> Result<Arrived, SiteError> {
         let Visit { site, bucket, .. } = self.visit;
-        let name = VersionName { key: item.key, order: item.state.order };
+        let name = VersionName { key: item.key.clone(), order: item.state.order };
         if !site.has_second_copy_format().await? || !self.visit.needs_body(&name, offset).await? {
             return Ok(Arrived::Unchanged);
         }
-        let staged;
-        let bytes = match item.body {
-            ItemBody::Absent | ItemBody::ChangeOnly => return Ok(Arrived::Missing),
-            ItemBody::Attached => {
-                staged = self.visit.stage(&name.key, item.state.stored_length, body).await?;
-                ArrivingBytes::Staged(&staged)
-            }
-            ItemBody::Upload(upload) => ArrivingBytes::Upload(upload),
-        };
-        let arrived = site.objects.replace_body(&bucket.view, &self.arrival(name.key.clone()), item.state, bytes).await;
+        let Exported::Version(old) = self.visit.stored().export_one(&name).await? else { return Ok(Arrived::Removed) };
+        let sealing = old.row.clear_body().and(old.row.meta.encryption.as_ref()).map_or(Sealing::Clear, Sealing::As);
+        let arrival = self.arrival(name.key.clone());
+        let received = self.visit.receive(&name, &item, sealing, body).await?;
+        if matches!(received, Received::Absent | Received::ChangeOnly) {
+            self.visit.prepare_upload(&arrival, &item.state, sealing).await?;
+            return Ok(Arrived::Missing);
+        }
+        let replacements = Replacements { encryption: received.added_encryption(), ..Replacements::default() };
+        let version = ArrivingVersion { state: item.state, replacements };
+        let arrived = site.objects.replace_body(&bucket.view, &arrival, version, received.bytes()).await;
         self.abort_bad_upload(&name, &item.body, &arrived).await?;
         Ok(arrived?)
     }
@@ -306,8 +328,12 @@ impl Delivery<'_> {
         {
             return Err(SiteError::refused(reason::DST_ACL_NOT_PERMITTED, "the destination blocks public ACLs"));
         }
-        if may_create && !visit.site.host.accepts_encryption(&visit.bucket, state.meta.encryption.as_ref()).await? {
-            let message = "the destination stores only encrypted bodies, or its bucket blocks SSE-C";
+        let keeps_encryption = may_create && !is_sealed(state, self.defaults_for(item)?);
+        if keeps_encryption
+            && !visit.site.host.accepts_encryption(&visit.bucket, state.meta.encryption.as_ref()).await?
+        {
+            let message = "the destination stores only encrypted bodies and its bucket has no default encryption, or \
+                           the bucket blocks SSE-C";
             return Err(SiteError::refused(reason::DST_ENCRYPTION_NOT_PERMITTED, message));
         }
         Ok(())
@@ -349,6 +375,11 @@ impl Delivery<'_> {
     fn arrival(&self, key: ObjectKey) -> Arrival {
         Arrival { key, sender: self.sender.clone(), access: self.visit.access_for_changes() }
     }
+}
+
+/// Returns whether a new replica gets the bucket's default encryption. As with a PUT, a version's own encryption wins.
+fn is_sealed(state: &VersionState, defaults: BucketDefaults) -> bool {
+    defaults.encrypts && state.meta.encryption.is_none()
 }
 
 /// Refuses a record that is too large to come from an S3 request, so that no oversized row is stored.

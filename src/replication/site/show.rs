@@ -169,12 +169,13 @@ impl Visit<'_> {
     }
 
     /// Hides a version or removal row that the caller is not allowed to see. A visible replica is returned without its
-    /// wrapped data key.
+    /// wrapped data key, and without the defaults of this bucket.
     fn shown(&self, key: &ObjectKey, exported: Exported) -> Exported {
         let caller = Some(&self.caller.bucket);
         match exported {
             Exported::Version(mut version) if self.is_callers_replica(key, &version.row) => {
                 version.inline = None;
+                version.row = version.row.without_defaults();
                 if let Some(encryption) = &mut version.row.meta.encryption {
                     encryption.wrapped_data_key = Bytes::new();
                 }
@@ -199,7 +200,7 @@ impl Visit<'_> {
         VersionFilter::ReplicasOf(self.caller.bucket.clone())
     }
 
-    fn stored(&self) -> StoredVersions<'_> {
+    pub(super) fn stored(&self) -> StoredVersions<'_> {
         StoredVersions { site: self.site, bucket: &self.bucket }
     }
 }

@@ -1,12 +1,15 @@
-//! Reads the versions of a bucket of this cluster as they are stored, without decrypting them.
+//! Reads the versions of a bucket of this cluster as other buckets see them. A body is read as it is stored, without
+//! decrypting it. The exception is a replica that arrived in clear text and was encrypted here: it leaves in clear text
+//! too, and "stored bytes" means the bytes of its original.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 use cairn_catalog::command::PartState;
 use cairn_catalog::query::Exported;
-use cairn_catalog::rows::{EncryptionMode, VersionName, VersionRow, VersionState};
-use cairn_objects::{BodyStream, ObjectError, StreamError};
+use cairn_catalog::rows::{Encryption, EncryptionMode, VersionName, VersionRow, VersionState};
+use cairn_encryption::{EncryptionId, SealingKey};
+use cairn_objects::{BodyStream, ObjectError, StreamError, decrypt_part_state, layers_of};
 use cairn_runtime::boxed;
 use cairn_types::{Digest128, DigestBuilder, ObjectKey};
 use futures::TryStreamExt;
@@ -46,20 +49,44 @@ impl StoredVersions<'_> {
 
     /// Returns the data key that another cluster needs to create the version.
     pub(crate) async fn data_key(self, row: &VersionRow) -> Result<Secret, SiteError> {
-        match row.meta.encryption.as_ref().filter(|row| row.mode != EncryptionMode::Customer) {
+        let travels_encrypted = row.clear_body().is_none();
+        match row.meta.encryption.as_ref().filter(|row| travels_encrypted && row.mode != EncryptionMode::Customer) {
             Some(row) => Ok(Secret(Bytes::from_owner(self.site.host.unwrap_key(self.bucket, row).await?))),
             None => Ok(Secret::default()),
         }
     }
 
     pub(crate) async fn parts(self, key: &ObjectKey, row: &VersionRow) -> Result<Vec<PartState>, SiteError> {
-        Ok(self.site.objects.part_states(&self.bucket.view, key, row).await?)
+        let parts = self.site.objects.part_states(&self.bucket.view, key, row).await?;
+        let Some(added) = self.added_key(row).await? else { return Ok(parts) };
+        let opened: Result<_, _> = parts.into_iter().map(|part| decrypt_part_state(part, &added)).collect();
+        opened.map_err(|error| read_failed(&StreamError::Sealed(error)))
+    }
+
+    /// Decrypts the data key in `row`, with the rights of the bucket's owner.
+    pub(crate) async fn sealing_key(self, row: &Encryption) -> Result<SealingKey, SiteError> {
+        let secret = self.site.host.unwrap_key(self.bucket, row).await?;
+        let id = <[u8; 16]>::try_from(&row.encryption_id[..]).ok();
+        let key = id.and_then(|id| SealingKey::new(secret, EncryptionId(id), layers_of(row.mode)).ok());
+        key.ok_or_else(|| SiteError::refused(reason::SRC_KMS_KEY_INVALID_STATE, "the data key is damaged"))
+    }
+
+    /// Returns the data key of a replica that was encrypted here; `None` for any other version.
+    async fn added_key(self, row: &VersionRow) -> Result<Option<SealingKey>, SiteError> {
+        match row.clear_body().and(row.meta.encryption.as_ref()) {
+            Some(added) => self.sealing_key(added).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Opens a range of a version's stored bytes. Returns `None` if the version is gone.
     pub(crate) async fn open(self, name: &VersionName, range: Range<u64>) -> Result<Option<OpenBody>, SiteError> {
         match self.site.objects.open_stored(&self.bucket.view, name, range.start).await {
             Ok(read) => {
+                if let Some(key) = self.added_key(read.version()).await? {
+                    let read = read.unlocked(Some(key)).map_err(|error| read_failed(&error))?;
+                    return Ok(Some(OpenBody { bytes: read.stream(range), stored_length: read.size() }));
+                }
                 let stored_length = read.stored_length();
                 let bytes = read.stream_stored(range.start.min(stored_length)..range.end.min(stored_length));
                 Ok(Some(OpenBody { bytes, stored_length }))

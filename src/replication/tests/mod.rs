@@ -1,6 +1,7 @@
 //! Tests with two small simulated clusters.
 
 mod admission;
+mod defaults;
 mod replicator;
 mod rules;
 mod second_copies;

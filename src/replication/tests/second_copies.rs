@@ -29,10 +29,10 @@ use crate::testing::BLOCKED_ACL;
 
 const SECOND: Duration = Duration::from_secs(1);
 const PLAIN: ComparisonOptions = ComparisonOptions { deep: false, repair: false, fetch_back: false };
-const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false, fetch_back: false };
-const DEEP_REPAIR: ComparisonOptions = ComparisonOptions { deep: true, repair: true, fetch_back: false };
+pub(super) const DEEP: ComparisonOptions = ComparisonOptions { deep: true, repair: false, fetch_back: false };
+pub(super) const DEEP_REPAIR: ComparisonOptions = ComparisonOptions { deep: true, repair: true, fetch_back: false };
 
-async fn compare(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Tally {
+pub(super) async fn compare(source: &Bucket, destination: &Bucket, options: ComparisonOptions) -> Tally {
     let mut progress = Progress::default();
     while !progress.is_done {
         let started = Comparison::start(&source.cluster.replication, &source.address, &destination.address, options);
@@ -51,13 +51,13 @@ async fn reader(bucket: &Bucket) -> (ShardId, ListedReader) {
 }
 
 /// Does the same as `replication enable --existing`.
-async fn enable(source: &Bucket, destination: &Bucket) {
+pub(super) async fn enable(source: &Bucket, destination: &Bucket) {
     let rule = NewRule { existing: true, ..rule_to(destination) };
     source.add(adopting(&source.cluster.replication, &*source.local().await, rule).await.unwrap()).await;
 }
 
 /// Replicates three versions from east to west, and removes east. Returns the buckets of west and north.
-async fn lose_east(world: &World) -> (Bucket, Bucket, Vec<VersionName>) {
+pub(super) async fn lose_east(world: &World) -> (Bucket, Bucket, Vec<VersionName>) {
     let (east, west) = world.one_way().await;
     let names = put_many(&east, 3, 5_000).await;
     let replicator = start_replicator(&world.east);
@@ -133,7 +133,7 @@ fn replicas_that_no_rule_can_adopt_yet_are_counted_and_stop_a_handover() {
 }
 
 /// Flips a bit at the start of each version's body on the disk. The cluster has one disk, so the body is then lost.
-async fn damage(bucket: &Bucket, names: [&VersionName; 3]) {
+pub(super) async fn damage<const N: usize>(bucket: &Bucket, names: [&VersionName; N]) {
     let (view, disk) = (&bucket.local().await.view, bucket.cluster.disk.fork().mount());
     let mut segments = Vec::new();
     for name in disk.list("segments").await.unwrap() {

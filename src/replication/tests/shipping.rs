@@ -30,7 +30,7 @@ fn delivered(bytes: usize) -> ShipOutcome {
     ShipOutcome::Delivered { bytes: bytes as u64 }
 }
 
-async fn assert_equal(source: &Bucket, destination: &Bucket, name: &VersionName) {
+pub(super) async fn assert_equal(source: &Bucket, destination: &Bucket, name: &VersionName) {
     let fingerprint = async |bucket: &Bucket| bucket.row(name).await.map(|row| VersionState::of(row).fingerprint());
     assert_eq!(fingerprint(destination).await, fingerprint(source).await, "{name:?}");
 }

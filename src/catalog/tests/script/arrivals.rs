@@ -3,6 +3,7 @@
 
 use cairn_catalog::command::*;
 use cairn_catalog::rows::*;
+use cairn_types::s3::{Retention, RetentionMode};
 use cairn_types::{ClusterId, UnixMillis};
 
 use super::parse::Words;
@@ -45,8 +46,23 @@ fn arrive(words: &Words<'_>) -> Arrive {
     };
     state.meta.tags.extend(words.text("tag").map(|value| ("tag".to_owned(), value.to_owned())));
     state.stamps.tags = words.order("stamp").unwrap_or_default();
+    state.stamps.retention = words.order("retention-stamp").unwrap_or_default();
     let body = if words.has("u") { ArrivingBody::Upload(words.upload()) } else { ArrivingBody::Whole(words.body()) };
-    Arrive { terms: terms(words), state, body, replaces_body: words.has("replaces"), ..Arrive::default() }
+    let (replacements, replaces_body) = (defaults(words, &state), words.has("replaces"));
+    Arrive { terms: terms(words), state, replacements, body, replaces_body, ..Arrive::default() }
+}
+
+/// Parses the bucket's defaults. `default=` is the end of a compliance retention, and `sealed=` is the encryption that
+/// this cluster has given to the body.
+fn defaults(words: &Words<'_>, state: &VersionState) -> Replacements {
+    let until = words.number("default").map(UnixMillis);
+    let encryption = words.encryption("sealed");
+    Replacements {
+        retention: until.map(|until| Retention { mode: RetentionMode::Compliance, until }),
+        sealed_facts: encryption.as_ref().map(|_| BodyFacts { sealed_checksums: "sums".into(), ..state.facts.clone() }),
+        encryption,
+        ..Replacements::default()
+    }
 }
 
 /// Parses the sender's removal row. `removed=` is the time of the removal, and the lock is that of the removed version.
@@ -67,7 +83,9 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "arrive-note" => CommandBody::NoteRemoval(Box::new(NoteRemoval { terms, order, ..Default::default() })),
         "arrive-forget" => CommandBody::ForgetRemoval(Box::new(ForgetRemoval { scope, order, ..Default::default() })),
         "arrive-begin" => {
-            let command = BeginArrivingUpload { terms, order, upload, ..BeginArrivingUpload::default() };
+            let encryption =
+                words.encryption("sealed").map(|row| Box::new(UploadEncryption { row, ..Default::default() }));
+            let command = BeginArrivingUpload { terms, order, upload, encryption, ..BeginArrivingUpload::default() };
             CommandBody::BeginArrivingUpload(Box::new(command))
         }
         "arrive-piece" => {

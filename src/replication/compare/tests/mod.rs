@@ -359,7 +359,8 @@ fn only_a_deep_comparison_sees_another_body() {
         other.iter_mut().zip(polynomial).for_each(|(byte, term)| *byte ^= term);
         let name = east.put("swapped", b"nine byte").await;
         let (view, bytes) = (&west.local().await.view, Ok::<_, std::convert::Infallible>(other.to_vec().into()));
-        let staged = west.objects().stage_stored(view, &name.key, 9, futures::stream::iter([bytes])).await.unwrap();
+        let staged =
+            west.objects().stage_stored(view, &name.key, 9, None, futures::stream::iter([bytes])).await.unwrap();
         let state = VersionState::of(east.row(&name).await.unwrap());
         let version = ArrivingVersion { state, replacements: Default::default() };
         west.objects().arrive(view, &arrival(&east, &name), version, ArrivingBytes::Staged(&staged)).await.unwrap();
@@ -391,7 +392,7 @@ fn the_janitor_aborts_only_old_arriving_uploads() {
     in_two_regions(async |world| {
         let (east, west) = world.one_way().await;
         let (name, bucket) = (east.put("large", b"body").await, west.local().await);
-        west.objects().begin_arriving_upload(&bucket.view, &arrival(&east, &name), name.order).await.unwrap();
+        west.objects().begin_arriving_upload(&bucket.view, &arrival(&east, &name), name.order, None).await.unwrap();
         let uploads = async || {
             west.objects().list_arriving_uploads(&bucket.view, &VersionCursor::start()).await.unwrap().entries.len()
         };
