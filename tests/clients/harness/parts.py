@@ -66,6 +66,9 @@ ABOUT_REGIONS = {
     "test_region_link.py",
     "test_regions.py",
     "test_removals.py",
+    "test_replica_defaults.py::test_a_replica_waits_until_the_default_kms_key_can_be_used",
+    "test_replica_defaults.py::test_defaults_that_are_set_while_the_bytes_travel_apply_and_survive_a_failover",
+    "test_replica_defaults.py::test_the_defaults_of_another_region_do_not_travel_back",
     "test_replication_admin.py",
     "test_second_copies.py",
 }
