@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use cairn_types::UnixMillis;
+use cairn_types::{Address, ClusterId, UnixMillis};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384};
 use tempfile::TempDir;
 
@@ -186,4 +186,26 @@ async fn an_authority_on_the_curve_p384_goes_on_issuing_certificates() {
     let old = Authority::parse(&(key.serialize_pem() + &parameters.self_signed(&key).unwrap().pem())).unwrap();
     let (client, server) = (Holder::new(&old, Role::Gateway, "gate"), Holder::new(&old, Role::Metadata, "one"));
     assert_eq!(client.connect(&server, Some("one")).await.unwrap().check(), Ok(()));
+}
+
+#[tokio::test]
+async fn a_link_trusts_the_listed_self_signed_certificate_of_a_balancer_for_its_own_name_only() {
+    let mut parameters = CertificateParams::new(["balancer.test".to_owned()]).unwrap();
+    parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let key = KeyPair::generate().unwrap();
+    let certificate = parameters.self_signed(&key).unwrap().der().clone();
+    let server = rustls::ServerConfig::builder_with_provider(crate::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate.clone()], key.serialize_der().try_into().unwrap())
+        .unwrap();
+    let acceptor = tokio_rustls::TlsAcceptor::from(std::sync::Arc::new(server));
+    let connector = crate::LinkConnector::for_balancer(&[certificate], ClusterId([1; 16])).unwrap();
+    for (address, is_trusted) in [("balancer.test:443", true), ("other.test:443", false)] {
+        let (address, (near, far)) = (address.parse::<Address>().unwrap(), tokio::io::duplex(1 << 16));
+        let connect = connector.connect(address.host(), Box::new(near));
+        let (connected, _) = futures::future::join(connect, acceptor.accept(far)).await;
+        assert_eq!(connected.is_ok(), is_trusted, "{address}");
+    }
 }
