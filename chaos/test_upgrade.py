@@ -1,16 +1,12 @@
 """Upgrades and rollbacks, for a cluster under load and for `cairn server`."""
 
-import json
 import time
-from dataclasses import replace
 from itertools import zip_longest
 from pathlib import Path
 
 import pytest
 
-from harness.accounts import Refused, admin_cli, new_account
 from harness.deployment import configure
-from harness.errors import refused
 from harness.kept_data import data_directories
 from harness.processes import Daemon, cairn_binary, run
 from harness.releases import (
@@ -238,29 +234,6 @@ def test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself(own_server
     start_server(server, NEW, SERVER_FINISHED)
     assert time.monotonic() - began >= delay, "the time before the rollback does not count"
     assert_old_server_is_refused(server)
-
-
-def test_a_policy_that_the_old_release_cannot_read_waits_for_the_end_of_the_upgrade(own_server):
-    server = own_server
-    start_server(server, OLD, "started")
-    server.s3().create_bucket(Bucket="kept")
-    server.stop()
-    condition = {"Null": {"s3:if-none-match": "true"}}
-    rule = {"Effect": "Deny", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::kept/*", "Condition": condition}
-    of_bucket = json.dumps({"Statement": {**rule, "Principal": "*"}})
-
-    start_server(server, NEW, SERVER_WAITS)
-    account = new_account(server)
-    with refused(400, "MalformedPolicy"):
-        server.s3().put_bucket_policy(Bucket="kept", Policy=of_bucket)
-    with pytest.raises(Refused, match="s3:if-none-match only after the upgrade"):
-        account.policy({"Statement": rule})
-    server.stop()
-
-    server.extra = ["--finish-upgrade-after", "1s"]
-    start_server(server, NEW, SERVER_FINISHED)
-    server.s3().put_bucket_policy(Bucket="kept", Policy=of_bucket)
-    replace(account, admin=admin_cli(server)).policy({"Statement": rule})
 
 
 def test_a_new_server_begins_with_the_newest_format(own_server):

@@ -2,14 +2,18 @@
 
 import io
 import json
+from dataclasses import replace
 
 import pytest
 
-from harness.accounts import admin_cli, new_account, random_name
+from harness.accounts import Refused, admin_cli, new_account, random_name
 from harness.errors import refused
 from harness.forms import body_of, post
+from harness.kept_data import FOLDER, restore
 from harness.raw_http import send
+from harness.releases import format_of
 from harness.signing import plain
+from harness.waiting import wait_until
 
 SSE = "s3:x-amz-server-side-encryption"
 KMS = {"ServerSideEncryption": "aws:kms"}
@@ -399,3 +403,23 @@ def test_creating_a_policy_warns_if_it_relies_on_the_dialect_of_minio(store, acc
     warning = create("b/*")
     assert warning.startswith("warning: ") and warning.endswith("add the resource arn:aws:s3:::b\n")
     assert create("b/*", "b") == ""
+
+
+def test_a_policy_that_format_1_cannot_read_waits_for_the_end_of_the_upgrade(own_server):
+    restore(own_server, FOLDER / "format-1")
+    server = own_server.start()
+    server.s3().create_bucket(Bucket="write-once")
+    account = new_account(server)
+    of_bucket = rule("write-once", "Deny", "s3:PutObject", {"Null": {"s3:if-none-match": "true"}})
+    of_user = {"Statement": {name: value for name, value in of_bucket.items() if name != "Principal"}}
+    with refused(400, "MalformedPolicy"):
+        set_policy(server.s3(), "write-once", of_bucket)
+    with pytest.raises(Refused, match="s3:if-none-match only after the upgrade"):
+        account.policy(of_user)
+
+    server.stop()
+    server.extra = ["--finish-upgrade-after", "0s"]
+    server.start()
+    wait_until(lambda: format_of(server.disks()[0]) > 1, "the upgrade is finished")
+    set_policy(server.s3(), "write-once", of_bucket)
+    replace(account, admin=admin_cli(server)).policy(of_user)
