@@ -405,6 +405,7 @@ def test_creating_a_policy_warns_if_it_relies_on_the_dialect_of_minio(store, acc
     assert create("b/*", "b") == ""
 
 
+@pytest.mark.faults
 def test_a_policy_that_format_1_cannot_read_waits_for_the_end_of_the_upgrade(own_server):
     restore(own_server, FOLDER / "format-1")
     server = own_server.start()
