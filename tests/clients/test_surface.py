@@ -26,6 +26,8 @@ CHANGED_DEFAULTS = {
     "segment-size=1GiB",
     "stop-timeout=15s",
 }
+# Items that users type as before, and that the help shows in another form. The build must have that form.
+SHOWN_AS = {Item("argument", "mc admin", "1"): Item("command", "mc admin", "info")}
 
 
 @pytest.fixture(scope="module")
@@ -35,7 +37,7 @@ def server():
 
 
 def listed(release):
-    return from_text((LISTS / f"{release}.txt").read_text())
+    return {SHOWN_AS.get(item, item) for item in from_text((LISTS / f"{release}.txt").read_text())}
 
 
 def lost(items, server):
