@@ -160,8 +160,8 @@ pub(crate) const HEADERS_HARMLESS: &[&str] = &[
     "x-amz-version-id",
 ];
 
-/// Standard headers whose names have no effect in a query. `header/in_query.rs` lists those that have one. `location` is
-/// missing, because it is a sub-resource.
+/// Standard headers whose names have no effect in a query. `header/in_query.rs` lists those that have one. `location`
+/// is missing, because it is a sub-resource.
 pub(crate) const STANDARD_HEADERS: &[&str] = &[
     "accept",
     "accept-charset",

@@ -187,8 +187,7 @@ def server_with_version_2(own_server):
 
 def test_signature_version_2_in_the_header_works_if_the_operator_allows_it(server_with_version_2):
     options = {"addressing_style": "path"}
-    checksums = {"request_checksum_calculation": "when_required", "response_checksum_validation": "when_required"}
-    old = server_with_version_2.client("s3", config=Config(signature_version="s3", s3=options, proxies={}, **checksums))
+    old = server_with_version_2.client("s3", config=Config(signature_version="s3", s3=options, proxies={}))
     old.create_bucket(Bucket="old-clients")
     for key in ("plain", "folder/a b+c é"):
         old.put_object(Bucket="old-clients", Key=key, Body=BODY, Metadata={"a": "1", "b": "x  y"})

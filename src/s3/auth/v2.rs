@@ -86,8 +86,8 @@ fn check_lifetime(end: u64, settings: &AuthSettings, now: UnixMillis) -> Result<
     let words = match (end.checked_sub(now.seconds()), settings.sigv2_url_lifetime_max) {
         (None, _) => "Request has expired".to_owned(),
         (Some(left), Some(max)) if left > max.as_secs() || max.is_zero() => format!(
-            "Expires is too far ahead: sigv2-url-lifetime-max allows {} seconds. Shorten the lifetime, or use signature \
-             version 4.",
+            "Expires is too far ahead: sigv2-url-lifetime-max allows {} seconds. Shorten the lifetime, or use \
+             signature version 4.",
             max.as_secs()
         ),
         (Some(_), _) => return Ok(()),

@@ -35,7 +35,7 @@ impl S3Operation for ListBuckets {
     fn parse(request: RequestParameters<'_>, _: ServiceRoot) -> Result<Self, S3Error> {
         // `GET /?Action=…` is a call to another AWS service (STS or IAM). Do not answer it with a list of buckets.
         if request.query.has("Action") {
-            return Err(S3Error::not_implemented_operation());
+            return Err(S3Error::not_implemented_parameter("Action"));
         }
         let max = request.query.nonempty("max-buckets");
         let token = request.query.nonempty("continuation-token");

@@ -31,7 +31,8 @@ impl S3Operation for PostObject {
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let content_type = request.headers.text(CONTENT_TYPE.as_str())?.unwrap_or_default();
-        let boundary = FormBoundary::of_content_type(content_type)?.ok_or_else(S3Error::not_implemented_operation)?;
+        let boundary = FormBoundary::of_content_type(content_type)?
+            .ok_or_else(|| S3Error::not_implemented_header("Content-Type"))?;
         // A checksum header would cover the whole form, not only its file. We do not compute that checksum, so refuse
         // the request rather than leave it unchecked.
         if DocumentChecksums::parse(request)? != DocumentChecksums::default() {

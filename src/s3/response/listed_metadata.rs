@@ -61,7 +61,7 @@ impl ListedMetadata {
     }
 }
 
-/// Returns `X-Amz-Meta-Last-Seen` for `last-seen`. Returns `None` for a name that no XML element can have, such as `a+b`.
+/// Returns `X-Amz-Meta-Last-Seen` for `last-seen`, or `None` for a name that no XML element can have, such as `a+b`.
 fn element_of(name: &str) -> Option<String> {
     let mut element = String::from("X-Amz-Meta-");
     for letter in name.chars() {

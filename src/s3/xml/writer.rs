@@ -13,8 +13,8 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 /// Writes elements in the order of the calls, and escapes their text.
 ///
 /// XML 1.0 forbids most control characters. As in AWS, they are written as references such as `&#x1;`, so that a key
-/// never turns into another key. Strict parsers refuse such a document: their clients ask for `encoding-type=url`. Names
-/// of elements are not escaped, so they must be constants, or be checked.
+/// never turns into another key. Strict parsers refuse such a document: their clients ask for `encoding-type=url`.
+/// Names of elements are not escaped, so they must be constants, or be checked.
 #[derive(Debug)]
 pub struct XmlWriter {
     text: String,

@@ -75,7 +75,7 @@ ABOUT_REGIONS = {
 
 CONTAINER_FIXTURES = {"podman"}
 # The clients that take long to install, and the fixtures that run such clients.
-COSTLY_CLIENTS = {"aws-sdk-go-v2", "aws-sdk-java", "aws-sdk-js", "aws-sdk-js-v2", "chromium"}
+COSTLY_CLIENTS = {"aws-sdk-go-v2", "aws-sdk-java", "aws-sdk-js", "aws-sdk-js-v2", "boto3-1.34", "chromium"}
 COSTLY_FIXTURES = {"mc"}
 NEED_MC = {"test_minio_tools.py::test_mc_admin_info_is_only_for_administrators", "test_minio_comparison.py"}
 

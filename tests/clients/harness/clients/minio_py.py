@@ -43,7 +43,6 @@ class MinioPy(Face):
             endpoint=store.host,
             access_key=store.access_key,
             secret_key=store.secret_key,
-            region=store.region,
             secure=False,
         )
 
@@ -61,7 +60,7 @@ class MinioPy(Face):
 
     @failing
     def put(self, bucket, key, path):
-        self.minio.fput_object(bucket_name=bucket, object_name=key, file_path=str(path), part_size=5 * 1024 * 1024)
+        self.minio.fput_object(bucket_name=bucket, object_name=key, file_path=str(path))
 
     @failing
     def get(self, bucket, key, path):

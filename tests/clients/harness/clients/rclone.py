@@ -25,14 +25,7 @@ class Rclone(CommandFace):
             "ENDPOINT": self.store.endpoint,
             "ACCESS_KEY_ID": self.store.access_key,
             "SECRET_ACCESS_KEY": self.store.secret_key,
-            "REGION": self.store.region,
-            "FORCE_PATH_STYLE": "true",
-            "CHUNK_SIZE": "5Mi",
             "UPLOAD_CUTOFF": "8Mi",
-            "LIST_URL_ENCODE": "true",
-            # With version 1 of ListObjects, rclone 1.60 decodes the last key of each page twice. If that key contains
-            # a "+", rclone misses the object.
-            "LIST_VERSION": "2",
         }
         return {**super().environment(), **{prefix + name: value for name, value in settings.items()}}
 

@@ -15,4 +15,4 @@ class Restic(CommandFace):
         return {**super().environment(), "RESTIC_PASSWORD": "only for tests"}
 
     def options(self):
-        return ["--repo", f"s3:{self.store.endpoint}/{self.bucket}", "--no-cache", "-o", "s3.bucket-lookup=path"]
+        return ["--repo", f"s3:{self.store.endpoint}/{self.bucket}", "--no-cache"]

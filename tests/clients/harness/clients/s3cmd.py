@@ -20,10 +20,8 @@ class S3cmd(CommandFace):
             f"--secret_key={self.store.secret_key}",
             f"--host={self.store.host}",
             f"--host-bucket={self.store.host}",
-            f"--region={self.store.region}",
             "--no-ssl",
             "--no-progress",
-            "--multipart-chunk-size-mb=5",
         ]
 
     def make_bucket(self, bucket):
