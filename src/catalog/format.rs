@@ -43,6 +43,10 @@ pub const REPLICA_DEFAULTS_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, the logs of metadata nodes count renewals, which reveal a snapshot of a running node.
 pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, a shard verifies the objects on which a permission depends, and a completed upload and a
+/// renamed object get the bucket's default retention and default encryption.
+pub const GUARDS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

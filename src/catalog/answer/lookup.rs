@@ -1,7 +1,7 @@
 //! Answers lookups of one version, or of one part of an upload.
 
-use cairn_types::VersionOrder;
 use cairn_types::s3::ChecksumAlgorithm;
+use cairn_types::{UploadId, VersionOrder};
 
 use super::entry::enter_key;
 use super::{body, feed};
@@ -70,7 +70,9 @@ fn find_part<S: CatalogRead>(
     // After the upload was completed, accept only parts that belong to the version. CompleteMultipartUpload can leave
     // parts out. Their rows stay until the garbage collector deletes them.
     let may_exist = is_open || version.body.parts().is_some_and(|parts| parts.contains(target.number));
-    let key = part_key(scope.bucket, &scope.key, target.upload, target.number);
+    // The parts have another upload id than the client knows if they were encrypted when the upload was completed.
+    let upload = if let BodyPlace::Upload(place) = &version.body { place.upload } else { target.upload };
+    let key = part_key(scope.bucket, &scope.key, upload, target.number);
     let row: Option<PartRow> = if may_exist { read_row(state, &key)? } else { None };
     let attempt = row.as_ref().map(|row| row.attempt);
     // A part gets a new attempt id whenever it is uploaded. If the query names an attempt id, it wants exactly the
@@ -79,7 +81,7 @@ fn find_part<S: CatalogRead>(
         return refuse(Refusal::PartChanged(WrongPart { number: target.number, size: None }));
     }
     version.facts = row.as_ref().map(|row| facts_of_part(row, algorithm)).unwrap_or_default();
-    version.body = row.as_ref().map_or(BodyPlace::Absent, |row| body_of_part(row, target));
+    version.body = row.as_ref().map_or(BodyPlace::Absent, |row| body_of_part(row, upload, target.number));
     let latest = !is_open && is_latest(find_head(state, scope.bucket, &scope.key)?, version.order);
     let exact = PartTarget { attempt, ..target.clone() };
     let part = Some(Box::new(PartFound { is_open, row, exact, ..PartFound::default() }));
@@ -116,8 +118,8 @@ fn facts_of_part(row: &PartRow, algorithm: Option<ChecksumAlgorithm>) -> BodyFac
     BodyFacts { size: row.size, etag: row.etag.clone(), checksums, ..BodyFacts::default() }
 }
 
-fn body_of_part(row: &PartRow, target: &PartTarget) -> BodyPlace {
-    let mut place = UploadPlace { upload: target.upload, ..UploadPlace::default() };
-    place.parts.push(target.number, row.length);
+fn body_of_part(row: &PartRow, upload: UploadId, number: u16) -> BodyPlace {
+    let mut place = UploadPlace { upload, ..UploadPlace::default() };
+    place.parts.push(number, row.length);
     BodyPlace::Upload(place)
 }

@@ -11,14 +11,18 @@ use super::conditions::check_precondition;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody, order_of_id};
+use super::lock::replace_lock;
 use super::multipart::{end_upload, open_upload};
 use super::publish::version_name;
 use super::share::Share;
 use crate::command::{CompleteUpload, KeyScope, ListedPart};
+use crate::format::GUARDS_FORMAT;
 use crate::keys::{ObjectRowKey, Table, object_prefix, parts_prefix, prefix_range};
 use crate::limits::{PART_BYTES_MIN, PART_NUMBER_MAX, REPEATED_COMPLETE_VERSIONS_MAX};
 use crate::reply::{Completed, Refusal, WrongPart};
-use crate::rows::{BodyPlace, FeedEvent, PartIndex, PartRow, UploadPlace, VersionKind, VersionRow, VersioningMode};
+use crate::rows::{
+    BodyPlace, FeedEvent, NumberSet, PartIndex, PartRow, UploadPlace, VersionKind, VersionRow, VersioningMode,
+};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 pub(super) fn complete_upload<S: CatalogRead>(
@@ -28,23 +32,34 @@ pub(super) fn complete_upload<S: CatalogRead>(
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let mut edit = KeyEdit::read(draft, scope, command.versioning)?;
-    let Some(upload) = open_upload(draft.state, &share.row, scope, command.upload)? else {
-        return repeated(draft, command);
+    let has_guards = draft.has_reached(GUARDS_FORMAT)?;
+    // The client knows only the id of its own upload, also if the parts come from an encrypted copy.
+    let clients_id = command.original.filter(|_| has_guards).unwrap_or(command.upload);
+    let Some(clients_upload) = open_upload(draft.state, &share.row, scope, clients_id)? else {
+        return repeated(draft, scope, clients_id);
+    };
+    let reserved_id = clients_upload.reserved_id;
+    let upload = if clients_id == command.upload {
+        clients_upload
+    } else {
+        end_upload(draft, &mut share, scope, clients_id, &clients_upload, NumberSet::default())?;
+        open_upload(draft.state, &share.row, scope, command.upload)?.ok_or(Refusal::NoSuchUpload)?
     };
     let parts = verify_parts(draft, command)?;
     check_precondition(&command.precondition, edit.current())?;
     let mut version = VersionRow {
         order: edit.next_order(draft),
         null: command.versioning != VersioningMode::Enabled,
-        reserved_id: usable_id(draft, command, upload.reserved_id)?,
+        reserved_id: usable_id(draft, command, reserved_id)?,
         kind: VersionKind::Object,
         facts: command.facts.clone(),
         meta: upload.meta.clone(),
         body: BodyPlace::Upload(UploadPlace { upload: command.upload, parts, ..UploadPlace::default() }),
-        upload: Some(command.upload),
+        upload: Some(clients_id),
         config_version: scope.config_version,
         ..VersionRow::default()
     };
+    replace_lock(&mut version, command.lock.as_ref().filter(|_| has_guards));
     let numbers = command.parts.iter().map(|part| u64::from(part.number)).collect();
     end_upload(draft, &mut share, scope, command.upload, &upload, numbers)?;
     edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
@@ -73,8 +88,8 @@ fn usable_id<S: CatalogRead>(
 }
 
 /// Gives a repeated CompleteMultipartUpload the same reply as the first call.
-fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<Completed, Halt> {
-    match find_by_upload(draft.state, &command.scope, command.upload)? {
+fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, scope: &KeyScope, upload: UploadId) -> Result<Completed, Halt> {
+    match find_by_upload(draft.state, scope, upload)? {
         Some(version) => Ok(completed(&version)),
         None => refuse(Refusal::NoSuchUpload),
     }

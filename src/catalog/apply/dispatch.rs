@@ -3,8 +3,8 @@
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::{
-    access_key, account, append, arrival, arriving_upload, buckets, cluster, complete, configuration, delete, feed,
-    fence, format, garbage, identity, members, multipart, publish, range, readers, redundancy, region, registry,
+    access_key, account, append, arrival, arriving_upload, buckets, checked, cluster, complete, configuration, delete,
+    feed, fence, format, garbage, identity, members, multipart, publish, range, readers, redundancy, region, registry,
     removal, rename, replace, stand_in, unroll, update,
 };
 use crate::command::{CommandBody, TypedCommand};
@@ -30,6 +30,7 @@ pub(super) fn run<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) 
 }
 
 fn run_data<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
+    checked::verify(draft, body)?;
     match body {
         CommandBody::Noop => Ok(Reply::Done),
         CommandBody::RaiseFormat(to) => format::raise(draft, *to).map(|()| Reply::Done),

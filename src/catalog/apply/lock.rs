@@ -54,6 +54,13 @@ pub(super) fn set_both_retentions(
     Ok(())
 }
 
+/// Gives a new version `lock` instead of the lock that it has inherited. `None` changes nothing.
+pub(super) fn replace_lock(version: &mut VersionRow, lock: Option<&ObjectLock>) {
+    if let Some(lock) = lock {
+        version.meta.lock = (*lock != ObjectLock::default()).then(|| lock.clone());
+    }
+}
+
 /// Sets or removes the retention of a version.
 ///
 /// While a retention is active, the only allowed change is to extend it. The exception: a caller with the bypass

@@ -13,6 +13,7 @@ mod arriving_upload;
 mod blob_edit;
 mod body;
 mod buckets;
+mod checked;
 mod cluster;
 mod complete;
 mod conditions;

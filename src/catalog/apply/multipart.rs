@@ -11,6 +11,7 @@ use super::halt::{Halt, refuse};
 use super::runs;
 use super::share::Share;
 use crate::command::{AbortUpload, Body, CreateUpload, KeyScope, PublishPart};
+use crate::format::GUARDS_FORMAT;
 use crate::keys::{part_inline_key, part_key, upload_key};
 use crate::limits::{INLINE_BYTES_MAX, PART_NUMBER_MAX};
 use crate::reply::{PartPublished, Refusal};
@@ -50,6 +51,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         return refuse(Refusal::UploadExists);
     }
     let begun = VersionOrder { time: draft.now.0, region: draft.shard.region, index: draft.index.0 };
+    let has_guards = draft.has_reached(GUARDS_FORMAT)?;
     let row = UploadRow {
         initiated: draft.now,
         created: draft.index,
@@ -58,6 +60,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         checksum: command.checksum,
         config_version: scope.config_version,
         reserved_id: begun.to_reserved_id(),
+        defaults: command.defaults.clone().filter(|_| has_guards),
         ..UploadRow::default()
     };
     draft.put(key, &row);

@@ -8,16 +8,17 @@
 
 use cairn_types::planted::Bug;
 
-use super::body::move_body;
+use super::body::{move_body, place_body};
 use super::conditions::check_http;
 use super::delete::marker;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody};
-use super::lock::{Bypass, check_removable};
+use super::lock::{Bypass, check_removable, replace_lock};
 use super::publish::version_name;
 use super::share::Share;
 use crate::command::{KeyScope, RenameObject};
+use crate::format::GUARDS_FORMAT;
 use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionRow, VersioningMode};
 use crate::state::CatalogRead;
@@ -45,7 +46,6 @@ pub(super) fn rename_object<S: CatalogRead>(
     let mut version = VersionRow {
         order,
         null: command.versioning != VersioningMode::Enabled,
-        body: move_body(draft, scope.bucket, &from.key, &before, &scope.key, order)?,
         // Clear the link to the multipart upload. That upload belongs to the old key, so a repeated
         // CompleteMultipartUpload must not find this version.
         upload: None,
@@ -53,8 +53,23 @@ pub(super) fn rename_object<S: CatalogRead>(
         config_version: scope.config_version,
         ..before.clone()
     };
+    let has_guards = draft.has_reached(GUARDS_FORMAT)?;
+    replace_lock(&mut version, command.lock.as_ref().filter(|_| has_guards));
+    let old_body = match command.encrypted.as_ref().filter(|_| has_guards) {
+        Some(copy) => {
+            version.body = place_body(draft, scope, &copy.body, order)?;
+            version.facts = copy.facts.clone();
+            version.meta.encryption = Some(copy.encryption.clone());
+            version.appends = 0;
+            OldBody::Discard
+        }
+        None => {
+            version.body = move_body(draft, scope.bucket, &from.key, &before, &scope.key, order)?;
+            OldBody::Moved
+        }
+    };
     if !Bug::SecondHolder.is_planted() {
-        source.remove(draft, &mut share, &before, OldBody::Moved)?;
+        source.remove(draft, &mut share, &before, old_body)?;
     }
     if source.needs_marker(command.versioning) {
         let mut marker = marker(draft, &source, &from, command.versioning, &command.owner);

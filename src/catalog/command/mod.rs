@@ -8,6 +8,7 @@
 mod arrival;
 mod body;
 mod bucket;
+mod checked;
 mod feed;
 mod garbage;
 mod identity;
@@ -30,6 +31,7 @@ pub use bucket::{
     BucketScope, CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument,
     SetBucketState,
 };
+pub use checked::CheckedObject;
 pub use feed::{
     AddReader, AdvanceReader, ClearedChange, ComparisonNote, CursorMove, CutFeed, Mended, NoteComparison, OpenGap,
     RemoveReader, SetAsideChange,
@@ -44,8 +46,8 @@ pub use members::{
 };
 pub use multipart::{AbortUpload, CompleteUpload, CreateUpload, ListedPart, PublishPart};
 pub use object::{
-    AclChange, AppendObject, Body, DeleteConditions, DeleteObject, ETagCondition, HttpConditions, KeyScope,
-    PublishVersion, RenameObject, ReplaceMetadata, RetentionChange, TagsChange, UpdateVersion, VersionChange,
+    AclChange, AppendObject, Body, DeleteConditions, DeleteObject, ETagCondition, EncryptedBody, HttpConditions,
+    KeyScope, PublishVersion, RenameObject, ReplaceMetadata, RetentionChange, TagsChange, UpdateVersion, VersionChange,
 };
 pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};

@@ -5,8 +5,9 @@ use cairn_types::record::record;
 use cairn_types::s3::Precondition;
 use cairn_types::{CanonicalId, UploadId};
 
+use super::checked::CheckedObject;
 use super::object::{Body, KeyScope};
-use crate::rows::{AttemptId, BodyFacts, ChecksumForm, ObjectMeta, VersioningMode};
+use crate::rows::{AttemptId, BodyFacts, ChecksumForm, ObjectLock, ObjectMeta, UploadDefaults, VersioningMode};
 
 record! {
     /// Begins an upload. The sender chooses the upload id.
@@ -19,6 +20,8 @@ record! {
         4 => pub meta: ObjectMeta,
         /// Algorithm and kind of the checksum that the client chose.
         5 => pub checksum: Option<ChecksumForm>,
+        /// Ignored before format 2.
+        30 => pub defaults: Option<UploadDefaults>,
     }
 }
 
@@ -66,6 +69,13 @@ record! {
         6 => pub facts: BodyFacts,
         /// Size that the client expects (`x-amz-mp-object-size`).
         7 => pub expected_size: Option<u64>,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
+        /// Replaces the upload's lock, because the bucket's default retention counts from now. Ignored before format 2.
+        31 => pub lock: Option<ObjectLock>,
+        /// Set if `upload` is an encrypted copy of the client's upload, which this field names. The command ends both
+        /// uploads, and the version counts as made by the client's upload. Ignored before format 2.
+        32 => pub original: Option<UploadId>,
     }
 }
 

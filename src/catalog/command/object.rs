@@ -7,7 +7,8 @@ use cairn_types::record::{record, record_choice};
 use cairn_types::s3::{ETag, Precondition, Retention, VersionSelector};
 use cairn_types::{BucketId, CanonicalId, ConfigVersion, ObjectKey, UnixMillis, UploadId, VersionOrder};
 
-use crate::rows::{BodyFacts, Encryption, ObjectMeta, Requester, StagedRun, VersioningMode};
+use super::checked::CheckedObject;
+use crate::rows::{BodyFacts, Encryption, ObjectLock, ObjectMeta, Requester, StagedRun, VersioningMode};
 
 record! {
     /// A key, and the configuration version under which the request was authorised.
@@ -45,6 +46,8 @@ record! {
         4 => pub facts: BodyFacts,
         5 => pub meta: ObjectMeta,
         6 => pub body: Body,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
     }
 }
 
@@ -65,6 +68,8 @@ record! {
         /// and its null version.
         4 => pub source: VersionOrder,
         5 => pub meta: ObjectMeta,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
     }
 }
 
@@ -95,6 +100,8 @@ record! {
         10 => pub encryption_salt: Bytes,
         /// A random upload id. If the existing object has no parts yet, its new part rows are stored under this id.
         11 => pub upload: UploadId,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
     }
 }
 
@@ -115,7 +122,7 @@ record! {
 
 record! {
     /// Moves the latest version of a key to another key of the same shard, where it becomes the latest version. Body
-    /// and metadata stay the same.
+    /// and metadata stay the same, apart from `lock` and `encrypted`.
     ///
     /// The rows of runs and parts stay under the old key, because every fragment on disk is stored with that key. A
     /// version that is replaced under the new key becomes garbage, as with a PUT. If versioning is or was on, the old
@@ -136,6 +143,22 @@ record! {
         /// The version that the gateway allowed the caller to rename. The command is refused if another version is the
         /// latest now. Absent if the permission does not depend on the version.
         7 => pub decided: Option<VersionOrder>,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
+        /// Replaces the version's lock, because the bucket has a default retention. Ignored before format 2.
+        31 => pub lock: Option<ObjectLock>,
+        /// Replaces the version's body, because the bucket has a default encryption. Ignored before format 2.
+        32 => pub encrypted: Option<Box<EncryptedBody>>,
+    }
+}
+
+record! {
+    /// An encrypted copy of a version's bytes.
+    pub struct EncryptedBody {
+        /// Size, ETag and checksums of the copy.
+        1 => pub facts: BodyFacts,
+        2 => pub encryption: Encryption,
+        3 => pub body: Body,
     }
 }
 
@@ -194,6 +217,8 @@ record! {
         /// The version that the gateway allowed the caller to change. The command is refused if the target is another
         /// version now. Absent if the permission does not depend on the version.
         6 => pub decided: Option<VersionOrder>,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
     }
 }
 
@@ -232,5 +257,7 @@ record! {
         5 => pub bypass_governance: bool,
         /// Owner of the delete marker, if one is written.
         6 => pub owner: cairn_types::CanonicalId,
+        /// The objects on which the permission for this command depends.
+        30 => pub checked: Vec<CheckedObject>,
     }
 }

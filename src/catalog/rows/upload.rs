@@ -48,6 +48,18 @@ record! {
         /// The id of the future version. It stays unused if versioning is not enabled when the upload is completed,
         /// because the version then gets the id `null`.
         10 => pub reserved_id: VersionOrder,
+        /// Absent before format 2, and if the request has named everything in `meta`.
+        30 => pub defaults: Option<UploadDefaults>,
+    }
+}
+
+record! {
+    /// Says which attributes of an upload came from the bucket's defaults instead of the request. These attributes are
+    /// chosen again when the upload is completed.
+    #[derive(Eq)]
+    pub struct UploadDefaults {
+        1 => pub encryption: bool,
+        2 => pub retention: bool,
     }
 }
 

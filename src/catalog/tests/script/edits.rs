@@ -50,6 +50,7 @@ fn update(words: &Words<'_>) -> CommandBody {
         object_lock: words.has("lock"),
         changes,
         decided: words.order("decided"),
+        checked: words.checked(),
         ..UpdateVersion::default()
     }))
 }
@@ -72,6 +73,7 @@ fn append(words: &Words<'_>) -> CommandBody {
         meta: words.meta(),
         body,
         upload: words.upload(),
+        checked: words.checked(),
         ..AppendObject::default()
     }))
 }
@@ -79,7 +81,7 @@ fn append(words: &Words<'_>) -> CommandBody {
 /// Arguments: `from=` is the old key, `k=` the new key. `from-if=`, `from-unless=`, `from-since=` and `from-until=` are
 /// conditions on the old key. They stand for `If-Match`, `If-None-Match`, `If-Modified-Since` and
 /// `If-Unmodified-Since`. The same arguments with `to-` are conditions on the new key. `decided=` is the version for
-/// which access was checked.
+/// which access was checked. With `encrypted=`, a body as for `put` replaces the version's body.
 fn rename(words: &Words<'_>) -> CommandBody {
     let etag = |name: &str| {
         words.text(name).map(|tag| match tag {
@@ -102,6 +104,12 @@ fn rename(words: &Words<'_>) -> CommandBody {
         conditions: conditions("to"),
         owner: CanonicalId { digits: words.text("owner").unwrap_or("").to_owned() },
         decided: words.order("decided"),
+        checked: words.checked(),
+        lock: words.new_lock(),
+        encrypted: words.encryption("encrypted").map(|encryption| {
+            let body = words.body();
+            Box::new(EncryptedBody { facts: words.facts(Some(&body)), encryption, body, ..EncryptedBody::default() })
+        }),
         ..RenameObject::default()
     }))
 }

@@ -145,6 +145,29 @@ impl<'a> Words<'a> {
         }
     }
 
+    /// Returns the lock that replaces an inherited one: `retain=<time>`, or `unlock` for no lock.
+    pub(crate) fn new_lock(&self) -> Option<ObjectLock> {
+        self.meta().lock.or_else(|| self.has("unlock").then(ObjectLock::default))
+    }
+
+    /// Parses the object that an access check has seen: `saw=<key>`, then `saw-missing` or any of `saw-owner=`,
+    /// `saw-tags=k:v`, `saw-acl=` and `saw-order=`. `saw-id=` names a version other than the latest.
+    pub(crate) fn checked(&self) -> Vec<CheckedObject> {
+        let Some(key) = self.text("saw") else { return Vec::new() };
+        let tags = self.text("saw-tags").map(|text| text.split_once(':').map(|(k, v)| (k.to_owned(), v.to_owned())));
+        let acl = self.has("saw-acl").then(|| Some(self.bytes("saw-acl")).filter(|acl| !acl.is_empty()));
+        let owner = CanonicalId { digits: self.text("saw-owner").unwrap_or("").to_owned() };
+        vec![CheckedObject {
+            key: support::key(key),
+            target: self.order("saw-id").map_or(VersionSelector::Latest, VersionSelector::Ordered),
+            owner: (!self.has("saw-missing")).then_some(owner),
+            tags: tags.map(|tag| TagsChange { tags: tag.into_iter().collect(), ..TagsChange::default() }),
+            acl: acl.map(|acl| AclChange { acl, ..AclChange::default() }),
+            order: self.order("saw-order"),
+            ..CheckedObject::default()
+        }]
+    }
+
     /// Parses `<encryption id>:<key id>`.
     pub(crate) fn encryption(&self, name: &str) -> Option<Encryption> {
         let (id, key) = self.text(name)?.split_once(':')?;
@@ -218,7 +241,16 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             let body = words.body();
             let facts = words.facts(Some(&body));
             let meta = words.meta();
-            let command = PublishVersion { scope, versioning, precondition, facts, meta, body, ..Default::default() };
+            let command = PublishVersion {
+                scope,
+                versioning,
+                precondition,
+                facts,
+                meta,
+                body,
+                checked: words.checked(),
+                ..Default::default()
+            };
             CommandBody::PublishVersion(Box::new(command))
         }
         "replace" => CommandBody::ReplaceMetadata(Box::new(ReplaceMetadata {
@@ -226,6 +258,7 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             versioning,
             precondition,
             source: words.order("source").expect("source="),
+            checked: words.checked(),
             meta: words.meta(),
             ..Default::default()
         })),
@@ -247,12 +280,18 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
                 ..DeleteConditions::default()
             },
             bypass_governance: words.has("bypass"),
+            checked: words.checked(),
             ..Default::default()
         })),
         "create" => CommandBody::CreateUpload(Box::new(CreateUpload {
             scope,
             upload: words.upload(),
             meta: words.meta(),
+            defaults: words.has("defaults").then(|| UploadDefaults {
+                encryption: true,
+                retention: true,
+                ..Default::default()
+            }),
             ..Default::default()
         })),
         "part" => {
@@ -274,6 +313,9 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             parts: words.text("parts").unwrap_or("").split(',').filter(|word| !word.is_empty()).map(listed).collect(),
             facts: words.facts(None),
             expected_size: words.number("expect"),
+            checked: words.checked(),
+            lock: words.new_lock(),
+            original: words.number("original").map(|number| support::upload(number as u8)),
             ..Default::default()
         })),
         _ => CommandBody::AbortUpload(AbortUpload { scope, upload: words.upload(), ..Default::default() }),
