@@ -8,11 +8,11 @@
 //! # Cancel safety
 //! Same as for [`Objects::put`].
 
-use bytes::Bytes;
 use cairn_catalog::command::AppendObject;
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{BodyFacts, Checksum, ObjectMeta, VersionRow};
+use cairn_encryption::{PartSalt, SealingKey};
 use cairn_runtime::boxed;
 use cairn_s3::checksum::{Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum};
 use cairn_types::s3::{ChecksumType, ETag, ETagKind, Precondition};
@@ -20,7 +20,7 @@ use cairn_types::{ObjectKey, VersionOrder};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 
 use crate::bucket_view::BucketView;
-use crate::checksum::{checksum_value, stored_checksum};
+use crate::checksum::{checksum_value, opened, sealed, stored_checksum};
 use crate::error::ObjectError;
 use crate::limits::APPEND_TRIES_MAX;
 use crate::objects::Objects;
@@ -45,6 +45,9 @@ pub struct AppendRequest {
     /// rights were checked.
     /// `None` allows every version.
     pub decided: Option<VersionOrder>,
+    /// The data key, if the bytes were staged with encryption. It belongs to the version `decided`, or to `meta` if
+    /// the append creates the object. The bytes for an existing object need a salt of their own, like a part.
+    pub data_key: Option<SealingKey>,
 }
 
 /// An object after an append.
@@ -95,17 +98,17 @@ impl Objects {
         source: Option<&VersionRow>,
         staged: &Staged,
     ) -> Result<Appended, ObjectError> {
-        // Our caller has checked that the object is not encrypted. If it is encrypted now, it was replaced after that
-        // check. Plaintext appended to ciphertext would be unreadable, so the caller must check the request again.
-        if source.is_some_and(|source| source.meta.encryption.is_some()) {
+        // If the object is encrypted and the bytes are not, the object was replaced after the caller's check. Plaintext
+        // appended to ciphertext would be unreadable, so the caller must check the request again.
+        if source.is_some_and(|source| source.meta.encryption.is_some() != append.data_key.is_some()) {
             return Err(ObjectError::VersionChanged);
         }
         let scope = bucket.key_scope(&append.key);
         let entropy = &self.0.context.entropy;
-        let part = staged.part_facts(append.checksum.as_ref(), entropy);
-        let facts = match source {
-            Some(source) if source.facts.size > 0 => facts_after_append(&source.facts, &part, staged.measured()),
-            Some(_) | None => staged.body_facts(append.checksum.as_ref(), entropy),
+        let facts = facts_of_whole(append, source, staged.measured())?;
+        let whole = match &append.data_key {
+            Some(key) => sealed(facts.clone(), &key.checksums(PartSalt::Whole), entropy),
+            None => facts.clone(),
         };
         let command = AppendObject {
             scope: scope.clone(),
@@ -113,17 +116,34 @@ impl Objects {
             precondition: append.precondition.clone(),
             offset: append.offset,
             source: source.map(|source| -> VersionOrder { source.order }),
-            whole: facts.clone(),
-            part,
+            whole,
+            part: staged.part_facts(append.checksum.as_ref(), entropy),
             meta: append.meta.clone(),
             body: staged.body(),
-            encryption_salt: Bytes::new(),
+            encryption_salt: staged.salt(),
             upload: self.0.new_upload_id(),
+            checked: bucket.checked.clone(),
             ..AppendObject::default()
         };
         let version = self.0.submit(scope, command, staged.held()).await?;
         Ok(Appended { version, facts })
     }
+}
+
+/// Returns size, ETag and checksums of the whole object, in clear text.
+fn facts_of_whole(
+    append: &AppendRequest,
+    source: Option<&VersionRow>,
+    measured: &Measured,
+) -> Result<BodyFacts, ObjectError> {
+    let Some(source) = source.filter(|source| source.facts.size > 0) else {
+        return Ok(measured.body_facts(append.checksum.as_ref()));
+    };
+    let before = match &append.data_key {
+        Some(key) => opened(source.facts.clone(), key).map_err(ObjectError::Sealed)?,
+        None => source.facts.clone(),
+    };
+    Ok(facts_after_append(&before, &measured.part_facts(append.checksum.as_ref()), measured))
 }
 
 /// Returns size, ETag and checksums of an object after the append.
@@ -141,9 +161,11 @@ fn facts_after_append(source: &BodyFacts, part: &BodyFacts, measured: &Measured)
 /// Returns the ETag after an append. The MD5 of the whole object cannot be computed from the MD5s of its pieces. So the
 /// new ETag is a hash of the old ETag and the MD5 of the new bytes, with a suffix to show that it is not a plain MD5.
 /// An object that was put in one piece gets `…-2` with the first append, then `…-3`, and so on.
+///
+/// If the MD5 of encrypted bytes must stay secret, their opaque ETag takes its place.
 fn etag_after_append(before: &ETag, measured: &Measured) -> ETag {
     let pieces = before.text.rsplit_once('-').and_then(|(_, count)| count.parse().ok()).unwrap_or(1_u64);
-    let hashed = [before.text.as_bytes(), measured.md5.0.as_slice()].concat();
+    let hashed = [before.text.as_bytes(), measured.opaque_etag.unwrap_or(measured.md5).0.as_slice()].concat();
     let text = format!("{}-{}", Md5Digest::of(&hashed).to_hex(), pieces.saturating_add(1));
     ETag { kind: ETagKind::Composite, text }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::command::{BucketScope, KeyScope};
+use cairn_catalog::command::{BucketScope, CheckedObject, KeyScope};
 use cairn_catalog::rows::{Requester, VersioningMode};
 use cairn_s3::configuration::VersioningExclusions;
 use cairn_types::{BucketId, ConfigVersion, ObjectKey};
@@ -10,7 +10,7 @@ use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 /// A bucket, and the configuration under which the caller authorised its request. A shard that knows a newer
 /// configuration refuses the request with [`BucketRefusal::Stale`](crate::BucketRefusal::Stale). The caller then
 /// reloads the bucket, authorises the request again, and retries.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct BucketView {
     pub id: BucketId,
     pub config_version: ConfigVersion,
@@ -20,6 +20,9 @@ pub struct BucketView {
     /// The sender of the request, and its operation. These facts are stored in the bucket's feed (its list of changes).
     /// Set only if the bucket has a feed.
     pub requester: Option<Box<Requester>>,
+    /// The objects on which the caller's decisions depend. If one of them has changed, the shard refuses to create,
+    /// change or remove a version, with [`ObjectError::VersionChanged`](crate::ObjectError::VersionChanged).
+    pub checked: Vec<CheckedObject>,
 }
 
 impl BucketView {

@@ -41,6 +41,7 @@ impl Objects {
             conditions: delete.conditions,
             bypass_governance: delete.bypass_governance,
             owner: delete.owner,
+            checked: bucket.checked.clone(),
             ..DeleteObject::default()
         };
         self.0.submit(scope, command, None).await.map_err(|error| match error {
@@ -49,15 +50,12 @@ impl Objects {
         })
     }
 
-    /// Deletes many keys, several at a time. Returns one result for each, in the order given. If a result is
-    /// [`ObjectError::Bucket`], the caller may look the bucket up again and repeat that deletion alone.
+    /// Deletes many keys, several at a time, each with the view under which it was authorised. Returns one result for
+    /// each, in the order given. After [`ObjectError::Bucket`] or [`ObjectError::VersionChanged`], the caller may
+    /// authorise that deletion again and repeat it alone.
     #[boxed]
-    pub async fn delete_many(
-        &self,
-        bucket: &BucketView,
-        deletes: Vec<DeleteRequest>,
-    ) -> Vec<Result<Deleted, ObjectError>> {
-        let each = deletes.into_iter().map(|delete| self.delete(bucket, delete));
+    pub async fn delete_many(&self, deletes: Vec<(BucketView, DeleteRequest)>) -> Vec<Result<Deleted, ObjectError>> {
+        let each = deletes.into_iter().map(|(bucket, delete)| async move { self.delete(&bucket, delete).await });
         stream::iter(each).buffered(DELETES_IN_FLIGHT).collect().await
     }
 }

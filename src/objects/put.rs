@@ -60,6 +60,7 @@ impl Objects {
             facts: staged.body_facts(put.checksum.as_ref(), &self.0.context.entropy),
             meta: put.meta,
             body: staged.body(),
+            checked: bucket.checked.clone(),
             ..PublishVersion::default()
         };
         self.0.submit(scope, command, staged.held()).await
@@ -80,6 +81,7 @@ impl Objects {
             precondition: replace.precondition,
             source: replace.source,
             meta: replace.meta,
+            checked: bucket.checked.clone(),
             ..ReplaceMetadata::default()
         };
         self.0.submit(scope, command, None).await.map_err(|error| match error {

@@ -1,13 +1,15 @@
 //! Renaming an object: the version moves to another key, and its bytes stay where they are.
 
-use cairn_catalog::command::{HttpConditions, RenameObject};
+use cairn_catalog::command::{EncryptedBody, HttpConditions, RenameObject};
 use cairn_catalog::reply::Published;
+use cairn_catalog::rows::{Encryption, ObjectLock};
 use cairn_runtime::boxed;
 use cairn_types::{CanonicalId, ObjectKey, VersionOrder};
 
 use crate::bucket_view::BucketView;
 use crate::error::ObjectError;
 use crate::objects::Objects;
+use crate::stage::Staged;
 
 #[derive(Clone, Debug)]
 pub struct RenameRequest {
@@ -23,6 +25,8 @@ pub struct RenameRequest {
     /// The version for which the request was authorised, if authorisation depended on a version. The shard refuses to
     /// rename any other version.
     pub decided: Option<VersionOrder>,
+    /// Replaces the lock of the version.
+    pub lock: Option<ObjectLock>,
 }
 
 impl Objects {
@@ -33,6 +37,33 @@ impl Objects {
     /// Dropping the call loses only its reply.
     #[boxed]
     pub async fn rename(&self, bucket: &BucketView, rename: RenameRequest) -> Result<Published, ObjectError> {
+        self.submit_rename(bucket, rename, None).await
+    }
+
+    /// Works like [`Objects::rename`], but replaces the version's bytes with `staged`: a copy of them that was staged
+    /// for the new key, with `encryption`.
+    #[boxed]
+    pub async fn rename_and_encrypt(
+        &self,
+        bucket: &BucketView,
+        rename: RenameRequest,
+        staged: &Staged,
+        encryption: Encryption,
+    ) -> Result<Published, ObjectError> {
+        self.submit_rename(bucket, rename, Some((staged, encryption))).await
+    }
+
+    async fn submit_rename(
+        &self,
+        bucket: &BucketView,
+        rename: RenameRequest,
+        copy: Option<(&Staged, Encryption)>,
+    ) -> Result<Published, ObjectError> {
+        let held = copy.as_ref().and_then(|(staged, _)| staged.held());
+        let encrypted = copy.map(|(staged, encryption)| {
+            let facts = staged.body_facts(None, &self.0.context.entropy);
+            Box::new(EncryptedBody { facts, encryption, body: staged.body(), ..EncryptedBody::default() })
+        });
         let scope = bucket.key_scope(&rename.key);
         let command = RenameObject {
             scope: scope.clone(),
@@ -42,8 +73,11 @@ impl Objects {
             conditions: rename.conditions,
             owner: rename.owner,
             decided: rename.decided,
+            lock: rename.lock,
+            encrypted,
+            checked: bucket.checked.clone(),
             ..RenameObject::default()
         };
-        self.0.submit(scope, command, None).await
+        self.0.submit(scope, command, held).await
     }
 }

@@ -35,6 +35,7 @@ impl Objects {
             object_lock: bucket.object_lock,
             changes: update.changes,
             decided: update.decided,
+            checked: bucket.checked.clone(),
             ..UpdateVersion::default()
         };
         self.0.submit(scope, command, None).await

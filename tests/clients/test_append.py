@@ -131,3 +131,35 @@ def test_an_object_with_appended_bytes_can_be_copied_overwritten_and_deleted(s3,
     s3.delete_object(Bucket=bucket, Key="object")
     with refused(404, "NoSuchKey"):
         read(s3, bucket)
+
+
+CUSTOMER_KEY = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
+
+
+@pytest.mark.parametrize("sizes", [(10, 0, 70_000, 0, 5), (0, 300_000, 1)], ids=str)
+@pytest.mark.parametrize("algorithm", ["AES256", "aws:kms", "aws:kms:dsse", "customer"])
+def test_bytes_can_be_appended_to_an_encrypted_object(s3, bucket, algorithm, sizes):
+    key = CUSTOMER_KEY if algorithm == "customer" else {}
+    whole = pattern(sizes[0], "first")
+    append(s3, bucket, whole, 0, **(key or {"ServerSideEncryption": algorithm}))
+    for size in sizes[1:]:
+        more = pattern(size, f"more {size}")
+        assert append(s3, bucket, more, len(whole), **key) == len(whole) + size
+        whole += more
+    found = s3.get_object(Bucket=bucket, Key="object", ChecksumMode="ENABLED", **key)
+    assert (found["Body"].read(), found["ChecksumCRC32"]) == (whole, checksum("CRC32", whole))
+    assert found.get("ServerSideEncryption", "customer") == algorithm
+    assert read(s3, bucket, Range=f"bytes=8-{len(whole) - 2}", **key) == whole[8:-1]
+    with refused(400, "InvalidRequest"):
+        append(s3, bucket, b"more", len(whole), **({} if key else CUSTOMER_KEY))
+
+
+def test_an_append_that_encrypts_its_object_keeps_the_metadata_and_obeys_its_condition(s3, bucket):
+    etag = s3.put_object(Bucket=bucket, Key="object", Body=b"first", Metadata={"a": "1"}, Tagging="t=1")["ETag"]
+    with refused(412, "PreconditionFailed"):
+        append(s3, bucket, b"more", 5, ServerSideEncryption="aws:kms", IfMatch='"' + "0" * 32 + '"')
+    assert "ServerSideEncryption" not in s3.head_object(Bucket=bucket, Key="object")
+    append(s3, bucket, b"more", 5, ServerSideEncryption="aws:kms", IfMatch=etag)
+    found = s3.get_object(Bucket=bucket, Key="object")
+    assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"firstmore", "aws:kms")
+    assert (found["Metadata"], found["TagCount"]) == ({"a": "1"}, 1)

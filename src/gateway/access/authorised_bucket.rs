@@ -7,7 +7,9 @@
 //!
 //! Both stages use the gateway's cached configuration of the bucket, which can be outdated. So each call to a shard
 //! names the version of the configuration that was used. A shard that knows a newer version refuses the call. `retry`
-//! then reloads the bucket, checks access again, and repeats the call.
+//! then reloads the bucket, checks access again, and repeats the call. In the same way, each call names the attributes
+//! of objects that the check has used (`checked_objects`). If the gateway itself refuses a request, it first makes sure
+//! that the configuration is up to date.
 //!
 //! # Invariants
 //! Once a change of the configuration is acknowledged, it applies to every later request (E5 in
@@ -15,18 +17,20 @@
 
 mod before_serving;
 mod bucket_check;
+mod checked_objects;
 mod condition_values;
 mod retry;
 mod when_found;
 
 use std::sync::Arc;
 
+use cairn_catalog::command::CheckedObject;
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_objects::{BucketView, Objects, OpenVersion, ReadRequest};
 use cairn_policy::BucketAccess;
 use cairn_s3::configuration::Payer;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, VersionId};
+use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UnixMillis, VersionId};
 
 pub(crate) use self::before_serving::{BeforeServing, CheckedVersion};
 pub(crate) use self::retry::retry_on_change;
@@ -54,9 +58,19 @@ pub(crate) struct AuthorisedBucket<C = BeforeServing> {
     found_at: Moment,
     /// The number of calls that a shard refused because the bucket or the object had changed.
     attempts: u32,
-    /// Whether the request is tied to this bucket's id and encryption settings (see `pin`).
-    is_pinned: bool,
+    pin: Pin,
+    /// The facts about objects that decisions have used since the last retry.
+    checked: Vec<CheckedObject>,
     object_check: C,
+}
+
+/// Says whether the request is tied to the bucket's id and encryption settings (see [`AuthorisedBucket::pin`]).
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pin {
+    Free,
+    Held,
+    /// The bucket has changed, so the request's staged bytes and data key are useless.
+    Broken,
 }
 
 /// Says when to decide the rights that depend on an object's ACL or tags: [`BeforeServing`] or [`WhenFound`].
@@ -103,7 +117,8 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
             is_fresh: freshness == Freshness::Current,
             found_at: exchange.gateway.buckets().moment(),
             attempts: 0,
-            is_pinned: false,
+            pin: Pin::Free,
+            checked: Vec::new(),
             object_check: C::default(),
         };
         C::check_all_rights(&mut authorised).await?;
@@ -141,23 +156,37 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         self.exchange.gateway.objects()
     }
 
+    pub(crate) fn now(&self) -> UnixMillis {
+        self.exchange.gateway.context().clock.wall()
+    }
+
     /// Returns the bucket's id for storing bytes, and ties the request to this bucket.
     ///
     /// The bytes are stored under this id, with the current encryption settings. So from here on, the request fails
     /// if the bucket is re-created or its encryption settings change.
     pub(crate) fn pin(&mut self) -> BucketId {
-        self.is_pinned = true;
+        self.pin = Pin::Held;
         self.bucket.id
     }
 
-    /// Returns the facts to send with each call to a shard, such as the bucket's id and configuration version.
+    /// Returns the facts to send with each call to a shard, such as the bucket's id and configuration version. Take
+    /// the view after the last decision that the call relies on.
     pub(crate) fn view(&self) -> BucketView {
-        let mut view = self.bucket.view();
+        let mut view = BucketView { checked: self.checked.clone(), ..self.bucket.view() };
         // A replicated bucket records who made each change.
         if !self.exchange.facts.parts.method.is_safe() && self.bucket.has_replication_rules() {
             view.requester = Some(Box::new(self.exchange.requester()));
         }
         view
+    }
+
+    /// Returns a view for removing something that this request has created. Needs no right, so that it also works after
+    /// a change of the bucket has ended the request.
+    pub(crate) async fn view_for_cleanup(&self) -> BucketView {
+        let mut exchange = self.exchange.clone();
+        exchange.renew_deadline();
+        let current = look_up(&exchange, &self.name, exchange.gateway.buckets().moment()).await;
+        current.as_ref().unwrap_or(&self.bucket).view()
     }
 
     /// Requires further rights, which the operation discovered only now, such as a right to copy the source's tags.

@@ -38,6 +38,8 @@ pub(super) struct ConditionValues<'a> {
     pub(super) was_version_tested: Cell<bool>,
     /// Becomes true when a policy condition tests a setting of an upload that has not been read.
     pub(super) lacks_upload: Cell<bool>,
+    /// Becomes true when a policy condition tests one of `object_tags`.
+    pub(super) were_tags_tested: Cell<bool>,
     /// Overrides the condition key `s3:prefix`. For example, a GET of a missing object checks whether the caller may
     /// list that key, and passes the key as the prefix.
     pub(super) prefix: Option<&'a str>,
@@ -167,7 +169,10 @@ impl ConditionValues<'_> {
         let request = self.request;
         match key.fact() {
             Fact::PrincipalTag => Values::of_tag(self.user_tags, key),
-            Fact::ExistingObjectTag => Values::of_tag(self.object_tags, key),
+            Fact::ExistingObjectTag => {
+                self.were_tags_tested.set(true);
+                Values::of_tag(self.object_tags, key)
+            }
             Fact::RequestObjectTag => Values::of_tag(self.new_tags(), key),
             Fact::RequestObjectTagKeys => tag_keys(self.new_tags()),
             Fact::SourceIp => Values::One(Value::Address(request.client.address)),

@@ -2,6 +2,8 @@
 
 use std::cell::{Cell, OnceCell};
 
+use bytes::Bytes;
+use cairn_catalog::command::{AclChange, CheckedObject, TagsChange};
 use cairn_catalog::rows::VersionRow;
 use cairn_policy::{
     AccessedResource, Acl, Action, Allowed, Decision, Denied, ObjectState, Principal, Question, decide,
@@ -37,6 +39,8 @@ pub(super) struct ObjectAccess {
     order: VersionOrder,
     owner: CanonicalId,
     acl: Option<Acl>,
+    /// `acl` as the version's row has it.
+    stored_acl: Option<Bytes>,
     tags: Vec<(String, String)>,
 }
 
@@ -47,8 +51,13 @@ impl TargetState {
             return Self::Absent;
         }
         let meta = &version.meta;
-        let with_acl =
-            |acl| ObjectAccess { order: version.order, owner: meta.owner.clone(), acl, tags: meta.tags.clone() };
+        let with_acl = |acl| ObjectAccess {
+            order: version.order,
+            owner: meta.owner.clone(),
+            acl,
+            stored_acl: meta.acl.clone(),
+            tags: meta.tags.clone(),
+        };
         match meta.acl.clone().map(Acl::decode).transpose() {
             Ok(acl) => Self::Object(with_acl(acl)),
             Err(error) => {
@@ -66,6 +75,7 @@ impl TargetState {
             order: VersionOrder::default(),
             owner: owner.clone(),
             acl: Some(acl),
+            stored_acl: None,
             tags: Vec::new(),
         })
     }
@@ -105,6 +115,28 @@ pub(super) fn decide_right(
     target_state: &TargetState,
 ) -> Decision {
     decide_with_values(exchange, bucket, right, target_state, &values_for_right(exchange, bucket, right, target_state))
+}
+
+/// Returns the attributes of an object on which the decision about `right` rests. The caller fills in the key.
+pub(super) fn checked_object(
+    exchange: &Exchange,
+    bucket: &Bucket,
+    right: &Right,
+    target_state: &TargetState,
+) -> CheckedObject {
+    let (TargetState::Object(object) | TargetState::Damaged(object)) = target_state else {
+        return CheckedObject::default();
+    };
+    let values = values_for_right(exchange, bucket, right, target_state);
+    let decision = decide_with_values(exchange, bucket, right, target_state, &values);
+    // A grant on the bucket can depend on the object's ACL too: an anonymous writer may not overwrite an ACL.
+    let uses_acl = matches!(decision, Decision::Allow(Allowed::ObjectAcl | Allowed::BucketAcl));
+    CheckedObject {
+        owner: Some(object.owner.clone()),
+        tags: values.were_tags_tested.get().then(|| TagsChange { tags: object.tags.clone(), ..TagsChange::default() }),
+        acl: uses_acl.then(|| AclChange { acl: object.stored_acl.clone(), ..AclChange::default() }),
+        ..CheckedObject::default()
+    }
 }
 
 /// Returns whether `right` is denied for every version of its object, whatever the version's id, ACL and tags.
@@ -190,6 +222,7 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
         version: None,
         was_version_tested: Cell::new(false),
         lacks_upload: Cell::new(false),
+        were_tags_tested: Cell::new(false),
         prefix: None,
         object_tags: &[],
         new_tags: OnceCell::new(),

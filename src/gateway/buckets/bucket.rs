@@ -91,6 +91,7 @@ impl Bucket {
             exclusions: self.exclusions.clone(),
             object_lock: self.settings.object_lock,
             requester: None,
+            checked: Vec::new(),
         }
     }
 

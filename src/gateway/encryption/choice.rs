@@ -1,5 +1,6 @@
 //! Chooses the encryption of a new object.
 
+use cairn_catalog::rows::Encryption;
 use cairn_s3::encryption::{
     BlockedEncryption, BucketEncryption, CustomerKey, DefaultEncryption, EncryptionMethod, KmsLayers,
     RequestedEncryption,
@@ -7,6 +8,7 @@ use cairn_s3::encryption::{
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::AccountId;
 
+use super::vault::mode_of;
 use crate::kms::{KeyId, KeyName};
 use crate::settings::EncryptAll;
 
@@ -27,6 +29,17 @@ pub(crate) enum ChosenEncryption {
     },
     /// SSE-C: with a key that the client sends.
     Customer(CustomerKey),
+}
+
+impl ChosenEncryption {
+    /// Returns whether `row` has this mode, and the same KMS key if the mode uses one.
+    pub(crate) fn is_method_of(&self, row: &Encryption) -> bool {
+        let has_key = match self {
+            Self::Kms { key, .. } => KeyId::of_arn(&row.key_id).as_ref() == Some(key),
+            Self::Managed | Self::Customer(_) => true,
+        };
+        row.mode == mode_of(self) && has_key
+    }
 }
 
 /// The ARN of a KMS key names the key's account. A bare name, such as `photos`, does not: it means a key of one of

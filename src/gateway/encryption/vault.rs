@@ -169,7 +169,7 @@ pub(crate) fn shown_encryption(row: Option<&Encryption>, customer: Option<&Custo
     }
 }
 
-fn mode_of(chosen: &ChosenEncryption) -> EncryptionMode {
+pub(super) fn mode_of(chosen: &ChosenEncryption) -> EncryptionMode {
     match chosen {
         ChosenEncryption::Managed => EncryptionMode::Managed,
         ChosenEncryption::Kms { layers: KmsLayers::One, .. } => EncryptionMode::Kms,

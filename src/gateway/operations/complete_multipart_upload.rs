@@ -1,18 +1,22 @@
 //! `POST /bucket/key?uploadId`: joins the parts of a multipart upload into an object.
 
+mod encrypt;
+
 use cairn_catalog::reply::Completed;
-use cairn_catalog::rows::{Encryption, EncryptionMode};
+use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectLock, UploadRow};
 use cairn_objects::limits::COMPLETE_TRIES_MAX;
-use cairn_objects::{BucketView, CompleteParts, ListedUploadPart, ObjectError, UploadParts};
+use cairn_objects::{CompleteParts, ListedUploadPart, ObjectError, UploadParts};
 use cairn_policy::Action;
 use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput, CompletedPart};
 use cairn_s3::{S3Error, S3ErrorCode};
 
+use self::encrypt::complete_encrypted;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::buckets::Freshness;
-use crate::encryption::{check_same_encryption, shown_encryption};
+use crate::encryption::{NewEncryption, check_same_encryption, shown_encryption};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly, log_and_convert};
+use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption};
 use crate::steps::encryption::{require_use_of_stored_key, upload_key};
 use crate::steps::facts::{object_checksum, upload_checksum};
 use crate::steps::preconditions::with_condition;
@@ -59,8 +63,10 @@ async fn complete_upload(
         parts: parts.into_iter().map(listed_part).collect(),
         expected_size: request.object_size,
         expected_checksum: request.checksum,
+        lock: None,
+        original: None,
     };
-    let completed = retry_on_change!(bucket, |view| complete_with_current_parts(&exchange, view, &request, &command));
+    let completed = retry_on_change!(bucket, complete_with_current_parts(&exchange, &bucket, &request, &command));
     let (completed, encryption) = completed.map_err(|error| with_mismatch_details(error, &request, &command.parts))?;
     let shows_checksum = match &encryption {
         UploadEncryption::Plain => true,
@@ -112,24 +118,33 @@ fn listed_part(part: CompletedPart) -> ListedUploadPart {
 /// Completes the upload with its current parts. If a part is replaced meanwhile, tries again with the new one.
 async fn complete_with_current_parts(
     exchange: &Exchange,
-    view: BucketView,
+    bucket: &AuthorisedBucket,
     request: &CompleteMultipartUpload,
     command: &CompleteParts,
 ) -> Result<(Completed, UploadEncryption), CallFailure> {
-    let objects = exchange.gateway.objects();
+    let (objects, view) = (bucket.objects(), bucket.view());
+    let mut command = command.clone();
     let mut tries = 1;
     loop {
         let stored_parts = match objects.upload_parts(&view, &command.key, command.upload).await {
             Ok(stored_parts) => {
-                Some(check_and_decrypt(exchange, stored_parts, request, command).await.map_err(CallFailure::Final)?)
+                Some(check_and_decrypt(exchange, stored_parts, request, &command).await.map_err(CallFailure::Final)?)
             }
             // Perhaps the client is repeating a request that succeeded. Submit the command anyway: the shard then
             // returns its original reply.
             Err(ObjectError::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
+        if let Some(parts) = &stored_parts {
+            command.lock = lock_to_publish(bucket, parts.upload())?;
+            if let Some(new) = encryption_to_add(exchange, bucket, parts.upload()).await? {
+                let encryption = UploadEncryption::Encrypted(new.row.clone());
+                let completed = Box::pin(complete_encrypted(exchange, bucket, &command, parts, new)).await;
+                return Ok((completed.map_err(CallFailure::Final)?, encryption));
+            }
+        }
         let encryption = stored_parts.as_ref().map_or(UploadEncryption::Unknown, UploadEncryption::of);
-        match objects.complete_upload(&view, command, stored_parts.as_ref()).await {
+        match objects.complete_upload(&view, &command, stored_parts.as_ref()).await {
             Err(ObjectError::PartChanged(_)) if tries < COMPLETE_TRIES_MAX => tries += 1,
             // The error must not reveal the checksum of encrypted parts.
             Err(ObjectError::BadDigest(_)) if encryption.row().is_some() => {
@@ -139,6 +154,31 @@ async fn complete_with_current_parts(
             Ok(completed) => return Ok((completed, encryption)),
         }
     }
+}
+
+/// Applies the bucket's present rules to the future object. Returns the lock that must replace the upload's lock.
+fn lock_to_publish(bucket: &AuthorisedBucket, upload: &UploadRow) -> Result<Option<ObjectLock>, S3Error> {
+    let mut meta = upload.meta.clone();
+    if let Some(lock) = &mut meta.lock
+        && upload.defaults.as_ref().is_some_and(|defaults| defaults.retention)
+    {
+        lock.retention = None;
+    }
+    admit_inherited(bucket, meta, upload.meta.lock.as_ref())
+}
+
+/// Returns a new data key if the upload must get the bucket's present default encryption. An encryption that the client
+/// has asked for stays.
+async fn encryption_to_add(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    upload: &UploadRow,
+) -> Result<Option<NewEncryption>, S3Error> {
+    let stored = upload.meta.encryption.as_ref();
+    if stored.is_some() && !upload.defaults.as_ref().is_some_and(|defaults| defaults.encryption) {
+        return Ok(None);
+    }
+    missing_default_encryption(exchange, bucket, stored).await
 }
 
 /// Checks that the request is consistent with the upload, and returns the parts with their checksums decrypted.

@@ -78,7 +78,8 @@ async fn copy_object(
             // The source was overwritten during a metadata-only copy, or a bucket's configuration kept changing. Start
             // again.
             Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
-            result => return result,
+            Err(error) => bucket.prepare_restart(error).await?,
+            Ok(copied) => return Ok(copied),
         }
     }
 }
@@ -190,7 +191,7 @@ impl Attempt<'_> {
         };
         let published = retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.protection.apply_to(bucket.configuration(), &mut request.meta)?;
+            self.protection.apply_to(bucket, &mut request.meta)?;
             bucket.objects().replace_metadata(&view, request).await.map_err(CallFailure::from)
         })?;
         let checksum = object_checksum(&version.facts, parts_count(version));

@@ -1,11 +1,11 @@
 //! `POST /bucket/key?uploads`: begins a multipart upload. The upload keeps the metadata of the future object.
 
-use cairn_catalog::rows::{Encryption, ObjectMeta};
+use cairn_catalog::rows::{Encryption, ObjectMeta, UploadDefaults};
 use cairn_objects::NewUpload;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{CreateMultipartUpload, CreateMultipartUploadOutput};
-use cairn_types::CanonicalId;
+use cairn_types::{CanonicalId, UploadId};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
@@ -36,20 +36,45 @@ impl Serve for CreateMultipartUpload {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let (initiator, _) = exchange.require_account()?;
-        let protection = Protection::checked(exchange, bucket, &self.settings, SentChecksum::NoBody).await?;
-        let encryption = new_encryption(exchange, bucket, &self.settings.encryption).await?.map(|new| new.row);
-        // The encryption was chosen for this bucket. Fail if the bucket is re-created or its encryption changes.
-        bucket.pin();
-        let upload = new_upload(&self, initiator, encryption);
-        let upload_id = retry_on_change!(bucket, |view| async {
-            let mut upload = upload.clone();
-            protection.apply_to(bucket.configuration(), &mut upload.meta)?;
-            exchange.gateway.objects().create_upload(&view, upload).await.map_err(CallFailure::from)
-        })?;
-        let encryption = shown_encryption(upload.meta.encryption.as_ref(), self.settings.encryption.customer_key());
+        let (upload_id, encryption) = loop {
+            match begin(exchange, bucket, &self).await {
+                Ok(begun) => break begun,
+                Err(error) => bucket.prepare_restart(error).await?,
+            }
+        };
+        let encryption = shown_encryption(encryption.as_ref(), self.settings.encryption.customer_key());
         Ok(CreateMultipartUploadOutput { request: self, upload_id, encryption }.into())
     }
+}
+
+/// Begins the upload. Returns its id and its encryption.
+async fn begin(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    create: &CreateMultipartUpload,
+) -> Result<(UploadId, Option<Encryption>), S3Error> {
+    let (initiator, _) = exchange.require_account()?;
+    let protection = Protection::checked(exchange, bucket, &create.settings, SentChecksum::NoBody).await?;
+    let encryption = new_encryption(exchange, bucket, &create.settings.encryption).await?.map(|new| new.row);
+    let upload = new_upload(create, initiator, encryption);
+    let upload_id = retry_on_change!(bucket, |view| async {
+        let mut upload = upload.clone();
+        protection.apply_to(bucket, &mut upload.meta)?;
+        upload.defaults = defaults_in(&upload.meta, create);
+        exchange.gateway.objects().create_upload(&view, upload).await.map_err(CallFailure::from)
+    })?;
+    Ok((upload_id, upload.meta.encryption))
+}
+
+/// Returns the attributes of `meta` that the request has not named; `None` if there are none.
+fn defaults_in(meta: &ObjectMeta, create: &CreateMultipartUpload) -> Option<UploadDefaults> {
+    let has_retention = meta.lock.as_ref().is_some_and(|lock| lock.retention.is_some());
+    let defaults = UploadDefaults {
+        encryption: meta.encryption.is_some() && create.settings.encryption.method.is_none(),
+        retention: has_retention && create.settings.lock.retention.is_none(),
+        ..UploadDefaults::default()
+    };
+    (defaults != UploadDefaults::default()).then_some(defaults)
 }
 
 fn new_upload(create: &CreateMultipartUpload, initiator: &CanonicalId, encryption: Option<Encryption>) -> NewUpload {
@@ -65,5 +90,6 @@ fn new_upload(create: &CreateMultipartUpload, initiator: &CanonicalId, encryptio
         initiator: initiator.clone(),
         meta: ObjectMeta { encryption, ..meta },
         checksum: create.checksum.map(checksum_form),
+        defaults: None,
     }
 }

@@ -1,7 +1,7 @@
 //! `POST /bucket?delete`: deletes up to 1,000 keys and returns one result for each.
 
 use cairn_catalog::reply::Deleted;
-use cairn_objects::{DeleteRequest, ObjectError};
+use cairn_objects::{BucketView, DeleteRequest, ObjectError};
 use cairn_s3::checksum::{BodyChecksum, ChecksumHasher, Md5Digest};
 use cairn_s3::lock::GovernanceBypass;
 use cairn_s3::operation::{
@@ -75,7 +75,7 @@ struct Permitted {
 struct Batch {
     entries: Vec<CheckedEntry>,
     /// One request for each permitted entry, in the order of the entries.
-    requests: Vec<DeleteRequest>,
+    requests: Vec<(BucketView, DeleteRequest)>,
 }
 
 async fn check_all(
@@ -107,16 +107,15 @@ impl Batch {
         bypass: GovernanceBypass,
         target: DeleteTarget,
     ) -> Result<Permitted, S3Error> {
-        let bucket = bucket.authorised_to_delete(&target).await?;
+        let mut bucket = bucket.authorised_to_delete(&target).await?;
         let deletion = Deletion::new(exchange, target, bypass)?;
-        self.requests.push(deletion.request(&bucket).await?);
+        self.requests.push(deletion.request(&mut bucket).await?);
         Ok(Permitted { bucket, deletion })
     }
 
-    /// Deletes all permitted keys, under the bucket configuration that the request started with. Returns one result for
-    /// each entry, in the order of the entries.
+    /// Deletes all permitted keys. Returns one result for each entry, in the order of the entries.
     async fn delete(self, bucket: &AuthorisedBucket) -> Vec<DeleteResult> {
-        let mut replies = bucket.objects().delete_many(&bucket.view(), self.requests).await.into_iter();
+        let mut replies = bucket.objects().delete_many(self.requests).await.into_iter();
         let mut results = Vec::with_capacity(self.entries.len());
         for CheckedEntry { key, version_id, permitted } in self.entries {
             let deleted = match permitted {
@@ -134,7 +133,8 @@ impl Batch {
 }
 
 impl Permitted {
-    /// Authorises and deletes the key again if `error` says that the bucket has changed. Returns any other error.
+    /// Authorises and deletes the key again if `error` says that the bucket or the object has changed. Returns any
+    /// other error.
     async fn retry_alone(mut self, error: ObjectError) -> Result<Deleted, S3Error> {
         self.bucket.prepare_retry(error).await?;
         self.deletion.run(&mut self.bucket).await

@@ -69,7 +69,7 @@ impl Serve for ListParts {
 /// - The caller lacks the `GetObject` right. A checksum can reveal the bytes of a short part.
 async fn checksum_key(
     exchange: &Exchange,
-    bucket: &AuthorisedBucket,
+    bucket: &mut AuthorisedBucket,
     list: &ListParts,
     upload: &UploadRow,
 ) -> Result<Option<SealingKey>, S3Error> {

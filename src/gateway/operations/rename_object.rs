@@ -2,21 +2,24 @@
 //! object under exactly one of the two keys.
 
 use cairn_catalog::command::{ETagCondition, HttpConditions};
-use cairn_catalog::rows::ObjectMeta;
-use cairn_objects::RenameRequest;
+use cairn_catalog::query::BodyRange;
+use cairn_catalog::rows::{ObjectMeta, VersionRow, VersioningMode};
+use cairn_objects::{RenameRequest, Staged};
 use cairn_policy::Action;
 use cairn_s3::condition::{ReadConditions, RenamePreconditions};
 use cairn_s3::operation::{RenameObject, RenameObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::Precondition;
-use cairn_types::{ObjectKey, VersionId};
+use cairn_types::{ObjectKey, VersionId, VersionOrder};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::buckets::Freshness;
+use crate::encryption::NewEncryption;
 use crate::renames::RenameKeys;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::acl_headers;
+use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
 use crate::steps::preconditions::etag_condition;
 
 impl Serve for RenameObject {
@@ -55,10 +58,11 @@ impl Serve for RenameObject {
             conditions: destination_conditions(self.destination_conditions),
             owner: exchange.writer(),
             decided: None,
+            lock: None,
         };
         let version = match self.client_token {
             Some(token) => rename_once(exchange, bucket, request, token).await?,
-            None => rename(bucket, &request).await?,
+            None => rename(exchange, bucket, &request).await?,
         };
         Ok(RenameObjectOutput { version_id: bucket.shown_id(version) }.into())
     }
@@ -77,38 +81,100 @@ async fn rename_once(
     if let Some(version) = renames.done(bucket.id(), &token, &keys)? {
         return Ok(version);
     }
-    let version = rename(bucket, &request).await?;
+    let version = rename(exchange, bucket, &request).await?;
     renames.keep(bucket.id(), token, keys, version);
     Ok(version)
 }
 
 /// Renames the object. Starts again if the source or the bucket's configuration changes meanwhile.
-async fn rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, S3Error> {
+async fn rename(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    request: &RenameRequest,
+) -> Result<VersionId, S3Error> {
+    let mut copy = None;
     // `prepare_retry` ends the loop after `BUCKET_ATTEMPTS_MAX` attempts.
     loop {
-        match try_rename(bucket, request).await {
+        match try_rename(exchange, bucket, request, &mut copy).await {
             Ok(version) => return Ok(version),
             Err(failure) => bucket.prepare_retry(failure).await?,
         }
     }
 }
 
-/// Reads the source, checks the caller's rights for that version, and moves exactly that version.
-async fn try_rename(bucket: &mut AuthorisedBucket, request: &RenameRequest) -> Result<VersionId, CallFailure> {
-    let found = bucket.latest_version(&request.source).await?;
+/// The bytes of an unencrypted source, staged for the new key with the bucket's default encryption.
+struct EncryptedCopy {
+    source: VersionOrder,
+    staged: Staged,
+    encryption: NewEncryption,
+}
+
+/// Reads the source, checks the caller's rights for that version, and moves exactly that version. `copy` keeps the
+/// encrypted bytes for the next attempt.
+async fn try_rename(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    request: &RenameRequest,
+    copy: &mut Option<EncryptedCopy>,
+) -> Result<VersionId, CallFailure> {
+    let found = bucket.latest_version(&request.source, BodyRange::Nothing).await?;
     let source = found.version();
     if !bucket.checked_version(&request.source, None).covers(source.order) {
         // The source was replaced after the access check.
         return Err(CallFailure::VersionChanged);
     }
+    if takes_away_id(bucket, request, source) {
+        let right = Right::on_object(Action::DeleteObjectVersion, &request.source, Some(source.id()));
+        bucket.require_for_attempt(right).await?;
+    }
     check_kept_attributes(bucket, &request.key, &source.meta).await?;
-    let request = RenameRequest { decided: Some(source.order), ..request.clone() };
-    Ok(bucket.objects().rename(&bucket.view(), request).await?.id())
+    let lock = admit_inherited(bucket, source.meta.clone(), source.meta.lock.as_ref())?;
+    let view = bucket.view();
+    if copy.as_ref().is_none_or(|copy| copy.source != source.order) {
+        *copy = Box::pin(encrypted_copy(exchange, bucket, request, source)).await?;
+    }
+    let request = RenameRequest { decided: Some(source.order), lock, ..request.clone() };
+    let renamed = match copy {
+        None => bucket.objects().rename(&view, request).await,
+        Some(EncryptedCopy { staged, encryption, .. }) => {
+            bucket.objects().rename_and_encrypt(&view, request, staged, encryption.row.clone()).await
+        }
+    };
+    Ok(renamed?.id())
+}
+
+/// Returns whether the rename removes a version that a plain delete of the source would keep.
+fn takes_away_id(bucket: &AuthorisedBucket, request: &RenameRequest, source: &VersionRow) -> bool {
+    !source.null || bucket.view().versioning_of(&[&request.source]) == VersioningMode::Enabled
+}
+
+/// Encrypts the bytes of `source` if the bucket's default demands that. An encrypted source keeps its encryption.
+async fn encrypted_copy(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    request: &RenameRequest,
+    source: &VersionRow,
+) -> Result<Option<EncryptedCopy>, CallFailure> {
+    if source.meta.encryption.is_some() {
+        return Ok(None);
+    }
+    let Some(encryption) = missing_default_encryption(exchange, bucket, None).await? else { return Ok(None) };
+    bucket.pin();
+    let readable = bucket.latest_version(&request.source, BodyRange::From(0)).await?;
+    if readable.version().order != source.order {
+        return Err(CallFailure::VersionChanged);
+    }
+    let staged = stage_encrypted_copy(bucket, &request.key, &readable, &encryption).await?;
+    Ok(Some(EncryptedCopy { source: source.order, staged, encryption }))
 }
 
 /// Checks that the caller could upload an object with the same tags and ACL to `key`. Otherwise a caller could upload a
 /// public object to `drafts/` and rename it to `private/`, where a policy forbids public objects.
-async fn check_kept_attributes(bucket: &AuthorisedBucket, key: &ObjectKey, meta: &ObjectMeta) -> Result<(), S3Error> {
+async fn check_kept_attributes(
+    bucket: &mut AuthorisedBucket,
+    key: &ObjectKey,
+    meta: &ObjectMeta,
+) -> Result<(), S3Error> {
     let headers = acl_headers(bucket.access(), meta)?;
     let mut rights = vec![Right::on_object(Action::PutObject, key, None)];
     if !meta.tags.is_empty() {

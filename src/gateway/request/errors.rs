@@ -18,6 +18,8 @@ pub(crate) enum CallFailure {
     BucketChanged(BucketRefusal),
     /// The object's version changed after the access check: check access again.
     VersionChanged,
+    /// The gateway itself refuses the request, perhaps because of an outdated configuration of the bucket.
+    Refused(S3Error),
     /// The request fails with this error.
     Final(S3Error),
 }
@@ -67,7 +69,7 @@ pub(crate) fn catalog_failed(error: &MetadataError) -> S3Error {
 
 impl From<S3Error> for CallFailure {
     fn from(error: S3Error) -> Self {
-        Self::Final(error)
+        Self::Refused(error)
     }
 }
 
@@ -144,7 +146,7 @@ impl From<StreamError> for CallFailure {
 impl From<CallFailure> for S3Error {
     fn from(failure: CallFailure) -> Self {
         match failure {
-            CallFailure::Final(error) => error,
+            CallFailure::Refused(error) | CallFailure::Final(error) => error,
             CallFailure::BucketChanged(refusal) => log_and_convert(&refusal),
             CallFailure::VersionChanged => S3ErrorCode::OperationAborted.into(),
         }

@@ -1,7 +1,7 @@
 //! Deletes one key or version, for DeleteObject and DeleteObjects.
 
 use cairn_catalog::reply::Deleted;
-use cairn_objects::DeleteRequest;
+use cairn_objects::{BucketView, DeleteRequest};
 use cairn_s3::S3Error;
 use cairn_s3::lock::GovernanceBypass;
 use cairn_s3::operation::DeleteTarget;
@@ -32,16 +32,16 @@ impl Deletion {
         Ok(Self { request, version_id: target.version_id, bypass })
     }
 
-    /// Returns the request to send to the shard. It is valid only for the current configuration of `bucket`.
-    pub(crate) async fn request(&self, bucket: &AuthorisedBucket) -> Result<DeleteRequest, S3Error> {
+    /// Returns the request to send to the shard, and the view of the bucket for which the request is valid.
+    pub(crate) async fn request(&self, bucket: &mut AuthorisedBucket) -> Result<(BucketView, DeleteRequest), S3Error> {
         let bypass_governance = bucket.may_bypass(self.bypass, &self.request.key, self.version_id).await?;
-        Ok(DeleteRequest { bypass_governance, ..self.request.clone() })
+        Ok((bucket.view(), DeleteRequest { bypass_governance, ..self.request.clone() }))
     }
 
     /// Deletes the key or version with a call of its own.
     pub(crate) async fn run(&self, bucket: &mut AuthorisedBucket) -> Result<Deleted, S3Error> {
-        retry_on_change!(bucket, |view| async {
-            let request = self.request(bucket).await?;
+        retry_on_change!(bucket, async {
+            let (view, request) = self.request(bucket).await?;
             bucket.objects().delete(&view, request).await.map_err(CallFailure::from)
         })
     }

@@ -17,6 +17,8 @@ use crate::request::{Exchange, unreadable_default};
 
 /// Chooses the encryption of a new object and creates its data key. The request's headers take precedence, then the
 /// bucket's default, then the cluster's setting. Returns `None` if the object is stored unencrypted.
+///
+/// Ties the request to the bucket's present encryption settings (see `AuthorisedBucket::pin`).
 pub(crate) async fn new_encryption(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
@@ -24,7 +26,10 @@ pub(crate) async fn new_encryption(
 ) -> Result<Option<NewEncryption>, S3Error> {
     loop {
         match try_new_encryption(exchange, bucket, requested).await {
-            Ok(encryption) => return Ok(encryption),
+            Ok(encryption) => {
+                bucket.pin();
+                return Ok(encryption);
+            }
             Err(refusal) => bucket.refuse_or_reload(refusal).await?,
         }
     }
@@ -35,21 +40,31 @@ async fn try_new_encryption(
     bucket: &AuthorisedBucket,
     requested: &RequestedEncryption,
 ) -> Result<Option<NewEncryption>, S3Error> {
-    let gateway = &exchange.gateway;
+    match choose_encryption(exchange, bucket, requested).await? {
+        Some(chosen) => create_key(exchange, &chosen).await.map(Some),
+        None => Ok(None),
+    }
+}
+
+/// Chooses the encryption of a new object. The choice is valid only for the present configuration of `bucket`.
+pub(super) async fn choose_encryption(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    requested: &RequestedEncryption,
+) -> Result<Option<ChosenEncryption>, S3Error> {
     let rule = bucket.configuration().encryption.as_ref().map_err(unreadable_default)?;
     let writer = caller_account(exchange);
     let needs_owner = matches!(rule.default, Some(DefaultEncryption::Kms { .. }));
     let owner = if needs_owner { Box::pin(bucket.owner_number()).await? } else { None };
     let owners = KeyOwners { writer, bucket: owner };
-    match choose(requested, rule, gateway.settings().encrypt_all, owners)? {
-        Some(chosen) => {
-            if let ChosenEncryption::Kms { key, .. } = &chosen {
-                require_key_use(exchange, Action::KmsGenerateDataKey, key)?;
-            }
-            Box::pin(gateway.vault().encrypt(&chosen, writer)).await.map(Some)
-        }
-        None => Ok(None),
+    choose(requested, rule, exchange.gateway.settings().encrypt_all, owners)
+}
+
+pub(super) async fn create_key(exchange: &Exchange, chosen: &ChosenEncryption) -> Result<NewEncryption, S3Error> {
+    if let ChosenEncryption::Kms { key, .. } = chosen {
+        require_key_use(exchange, Action::KmsGenerateDataKey, key)?;
     }
+    Box::pin(exchange.gateway.vault().encrypt(chosen, caller_account(exchange))).await
 }
 
 /// Returns the caller's account; `None` for anonymous callers.
@@ -69,12 +84,24 @@ pub(crate) async fn seal_for_part(
     upload_encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> Result<Option<BodySeal>, S3Error> {
-    require_use_of_stored_key(exchange, Action::KmsGenerateDataKey, upload_encryption)?;
-    // Call `upload_key` even for an unencrypted upload: it refuses an SSE-C key for such an upload.
-    let key = upload_key(exchange, upload_encryption, customer).await?;
-    let Some((row, key)) = upload_encryption.zip(key) else { return Ok(None) };
-    let salt = PartSalt::Part(exchange.gateway.context().entropy.bytes());
-    Ok(Some(seal(&key, row.mode, salt)))
+    // Ask even for an unencrypted upload: an SSE-C key for such an upload is refused.
+    let key = key_for_more_bytes(exchange, upload_encryption, customer).await?;
+    Ok(upload_encryption.zip(key).map(|(row, key)| seal_with_new_salt(exchange, &key, row)))
+}
+
+/// Returns the data key of an upload or object, for a caller who adds bytes to it; `None` if it is not encrypted.
+pub(crate) async fn key_for_more_bytes(
+    exchange: &Exchange,
+    encryption: Option<&Encryption>,
+    customer: Option<&CustomerKey>,
+) -> Result<Option<SealingKey>, S3Error> {
+    require_use_of_stored_key(exchange, Action::KmsGenerateDataKey, encryption)?;
+    upload_key(exchange, encryption, customer).await
+}
+
+/// Derives the keys for one part or one append from the object's data key.
+pub(crate) fn seal_with_new_salt(exchange: &Exchange, key: &SealingKey, row: &Encryption) -> BodySeal {
+    seal(key, row.mode, PartSalt::Part(exchange.gateway.context().entropy.bytes()))
 }
 
 /// Returns the data key of an upload; `None` if the upload is not encrypted.

@@ -16,6 +16,7 @@ use cairn_types::s3::StandardHeaders;
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::acl::ResolvedAcl;
+use super::bucket_rules::admit;
 use crate::access::{AuthorisedBucket, Right, retry_on_change};
 use crate::buckets::Bucket;
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
@@ -126,16 +127,18 @@ impl Protection {
     ) -> Result<Published, S3Error> {
         retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
-            self.apply_to(bucket.configuration(), &mut request.meta)?;
+            self.apply_to(bucket, &mut request.meta)?;
             bucket.objects().put(&view, request, staged).await.map_err(CallFailure::from)
         })
     }
 
-    /// Sets the owner, the ACL and the lock in `meta`. Call it for each attempt, because `bucket` may have changed.
-    pub(crate) fn apply_to(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
-        self.lock.check(bucket)?;
-        self.acl.apply_to(&bucket.access, &self.writer, meta)?;
-        self.lock.apply_to(bucket, meta)
+    /// Sets the owner, the ACL and the lock in `meta`, and applies the bucket's rules for new versions. Call it for
+    /// each attempt, because `bucket` may have changed.
+    pub(crate) fn apply_to(&self, bucket: &AuthorisedBucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+        self.lock.check(bucket.configuration())?;
+        self.acl.apply_to(bucket.access(), &self.writer, meta)?;
+        meta.lock = self.lock.requested();
+        admit(bucket, meta)
     }
 }
 
@@ -143,7 +146,7 @@ impl Protection {
 struct NewLock {
     wanted: RequestedLock,
     checksum: SentChecksum,
-    /// The time from which the bucket's default retention counts.
+    /// The start of the request. The retention date must lie after it.
     now: UnixMillis,
 }
 
@@ -165,18 +168,10 @@ impl NewLock {
         if is_locked && self.checksum == SentChecksum::Missing { Err(RequestedLock::unproved_body()) } else { Ok(()) }
     }
 
-    /// Sets the lock in the metadata of a new object: the requested retention, or else the bucket's default.
-    ///
-    /// # Errors
-    /// `InternalError` if the bucket's default retention cannot be read.
-    fn apply_to(&self, bucket: &Bucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
-        let bucket_rule = bucket.retention.as_ref().map_err(unreadable_default)?;
-        let by_default = || bucket_rule.as_ref().map(|rule| rule.starting_at(self.now));
-        let retention = self.wanted.retention.or_else(by_default);
-        if retention.is_some() || self.wanted.legal_hold.is_some() {
-            let legal_hold = self.wanted.legal_hold == Some(LegalHold::On);
-            meta.lock = Some(ObjectLock { retention, legal_hold, ..ObjectLock::default() });
-        }
-        Ok(())
+    /// Returns the lock that the request names, without the bucket's default.
+    fn requested(&self) -> Option<ObjectLock> {
+        let RequestedLock { retention, legal_hold } = self.wanted;
+        let legal_hold = legal_hold == Some(LegalHold::On);
+        (!self.wanted.is_none()).then(|| ObjectLock { retention, legal_hold, ..ObjectLock::default() })
     }
 }

@@ -28,6 +28,7 @@ async fn append_if(
         meta: meta(),
         checksum: None,
         decided: None,
+        data_key: None,
     };
     cluster.objects.append(&cluster.bucket, append, &staged).await
 }
@@ -90,8 +91,15 @@ fn an_append_not_at_the_end_is_refused_and_changes_nothing() {
         let versioned = BucketView { versioning: VersioningMode::Enabled, ..cluster.bucket.clone() };
         let staged = cluster.stage("key", b"more").await.unwrap();
         let (offset, precondition) = (BLOB as u64, Precondition::Exists);
-        let wanted =
-            AppendRequest { key: key("key"), precondition, offset, meta: meta(), checksum: None, decided: None };
+        let wanted = AppendRequest {
+            key: key("key"),
+            precondition,
+            offset,
+            meta: meta(),
+            checksum: None,
+            decided: None,
+            data_key: None,
+        };
         let refused = cluster.objects.append(&versioned, wanted, &staged).await;
         assert_eq!(refused, Err(ObjectError::VersionedBucket));
         assert!(cluster.get("key").await.unwrap() == first);
@@ -136,6 +144,7 @@ fn an_append_updates_a_crc_and_drops_a_sha256() {
                 meta: meta(),
                 checksum: Some(sum(&second)),
                 decided: None,
+                data_key: None,
             };
             let grown = cluster.objects.append(&cluster.bucket, append, &staged).await.unwrap();
             let expected = row.map(|row| (row, sum(&[first.clone(), second.clone()].concat()).value));

@@ -141,7 +141,13 @@ fn an_encrypted_multipart_version_keeps_its_id_and_parts() {
         let cluster = versioned(cluster);
         let (objects, bucket) = (&cluster.objects, &cluster.bucket);
         let (sealing_key, encryption) = sealing(EncryptionMode::Managed, 7);
-        let new = NewUpload { key: key("key"), initiator: owner(), meta: encrypted(&encryption), checksum: None };
+        let new = NewUpload {
+            key: key("key"),
+            initiator: owner(),
+            meta: encrypted(&encryption),
+            checksum: None,
+            defaults: None,
+        };
         let upload = objects.create_upload(bucket, new).await.unwrap();
         let bodies = [body(5 * MIB as usize, 1), body(5, 2), body(7, 3)];
         let mut parts = Vec::new();
@@ -161,6 +167,8 @@ fn an_encrypted_multipart_version_keeps_its_id_and_parts() {
             parts,
             expected_size: None,
             expected_checksum: None,
+            lock: None,
+            original: None,
         };
         let found = objects.upload_parts(bucket, &key("key"), upload).await.unwrap();
         let found = found.unlocked(Some(sealing_key.clone())).unwrap();

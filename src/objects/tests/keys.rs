@@ -56,7 +56,10 @@ fn each_of_many_deletes_has_its_own_result() {
         let other = ETag { text: "other".into(), ..ETag::default() };
         deletes[7].conditions.etag = Some(ETagCondition::Is(other.clone()));
         deletes[45].conditions.etag = Some(ETagCondition::Is(other));
-        let results = cluster.objects.delete_many(&cluster.bucket, deletes).await;
+        let results = cluster
+            .objects
+            .delete_many(deletes.into_iter().map(|delete| (cluster.bucket.clone(), delete)).collect())
+            .await;
         assert_eq!(results.len(), 50);
         assert_eq!(results[7], Err(ObjectError::DeleteConditionFailed));
         assert_eq!(results[45], Err(ObjectError::NoSuchKey));

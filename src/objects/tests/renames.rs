@@ -24,7 +24,7 @@ async fn rename_if(
     (name, conditions): (&str, HttpConditions),
 ) -> Result<(), ObjectError> {
     let (key, source, owner) = (key(name), key(source), owner());
-    let request = RenameRequest { key, source, source_conditions, conditions, owner, decided: None };
+    let request = RenameRequest { key, source, source_conditions, conditions, owner, decided: None, lock: None };
     cluster.objects.rename(&cluster.bucket, request).await.map(drop)
 }
 
@@ -37,6 +37,7 @@ async fn append(cluster: &Cluster, name: &str, offset: usize, bytes: &[u8]) {
         meta: meta(),
         checksum: None,
         decided: None,
+        data_key: None,
     };
     cluster.objects.append(&cluster.bucket, append, &staged).await.unwrap();
 }
@@ -130,7 +131,7 @@ fn appends_before_and_after_renames_read_back_and_their_losses_are_noted() {
 #[test]
 fn parts_of_a_renamed_upload_are_found() {
     on_cluster(6, |cluster| async move {
-        let new = NewUpload { key: key("key a"), initiator: owner(), meta: meta(), checksum: None };
+        let new = NewUpload { key: key("key a"), initiator: owner(), meta: meta(), checksum: None, defaults: None };
         let upload = cluster.objects.create_upload(&cluster.bucket, new).await.unwrap();
         let bodies = [body(5 * MIB as usize, 107), body(9, 108)];
         let mut parts = Vec::new();
@@ -147,6 +148,8 @@ fn parts_of_a_renamed_upload_are_found() {
             parts,
             expected_size: None,
             expected_checksum: None,
+            lock: None,
+            original: None,
         };
         cluster.complete(&complete).await.unwrap();
         rename(&cluster, "key a", "key b").await.unwrap();

@@ -91,6 +91,7 @@ impl Cluster {
             versioning: VersioningMode::Off,
             object_lock: false,
             requester: None,
+            checked: Vec::new(),
         };
         Self { base, objects, bucket, directory }
     }

@@ -16,7 +16,7 @@ use crate::{
 const PART: usize = 5 * MIB as usize;
 
 async fn begin(cluster: &Cluster, checksum: Option<ChecksumForm>) -> UploadId {
-    let new = NewUpload { key: key("key"), initiator: owner(), meta: meta(), checksum };
+    let new = NewUpload { key: key("key"), initiator: owner(), meta: meta(), checksum, defaults: None };
     cluster.objects.create_upload(&cluster.bucket, new).await.unwrap()
 }
 
@@ -43,6 +43,8 @@ fn complete(upload: UploadId, parts: Vec<ListedUploadPart>) -> CompleteParts {
         parts,
         expected_size: None,
         expected_checksum: None,
+        lock: None,
+        original: None,
     }
 }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use cairn_catalog::command::{CompleteUpload, ListedPart};
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::reply::Completed;
-use cairn_catalog::rows::{BodyFacts, PartRow, UploadRow};
+use cairn_catalog::rows::{BodyFacts, ObjectLock, PartRow, UploadRow};
 use cairn_encryption::{Damaged, PartSalt, SealingKey};
 use cairn_runtime::{Entropy, boxed};
 use cairn_s3::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum};
@@ -45,6 +45,10 @@ pub struct CompleteParts {
     pub expected_size: Option<u64>,
     /// Object checksum that the client expects, with the number of parts if the client sent it.
     pub expected_checksum: Option<ExpectedChecksum>,
+    /// Replaces the lock that the upload was begun with.
+    pub lock: Option<ObjectLock>,
+    /// The client's upload, if `upload` is an encrypted copy of it. Both uploads end.
+    pub original: Option<UploadId>,
 }
 
 /// An open upload and all of its parts. `Objects::upload_parts` reads them from the shard.
@@ -70,6 +74,12 @@ impl UploadParts {
             *part = decrypt_part_checksums(std::mem::take(part), key.as_ref())?;
         }
         Ok(Self { key, ..self })
+    }
+
+    /// Compares the client's list with the parts, without completing the upload. Returns the attempt of each listed
+    /// part.
+    pub fn check(&self, complete: &CompleteParts) -> Result<Vec<ListedPart>, ObjectError> {
+        decide(self, complete).map(|(parts, _)| parts)
     }
 
     /// Encrypts the checksums in `facts` for storage, if the upload is encrypted.
@@ -150,6 +160,9 @@ impl Objects {
             parts,
             facts,
             expected_size: complete.expected_size,
+            lock: complete.lock.clone(),
+            original: complete.original,
+            checked: bucket.checked.clone(),
             ..CompleteUpload::default()
         };
         self.0.submit(scope, command, None).await

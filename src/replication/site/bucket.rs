@@ -98,6 +98,7 @@ impl LocalBucket {
                 exclusions: None,
                 object_lock: row.settings.object_lock,
                 requester: None,
+                checked: Vec::new(),
             },
             routes: routes.into_iter().map(Arc::new).collect(),
             row,

@@ -37,7 +37,7 @@ pub(super) async fn assert_equal(source: &Bucket, destination: &Bucket, name: &V
 
 pub(super) async fn put_in_parts(bucket: &Bucket, name: &str, bodies: &[Vec<u8>]) -> VersionName {
     let (objects, view, meta) = (bucket.objects(), &bucket.local().await.view, bucket.meta().await);
-    let new = NewUpload { key: key(name), initiator: meta.owner.clone(), meta, checksum: None };
+    let new = NewUpload { key: key(name), initiator: meta.owner.clone(), meta, checksum: None, defaults: None };
     let upload = objects.create_upload(view, new).await.unwrap();
     let mut parts = Vec::new();
     for (number, body) in (1..).step_by(3).zip(bodies) {
@@ -46,7 +46,16 @@ pub(super) async fn put_in_parts(bucket: &Bucket, name: &str, bodies: &[Vec<u8>]
         parts.push(ListedUploadPart { number, etag: Md5Digest::of(body).to_hex(), checksum: None });
     }
     let (key, precondition) = (key(name), Precondition::default());
-    let complete = CompleteParts { key, upload, precondition, parts, expected_size: None, expected_checksum: None };
+    let complete = CompleteParts {
+        key,
+        upload,
+        precondition,
+        parts,
+        expected_size: None,
+        expected_checksum: None,
+        lock: None,
+        original: None,
+    };
     let found = objects.upload_parts(view, &complete.key, upload).await.unwrap();
     objects.complete_upload(view, &complete, Some(&found)).await.unwrap();
     bucket.latest(&complete.key).await

@@ -45,6 +45,7 @@ CORE_ON_A_CLUSTER = {
     "test_buckets.py",
     "test_cached_buckets.py",
     "test_copy_delete.py",
+    "test_guards.py",
     "test_listing.py",
     "test_multipart.py",
     "test_reads.py",

@@ -3,8 +3,8 @@
 //! If a right depends on an object's ACL or tags, the check reads that object first. For example, a policy can forbid
 //! overwriting objects with the tag `keep=yes`. A PUT then reads the object that it would overwrite.
 //!
-//! The object can be replaced after that read. An update, an append and a rename notice this: they send the
-//! [`CheckedVersion`] to the shard. A PUT, a copy and a delete do not (see `docs/security.md`).
+//! The object can change after that read. So the shard verifies the attributes that the check has used (see
+//! `checked_objects`). An update, an append and a rename also name the exact version, as a [`CheckedVersion`].
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{ObjectKey, UploadId, VersionId, VersionOrder};
 
-use super::{AuthorisedBucket, ObjectCheck};
+use super::{AuthorisedBucket, ObjectCheck, Pin};
 use crate::access::right::{Right, RightTarget};
 use crate::access::ruling::{TargetState, decide_right};
 use crate::buckets::Bucket;
@@ -93,14 +93,17 @@ impl AuthorisedBucket<BeforeServing> {
         }
     }
 
-    /// Reads the latest version of an object that the request is about to change.
+    /// Reads the latest version of an object whose attributes a new version will inherit. The shard refuses the next
+    /// command if they have changed.
     ///
     /// This can be a newer version than the one that the access check saw. Compare it with [`Self::checked_version`].
     ///
     /// # Errors
     /// `NoSuchKey`
-    pub(crate) async fn latest_version(&mut self, key: &ObjectKey) -> Result<OpenVersion, S3Error> {
-        self.open_version(key, None, BodyRange::Nothing).await
+    pub(crate) async fn latest_version(&mut self, key: &ObjectKey, body: BodyRange) -> Result<OpenVersion, S3Error> {
+        let found = self.open_version(key, None, body).await?;
+        self.rely_on_latest(key, found.version());
+        Ok(found)
     }
 
     /// Checks access again for a write, such as a copy, that takes its tags from a stored object. Returns a copy of
@@ -114,28 +117,60 @@ impl AuthorisedBucket<BeforeServing> {
         tags: &[(String, String)],
         ignored_headers: Vec<&'static str>,
     ) -> Result<Self, S3Error> {
+        let mut copy = self.with_stored_tags(tags, ignored_headers);
+        BeforeServing::check_all_rights(&mut copy).await?;
+        Ok(copy)
+    }
+
+    /// Works like [`Self::authorised_with_stored_tags`], for one attempt only. Call it inside the retry loop.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn check_with_stored_tags(
+        &mut self,
+        tags: &[(String, String)],
+        ignored_headers: Vec<&'static str>,
+    ) -> Result<(), S3Error> {
+        self.check_for_attempt(self.with_stored_tags(tags, ignored_headers)).await
+    }
+
+    fn with_stored_tags(&self, tags: &[(String, String)], ignored_headers: Vec<&'static str>) -> Self {
         let mut copy = self.clone();
         let overrides = &mut Arc::make_mut(&mut copy.exchange.facts).overrides;
         overrides.tags = if tags.is_empty() { None } else { Some(TagSet::from_stored(tags.to_vec())) };
         overrides.ignored_headers = ignored_headers;
         overrides.ignored_headers.push("x-amz-tagging");
-        BeforeServing::check_all_rights(&mut copy).await?;
-        Ok(copy)
+        copy
     }
 
-    /// Checks `rights` as if the request had sent `tags` and `headers`.
+    /// Checks the rights of `variant`, a changed copy of `self`. The next command of `self` relies on the same facts.
+    async fn check_for_attempt(&mut self, mut variant: Self) -> Result<(), S3Error> {
+        let checked = BeforeServing::check_all_rights(&mut variant).await;
+        self.rely_on(variant.checked);
+        checked
+    }
+
+    /// Checks a further right for one attempt only. Call it inside the retry loop.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn require_for_attempt(&mut self, right: Right) -> Result<(), S3Error> {
+        self.check_for_attempt(Self { rights: vec![right], ..self.clone() }).await
+    }
+
+    /// Checks `rights` as if the request had sent `tags` and `headers`. Call it inside the retry loop.
     ///
     /// # Errors
     /// `AccessDenied`
     pub(crate) async fn check_as_if_sent(
-        &self,
+        &mut self,
         rights: Vec<Right>,
         tags: &[(String, String)],
         headers: Vec<(&'static str, String)>,
     ) -> Result<(), S3Error> {
-        let mut imagined = Self { rights, ..self.clone() };
+        let mut imagined = Self { rights, ..self.with_stored_tags(tags, Vec::new()) };
         Arc::make_mut(&mut imagined.exchange.facts).overrides.stored_headers = headers;
-        imagined.authorised_with_stored_tags(tags, Vec::new()).await.map(drop)
+        self.check_for_attempt(imagined).await
     }
 
     /// Checks the rights for one object of a multi-object request, such as one key of `DeleteObjects`. Returns a copy
@@ -144,7 +179,7 @@ impl AuthorisedBucket<BeforeServing> {
     /// # Errors
     /// `AccessDenied`
     pub(crate) async fn authorised_for(&self, rights: Vec<Right>) -> Result<Self, S3Error> {
-        let mut copy = Self { rights, ..self.clone() };
+        let mut copy = Self { rights, checked: Vec::new(), ..self.clone() };
         BeforeServing::check_all_rights(&mut copy).await?;
         Ok(copy)
     }
@@ -155,16 +190,16 @@ impl AuthorisedBucket<BeforeServing> {
     /// # Errors
     /// `AccessDenied`; `ServiceUnavailable` if the files staged so far can no longer be published (see `pin`).
     pub(crate) async fn authorised_for_archive_file(&self, rights: Vec<Right>) -> Result<Self, S3Error> {
-        let mut copy = Self { rights, is_pinned: true, ..self.clone() };
+        let mut copy = Self { rights, pin: Pin::Held, checked: Vec::new(), ..self.clone() };
         copy.exchange.renew_deadline();
         BeforeServing::check_all_rights(&mut copy).await?;
         Ok(copy)
     }
 
     /// Returns whether the caller has an optional right. A denial returns `false` instead of failing the request.
-    pub(crate) async fn may(&self, right: Right) -> Result<bool, S3Error> {
-        match self.authorised_for(vec![right]).await {
-            Ok(_) => Ok(true),
+    pub(crate) async fn may(&mut self, right: Right) -> Result<bool, S3Error> {
+        match self.require_for_attempt(right).await {
+            Ok(()) => Ok(true),
             Err(error) if error.code == S3ErrorCode::AccessDenied => Ok(false),
             Err(error) => Err(error),
         }
@@ -174,7 +209,7 @@ impl AuthorisedBucket<BeforeServing> {
     ///
     /// Call this inside the retry loop. The bypass is optional, so `prepare_retry` does not check it again.
     pub(crate) async fn may_bypass(
-        &self,
+        &mut self,
         bypass: GovernanceBypass,
         key: &ObjectKey,
         version_id: Option<VersionId>,
@@ -189,7 +224,7 @@ impl AuthorisedBucket<BeforeServing> {
 
     /// Returns whether the caller may read the object that this request has written. A failed lookup counts as a
     /// denial, because the write has succeeded and must be acknowledged.
-    pub(crate) async fn may_read_written(&self, key: &ObjectKey) -> bool {
+    pub(crate) async fn may_read_written(&mut self, key: &ObjectKey) -> bool {
         self.may(Right::on_object(Action::GetObject, key, None)).await.unwrap_or(false)
     }
 
@@ -211,7 +246,9 @@ impl AuthorisedBucket<BeforeServing> {
                 self.object_check.read.push((right.target.clone(), state));
             }
             let state = self.object_check.state_of(&right.target).expect("the target was read above");
-            self.check_rights(&[right], state)?;
+            let state = state.clone();
+            self.rely_on_state(&right, &state);
+            self.check_rights(&[right], &state)?;
         }
         Ok(())
     }

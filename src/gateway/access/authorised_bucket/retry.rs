@@ -6,7 +6,7 @@ use cairn_metadata::record_configuration;
 use cairn_objects::BucketRefusal;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use super::{AuthorisedBucket, ObjectCheck, look_up};
+use super::{AuthorisedBucket, ObjectCheck, Pin, look_up};
 use crate::buckets::{Bucket, Moment};
 use crate::limits::{BUCKET_ATTEMPTS_MAX, BUCKET_PAUSE};
 use crate::request::{CallFailure, catalog_failed};
@@ -48,6 +48,13 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         C::check_all_rights(self).await
     }
 
+    /// Checks access again, after the request itself has changed an object on which the last check relied.
+    pub(crate) async fn authorise_again(&mut self) -> Result<(), S3Error> {
+        self.exchange.renew_deadline();
+        self.checked.clear();
+        C::check_all_rights(self).await
+    }
+
     /// Runs `check` on the bucket's configuration. If a cached configuration fails the check, reloads the bucket and
     /// runs `check` again.
     pub(crate) async fn check_configuration(
@@ -74,18 +81,46 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// - `NoSuchBucket` or `AccessDenied`, if the bucket is gone or the request is no longer allowed.
     /// - `OperationAborted` after `BUCKET_ATTEMPTS_MAX` attempts.
     pub(crate) async fn prepare_retry(&mut self, error: impl Into<CallFailure>) -> Result<(), S3Error> {
-        if self.is_pinned {
+        self.checked.clear();
+        if self.pin != Pin::Free {
             // The request has stored bytes, which can take far longer than the deadline allows.
             self.exchange.renew_deadline();
         }
         match error.into() {
             CallFailure::Final(error) => Err(error),
+            CallFailure::Refused(refusal) => Box::pin(self.refuse_unless_outdated(refusal)).await,
             CallFailure::BucketChanged(refusal) => {
                 self.catch_up_with_shard(refusal).await?;
                 C::check_all_rights(self).await
             }
             CallFailure::VersionChanged => C::handle_replaced_object(self).await,
         }
+    }
+
+    /// Returns `refusal`, unless the gateway has a cached configuration that turns out to be outdated.
+    async fn refuse_unless_outdated(&mut self, refusal: S3Error) -> Result<(), S3Error> {
+        if self.is_fresh || !refusal.code.status().is_client_error() {
+            return Err(refusal);
+        }
+        let before = (self.bucket.id, self.bucket.config_version);
+        self.reload().await?;
+        if before == (self.bucket.id, self.bucket.config_version) {
+            return Err(refusal);
+        }
+        C::check_all_rights(self).await
+    }
+
+    /// Prepares to do the whole request again, if it has failed because the bucket's id or encryption has changed. This
+    /// is for requests without a body. Returns any other `error`.
+    pub(crate) async fn prepare_restart(&mut self, error: S3Error) -> Result<(), S3Error> {
+        if self.pin != Pin::Broken {
+            return Err(error);
+        }
+        self.pin = Pin::Free;
+        self.checked.clear();
+        self.count_attempt()?;
+        self.look_up_since(self.found_at).await?;
+        C::check_all_rights(self).await
     }
 
     /// Gets a configuration that includes every change acknowledged before the request began. Does not check access.
@@ -117,7 +152,8 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// `ServiceUnavailable` if the request has stored bytes that can no longer be published (see `pin`).
     async fn look_up_since(&mut self, since: Moment) -> Result<(), S3Error> {
         let found = look_up(&self.exchange, &self.name, since).await?;
-        if self.is_pinned && !can_publish_staged(&self.bucket, &found) {
+        if self.pin != Pin::Free && !can_publish_staged(&self.bucket, &found) {
+            self.pin = Pin::Broken;
             return Err(S3ErrorCode::ServiceUnavailable.into());
         }
         self.bucket = found;

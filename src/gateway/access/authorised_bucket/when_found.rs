@@ -33,8 +33,8 @@ pub(crate) struct WhenFound {
 impl ObjectCheck for WhenFound {
     async fn check_all_rights(bucket: &mut AuthorisedBucket<Self>) -> Result<(), S3Error> {
         bucket.object_check.object_rights = bucket.check_bucket().await?;
-        match &bucket.object_check.checked_state {
-            Some(state) => bucket.check_object_rights(state),
+        match bucket.object_check.checked_state.take() {
+            Some(state) => bucket.check_and_remember(state),
             // `find_object` will check the rights.
             None => Ok(()),
         }
@@ -101,6 +101,7 @@ impl AuthorisedBucket<WhenFound> {
     ) -> Result<Admitted, S3Error> {
         // A repeated lookup can find another version, so forget the earlier one.
         self.object_check.checked_state = None;
+        self.checked.clear();
         match self.open_version(key, version_id, body).await {
             Ok(found) => {
                 self.check_version(found.version())?;
@@ -166,10 +167,19 @@ impl AuthorisedBucket<WhenFound> {
     /// # Errors
     /// `AccessDenied`
     pub(crate) fn check_version(&mut self, version: &VersionRow) -> Result<(), S3Error> {
-        let state = TargetState::of(version);
-        self.check_object_rights(&state)?;
+        self.check_and_remember(TargetState::of(version))
+    }
+
+    fn check_and_remember(&mut self, state: TargetState) -> Result<(), S3Error> {
+        let checked = self.check_object_rights(&state);
+        // Only a request that writes sends a command, which the shard can compare with these facts.
+        if !self.exchange.facts.parts.method.is_safe() {
+            for right in self.object_check.object_rights.clone() {
+                self.rely_on_state(&right, &state);
+            }
+        }
         self.object_check.checked_state = Some(state);
-        Ok(())
+        checked
     }
 
     /// Checks that the caller is allowed to learn that the object `key` is missing. The caller needs the right to list

@@ -71,6 +71,7 @@ fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'stati
         version: Some(VersionId::Null),
         was_version_tested: false.into(),
         lacks_upload: false.into(),
+        were_tags_tested: false.into(),
         prefix: None,
         object_tags: &tags,
         new_tags: OnceCell::new(),

@@ -1,18 +1,24 @@
 //! `PutObject` with `x-amz-write-offset-bytes`: appends bytes to an object.
 
+use bytes::Bytes;
+use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::{ObjectMeta, VersioningMode};
-use cairn_objects::{AppendRequest, OpenVersion};
+use cairn_objects::{AppendRequest, OpenVersion, PutRequest};
 use cairn_policy::Acl;
+use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::operation::{PutObject, PutObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::ObjectKey;
 use cairn_types::record::Record;
+use cairn_types::s3::Precondition;
 
 use crate::access::{AuthorisedBucket, CheckedVersion};
 use crate::buckets::Bucket;
-use crate::request::{BodyChecks, Exchange, Payload, StagedBody, bucket_has_versioning, object_lock_off};
+use crate::encryption::{NewEncryption, check_same_encryption, shown_encryption};
+use crate::request::{BodyChecks, CallFailure, Exchange, Payload, StagedBody, bucket_has_versioning, object_lock_off};
 use crate::steps::acl::ResolvedAcl;
-use crate::steps::encryption::new_encryption;
+use crate::steps::bucket_rules::{admit, has_guards_format, stage_encrypted_copy};
+use crate::steps::encryption::{key_for_more_bytes, new_encryption, seal_for_object, seal_with_new_salt};
 use crate::steps::facts::object_checksum;
 use crate::steps::new_object::new_meta;
 use crate::steps::preconditions::with_condition;
@@ -26,25 +32,31 @@ pub(super) async fn append(
     payload: Payload<'_>,
 ) -> Result<PutObjectOutput, S3Error> {
     bucket.check_configuration(|bucket| refuse_versions_and_locks(bucket, &put)).await?;
-    let mut existing = find_existing(bucket, &put.key, offset).await?;
-    if new_encryption(exchange, bucket, &put.settings.encryption).await?.is_some() {
-        return Err(encrypted_append_error());
-    }
-    let writer = exchange.writer();
     let acl = ResolvedAcl::of(exchange, &put.settings.acl).await?;
-    let mut meta = new_meta(&writer, put.headers, put.user_metadata, put.tags, &put.settings);
-    acl.apply_to(bucket.access(), &writer, &mut meta)?;
-    check_stored_attributes(bucket, &meta, existing.as_ref()).await?;
+    let (headers, user_metadata) = (put.headers.clone(), put.user_metadata.clone());
+    let mut meta = new_meta(&exchange.writer(), headers, user_metadata, put.tags.clone(), &put.settings);
+    let mut append = Append { exchange, key: &put.key, offset, acl, precondition: put.precondition.clone() };
+    let mut existing = append.check(bucket, &mut meta).await?;
+    let encryption = append.encryption(bucket, &put.settings.encryption, &mut existing, &mut meta).await;
+    let encryption = encryption.map_err(|error| with_condition(error, &put.precondition))?;
+    let seal = match (&encryption, &existing) {
+        (Some(stored), Some(_)) => Some(seal_with_new_salt(exchange, &stored.key, &stored.row)),
+        (new, _) => seal_for_object(new.as_ref()),
+    };
+    meta.encryption = encryption.as_ref().map(|encryption| encryption.row.clone());
 
     // The checksum of the appended bytes must be computed with the algorithm of the existing object.
     let required_algorithm =
         existing.as_ref().and_then(|found| Some(found.version().facts.checksums.first()?.algorithm));
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
     let StagedBody { staged, checksum } =
-        payload.stage(&exchange.gateway, bucket.pin(), &put.key, None, checks).await?;
+        payload.stage(&exchange.gateway, bucket.pin(), &put.key, seal, checks).await?;
 
-    let precondition = put.precondition.clone();
-    let mut request = AppendRequest { key: put.key, precondition, offset, meta, checksum, decided: None };
+    let staged_for = key_id_of(existing.as_ref());
+    let data_key = encryption.map(|encryption| encryption.key);
+    let precondition = append.precondition.clone();
+    let mut request =
+        AppendRequest { key: put.key.clone(), precondition, offset, meta, checksum, decided: None, data_key };
     // `prepare_retry` ends the loop after `BUCKET_ATTEMPTS_MAX` attempts.
     let appended = loop {
         // Access was checked against the tags and the ACL of `existing`, so the shard must refuse any other version.
@@ -56,9 +68,12 @@ pub(super) async fn append(
         };
         bucket.prepare_retry(failure).await.map_err(|error| with_condition(error, &put.precondition))?;
         // The object or the bucket's configuration has changed. Check the offset, the ACL and the rights again.
-        existing = find_existing(bucket, &request.key, offset).await?;
-        acl.apply_to(bucket.access(), &writer, &mut request.meta)?;
-        check_stored_attributes(bucket, &request.meta, existing.as_ref()).await?;
+        existing = append.check(bucket, &mut request.meta).await?;
+        let keeps_key = key_id_of(existing.as_ref()) == staged_for;
+        if !keeps_key || existing.as_ref().is_some_and(|found| is_encrypted(found) != request.data_key.is_some()) {
+            // The bytes were staged for the encryption of another version. The client must send them again.
+            return Err(S3ErrorCode::ServiceUnavailable.into());
+        }
     };
 
     // The checksum also covers the earlier bytes, and a few bytes can be recovered from their CRC. So show the checksum
@@ -68,9 +83,109 @@ pub(super) async fn append(
         etag: appended.facts.etag.clone(),
         checksum: if shows_checksum { object_checksum(&appended.facts, None) } else { None },
         version_id: bucket.shown_id(appended.version.id()),
-        encryption: None,
+        encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
         object_size: Some(appended.facts.size),
     })
+}
+
+/// The parts of the request that every attempt needs.
+struct Append<'a> {
+    exchange: &'a Exchange,
+    key: &'a ObjectKey,
+    offset: u64,
+    acl: ResolvedAcl,
+    precondition: Precondition,
+}
+
+impl Append<'_> {
+    /// Finds the object to append to, and checks the offset, the rights and the bucket's rules. Sets the owner and the
+    /// ACL in `meta`, which is used if the append creates the object.
+    async fn check(
+        &self,
+        bucket: &mut AuthorisedBucket,
+        meta: &mut ObjectMeta,
+    ) -> Result<Option<OpenVersion>, S3Error> {
+        let existing = find_existing(bucket, self.key, self.offset).await?;
+        self.acl.apply_to(bucket.access(), &self.exchange.writer(), meta)?;
+        match &existing {
+            None => admit(bucket, meta)?,
+            Some(found) => {
+                let stored = &found.version().meta;
+                // The first access check saw the attributes of the request, but the object keeps its own.
+                bucket.check_with_stored_tags(&stored.tags, ignored_headers(meta, stored)).await?;
+                admit(bucket, &mut stored.clone())?;
+            }
+        }
+        Ok(existing)
+    }
+
+    /// Returns the encryption of the whole object after the append. If the request or the bucket's default demands an
+    /// encryption that `existing` lacks, first replaces `existing` with an encrypted copy.
+    async fn encryption(
+        &mut self,
+        bucket: &mut AuthorisedBucket,
+        requested: &RequestedEncryption,
+        existing: &mut Option<OpenVersion>,
+        meta: &mut ObjectMeta,
+    ) -> Result<Option<NewEncryption>, S3Error> {
+        if !existing.as_ref().is_some_and(is_encrypted) {
+            let Some(new) = new_encryption(self.exchange, bucket, requested).await? else { return Ok(None) };
+            let Some(plain) = existing.as_ref() else { return Ok(Some(new)) };
+            self.encrypt_existing(bucket, plain, &new).await?;
+            *existing = self.check(bucket, meta).await?;
+        }
+        let stored = existing.as_ref().and_then(|found| found.version().meta.encryption.clone());
+        // Another request can have replaced the encrypted copy.
+        let row = stored.ok_or(S3ErrorCode::ServiceUnavailable)?;
+        check_same_encryption(Some(&row), requested)?;
+        let key = key_for_more_bytes(self.exchange, Some(&row), requested.customer_key()).await?;
+        Ok(key.map(|key| NewEncryption { row, key }))
+    }
+
+    /// Replaces the object with an encrypted copy of itself, if the request's condition holds.
+    async fn encrypt_existing(
+        &mut self,
+        bucket: &mut AuthorisedBucket,
+        plain: &OpenVersion,
+        encryption: &NewEncryption,
+    ) -> Result<(), S3Error> {
+        // In format 1, the shard could not verify that the copy replaces the very version that was read.
+        if !has_guards_format(self.exchange).await? {
+            let message = "An append can encrypt an existing object when the upgrade of the cluster is finished.";
+            return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
+        }
+        let version = plain.version();
+        let readable = bucket.latest_version(self.key, BodyRange::From(0)).await?;
+        if readable.version().order != version.order {
+            return Err(S3ErrorCode::ServiceUnavailable.into());
+        }
+        let staged = stage_encrypted_copy(bucket, self.key, &readable, encryption).await?;
+        let mut meta = ObjectMeta { encryption: Some(encryption.row.clone()), ..version.meta.clone() };
+        admit(bucket, &mut meta)?;
+        bucket.rely_on_exactly(self.key, version);
+        let put = PutRequest { key: self.key.clone(), precondition: self.precondition.clone(), meta, checksum: None };
+        match bucket.objects().put(&bucket.view(), put, &staged).await.map_err(CallFailure::from) {
+            Ok(_) => {}
+            Err(CallFailure::BucketChanged(_) | CallFailure::VersionChanged) => {
+                return Err(S3ErrorCode::ServiceUnavailable.into());
+            }
+            Err(failure) => return Err(failure.into()),
+        }
+        // The copy can have another ETag than the one that the client has named.
+        if self.precondition != Precondition::Unconditional {
+            self.precondition = Precondition::Matches(staged.measured().etag());
+        }
+        bucket.authorise_again().await
+    }
+}
+
+fn is_encrypted(found: &OpenVersion) -> bool {
+    found.version().meta.encryption.is_some()
+}
+
+/// Returns the value that identifies the data key of an object; `None` if the object is missing or unencrypted.
+fn key_id_of(existing: Option<&OpenVersion>) -> Option<Bytes> {
+    Some(existing?.version().meta.encryption.as_ref()?.encryption_id.clone())
 }
 
 /// Refuses an append in a bucket with versioning, and an append that asks for an object lock.
@@ -88,26 +203,13 @@ async fn find_existing(
     key: &ObjectKey,
     offset: u64,
 ) -> Result<Option<OpenVersion>, S3Error> {
-    match bucket.latest_version(key).await {
+    match bucket.latest_version(key, BodyRange::Nothing).await {
         Ok(found) if found.size() != offset => Err(S3ErrorCode::InvalidWriteOffset.into()),
-        Ok(found) if found.version().meta.encryption.is_some() => Err(encrypted_append_error()),
         Ok(found) => Ok(Some(found)),
         Err(error) if error.code == S3ErrorCode::NoSuchKey && offset == 0 => Ok(None),
         Err(error) if error.code == S3ErrorCode::NoSuchKey => Err(S3ErrorCode::InvalidWriteOffset.into()),
         Err(error) => Err(error),
     }
-}
-
-/// Checks access again with the attributes that the object keeps: the first check saw those of the request. Policy
-/// conditions now see the stored tags, and none of the [`ignored_headers`].
-async fn check_stored_attributes(
-    bucket: &AuthorisedBucket,
-    requested: &ObjectMeta,
-    existing: Option<&OpenVersion>,
-) -> Result<(), S3Error> {
-    let Some(existing) = existing else { return Ok(()) };
-    let stored = &existing.version().meta;
-    bucket.authorised_with_stored_tags(&stored.tags, ignored_headers(requested, stored)).await.map(drop)
 }
 
 /// Returns the name prefixes of the headers to hide from policy conditions.
@@ -124,10 +226,4 @@ fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static 
         (requested.headers.website_redirect != stored.headers.website_redirect, "x-amz-website-redirect-location"),
     ];
     headers.into_iter().filter(|(differs, _)| *differs).map(|(_, prefix)| prefix).collect()
-}
-
-/// Returns the error for an append if the existing object or the new bytes are encrypted. An object's body is encrypted
-/// with one derived key, and the appended bytes would need a key of their own.
-fn encrypted_append_error() -> S3Error {
-    S3Error::with_message(S3ErrorCode::NotImplemented, "Appends to encrypted objects are not implemented.")
 }

@@ -1,0 +1,148 @@
+//! Completes an upload whose parts lack the bucket's default encryption, because that default was set after the upload
+//! began. The parts are copied into a second, encrypted upload. One command then publishes the copy and ends both.
+//!
+//! # Crash
+//! The client's upload stays open and unchanged, so the client can repeat its request. The copy stays as an open upload
+//! of the same key, until somebody aborts it.
+
+use cairn_catalog::command::ListedPart;
+use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
+use cairn_catalog::reply::Completed;
+use cairn_catalog::rows::{ObjectMeta, UploadRow};
+use cairn_encryption::SealingKey;
+use cairn_objects::{
+    CompleteParts, ListedUploadPart, NewUpload, ObjectError, PutPart, ReadRequest, StageTarget, UploadParts,
+};
+use cairn_runtime::OnExit;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::UploadId;
+
+use super::lock_to_publish;
+use crate::access::{AuthorisedBucket, retry_on_change};
+use crate::encryption::NewEncryption;
+use crate::request::{CallFailure, Exchange, log_and_convert};
+use crate::steps::encryption::{seal_with_new_salt, upload_key};
+use crate::steps::facts::upload_checksum;
+
+/// Copies the listed parts with `encryption`, and publishes the copy.
+///
+/// # Cancel safety
+/// The work runs in a task of its own, so a client that leaves cannot leave the copy behind.
+pub(super) async fn complete_encrypted(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    command: &CompleteParts,
+    stored: &UploadParts,
+    encryption: NewEncryption,
+) -> Result<Completed, S3Error> {
+    let attempts = stored.check(command).map_err(|error| match error {
+        // The error must not reveal the checksum of encrypted parts.
+        ObjectError::BadDigest(_) => CallFailure::from(ObjectError::BadDigest(None)),
+        other => other.into(),
+    })?;
+    let original = stored.upload().clone();
+    let mut copy = EncryptedCopy {
+        original_key: upload_key(exchange, original.meta.encryption.as_ref(), None).await?,
+        exchange: exchange.clone(),
+        bucket: bucket.clone(),
+        command: command.clone(),
+        original,
+        encryption,
+    };
+    copy.bucket.pin();
+    let task = exchange.gateway.context().tasks.spawn("encrypt upload", OnExit::Ignore, Box::pin(copy.run(attempts)));
+    task.await.unwrap_or_else(|_| Err(S3ErrorCode::ServiceUnavailable.into()))
+}
+
+struct EncryptedCopy {
+    exchange: Exchange,
+    bucket: AuthorisedBucket,
+    /// The client's request, which names the original upload.
+    command: CompleteParts,
+    original: UploadRow,
+    /// The data key of the original, if an earlier default has encrypted it.
+    original_key: Option<SealingKey>,
+    encryption: NewEncryption,
+}
+
+impl EncryptedCopy {
+    async fn run(mut self, attempts: Vec<ListedPart>) -> Result<Completed, S3Error> {
+        let copy = self.begin().await?;
+        let completed = self.fill_and_publish(copy, attempts).await;
+        // The copy is also left over after a success, if a repeated request has completed the original first.
+        self.abort(copy).await;
+        completed
+    }
+
+    async fn begin(&mut self) -> Result<UploadId, S3Error> {
+        let new = NewUpload {
+            key: self.command.key.clone(),
+            initiator: self.original.initiator.clone(),
+            meta: ObjectMeta { encryption: Some(self.encryption.row.clone()), ..self.original.meta.clone() },
+            checksum: self.original.checksum,
+            defaults: self.original.defaults.clone(),
+        };
+        retry_on_change!(self.bucket, |view| self.bucket.objects().create_upload(&view, new.clone()))
+    }
+
+    async fn fill_and_publish(&mut self, copy: UploadId, attempts: Vec<ListedPart>) -> Result<Completed, S3Error> {
+        let mut parts = Vec::with_capacity(attempts.len());
+        for (listed, attempt) in self.command.parts.clone().into_iter().zip(attempts) {
+            parts.push(self.copy_part(copy, listed, attempt).await?);
+        }
+        let command =
+            CompleteParts { upload: copy, original: Some(self.command.upload), parts, ..self.command.clone() };
+        retry_on_change!(self.bucket, self.publish(&command))
+    }
+
+    /// Copies one part, and returns its entry in the copy's list of parts.
+    async fn copy_part(
+        &mut self,
+        copy: UploadId,
+        listed: ListedUploadPart,
+        ListedPart { number, attempt }: ListedPart,
+    ) -> Result<ListedUploadPart, S3Error> {
+        let (objects, key) = (self.exchange.gateway.objects(), &self.command.key);
+        let part = PartTarget { upload: self.command.upload, number, attempt, ..PartTarget::default() };
+        let read =
+            ReadRequest { key: key.clone(), target: LookupTarget::Part(Box::new(part)), body: BodyRange::From(0) };
+        let source = retry_on_change!(self.bucket, |view| objects.open(&view, read.clone()))?;
+        let source = source.unlocked(self.original_key.clone()).map_err(CallFailure::from)?;
+        let required = upload_checksum(self.original.checksum.as_ref()).map(|required| required.algorithm());
+        let target = StageTarget {
+            bucket: self.bucket.id(),
+            key: key.clone(),
+            length: Some(source.size()),
+            checksum: required.or_else(|| listed.checksum.map(|sent| sent.algorithm())),
+            seal: Some(seal_with_new_salt(&self.exchange, &self.encryption.key, &self.encryption.row)),
+        };
+        let staged = objects.stage_copy(target, &source, 0..source.size()).await.map_err(CallFailure::from)?;
+        let part = PutPart { key: key.clone(), upload: copy, number, checksum: None };
+        retry_on_change!(self.bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
+        Ok(ListedUploadPart { etag: staged.measured().etag().text, ..listed })
+    }
+
+    async fn publish(&self, command: &CompleteParts) -> Result<Completed, CallFailure> {
+        let (objects, view) = (self.bucket.objects(), self.bucket.view());
+        let command = CompleteParts { lock: lock_to_publish(&self.bucket, &self.original)?, ..command.clone() };
+        let parts = objects.upload_parts(&view, &command.key, command.upload).await?;
+        let parts = parts.unlocked(Some(self.encryption.key.clone()));
+        let parts = parts.map_err(|error| log_and_convert(&ObjectError::Sealed(error)))?;
+        match objects.complete_upload(&view, &command, Some(&parts)).await {
+            // A repeated request has won with its own copy and data key. The client's next attempt gets that result.
+            Err(ObjectError::Sealed(_)) => Err(CallFailure::Final(S3ErrorCode::ServiceUnavailable.into())),
+            completed => Ok(completed?),
+        }
+    }
+
+    /// Aborts the copy if it is still open.
+    async fn abort(&self, copy: UploadId) {
+        let view = self.bucket.view_for_cleanup().await;
+        match self.bucket.objects().abort_upload(&view, &self.command.key, copy).await {
+            Ok(()) | Err(ObjectError::NoSuchUpload) => {}
+            Err(error) => {
+                tracing::warn!(%error, "the encrypted copy of an upload stays open; abort it to free its space")
+            }
+        }
+    }
+}

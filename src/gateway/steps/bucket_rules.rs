@@ -1,0 +1,119 @@
+//! The rules of a bucket for new versions: its public access block, its default retention and its default encryption.
+//!
+//! # Invariants
+//! Every operation that creates a version calls [`admit`] in each attempt to publish it, with no `await` before it
+//! takes the bucket's view. The shard refuses a view that is outdated. So a version meets the rules as they stand when
+//! it is published. `tests/clients/test_guards.py` tries this for each such operation.
+
+use cairn_catalog::format::GUARDS_FORMAT;
+use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectLock, ObjectMeta};
+use cairn_objects::{OpenVersion, StageTarget, Staged};
+use cairn_policy::Acl;
+use cairn_s3::encryption::{BlockedEncryption, RequestedEncryption};
+use cairn_s3::limits::COPY_BYTES_MAX;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::Record;
+use cairn_types::{ObjectKey, ShardId};
+
+use super::encryption::{choose_encryption, create_key, seal_for_object};
+use crate::access::AuthorisedBucket;
+use crate::encryption::NewEncryption;
+use crate::request::{CallFailure, Exchange, catalog_failed, unreadable_default};
+
+/// Checks that the bucket accepts a new version with `meta`, and adds the default retention unless `meta` has an active
+/// retention.
+///
+/// # Errors
+/// `AccessDenied` for a public ACL or for SSE-C, if the bucket blocks them; `InternalError` if a rule cannot be read.
+pub(crate) fn admit(bucket: &AuthorisedBucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+    refuse_public_acl(bucket, meta)?;
+    refuse_customer_key(bucket, meta)?;
+    let Some(rule) = bucket.configuration().retention.as_ref().map_err(unreadable_default)? else { return Ok(()) };
+    let now = bucket.now();
+    let lock = meta.lock.get_or_insert_default();
+    if lock.retention.is_none_or(|retention| retention.until <= now) {
+        lock.retention = Some(rule.starting_at(now));
+    }
+    Ok(())
+}
+
+/// Works like [`admit`] for a version that inherits its metadata from an upload or from another version. Returns the
+/// lock that must replace `stored`, the lock that the shard has; `None` if that lock can stay.
+pub(crate) fn admit_inherited(
+    bucket: &AuthorisedBucket,
+    mut meta: ObjectMeta,
+    stored: Option<&ObjectLock>,
+) -> Result<Option<ObjectLock>, S3Error> {
+    admit(bucket, &mut meta)?;
+    Ok((meta.lock.as_ref() != stored).then(|| meta.lock.unwrap_or_default()))
+}
+
+fn refuse_public_acl(bucket: &AuthorisedBucket, meta: &ObjectMeta) -> Result<(), S3Error> {
+    let access = bucket.access();
+    // While ACLs are switched off, an inherited ACL has no effect, and nobody could remove it.
+    let Some(acl) = meta.acl.clone().filter(|_| access.ownership.has_acls()) else { return Ok(()) };
+    if Acl::decode(acl).is_ok_and(|acl| !acl.is_blocked_by(access.public_access_block)) {
+        return Ok(());
+    }
+    Err(denied("The object has a public ACL, and the bucket's setting BlockPublicAcls refuses such new objects."))
+}
+
+fn refuse_customer_key(bucket: &AuthorisedBucket, meta: &ObjectMeta) -> Result<(), S3Error> {
+    let rule = bucket.configuration().encryption.as_ref().map_err(unreadable_default)?;
+    let has_customer_key = meta.encryption.as_ref().is_some_and(|row| row.mode == EncryptionMode::Customer);
+    if has_customer_key && rule.blocked == Some(BlockedEncryption::CustomerKeys) {
+        return Err(denied("The bucket blocks new objects with customer-provided keys (SSE-C)."));
+    }
+    Ok(())
+}
+
+fn denied(message: &'static str) -> S3Error {
+    S3Error::with_message(S3ErrorCode::AccessDenied, message)
+}
+
+/// Returns a new data key if bytes that are stored with `stored` must be encrypted again to get the bucket's default
+/// encryption. Returns `None` until the cluster has reached [`GUARDS_FORMAT`].
+pub(crate) async fn missing_default_encryption(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    stored: Option<&Encryption>,
+) -> Result<Option<NewEncryption>, S3Error> {
+    let Some(default) = choose_encryption(exchange, bucket, &RequestedEncryption::default()).await? else {
+        return Ok(None);
+    };
+    if stored.is_some_and(|row| default.is_method_of(row)) || !has_guards_format(exchange).await? {
+        return Ok(None);
+    }
+    create_key(exchange, &default).await.map(Some)
+}
+
+/// Returns whether all shards have reached [`GUARDS_FORMAT`]. The root shard is raised last.
+pub(crate) async fn has_guards_format(exchange: &Exchange) -> Result<bool, S3Error> {
+    let root = exchange.gateway.objects().metadata().format(ShardId::ROOT, exchange.deadline).await;
+    Ok(root.map_err(|error| catalog_failed(&error))?.format >= GUARDS_FORMAT)
+}
+
+/// Stores the bytes of the unencrypted version `source` once more, encrypted and for `key`. No reader can see them yet.
+///
+/// # Errors
+/// `InvalidRequest` if the version is larger than a copy may be.
+pub(crate) async fn stage_encrypted_copy(
+    bucket: &mut AuthorisedBucket,
+    key: &ObjectKey,
+    source: &OpenVersion,
+    encryption: &NewEncryption,
+) -> Result<Staged, S3Error> {
+    if source.size() > COPY_BYTES_MAX {
+        let message = "This request must encrypt the object, which is possible only up to 5 GiB. First copy the object \
+                       onto itself in parts, with UploadPartCopy.";
+        return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
+    }
+    let target = StageTarget {
+        bucket: bucket.pin(),
+        key: key.clone(),
+        length: Some(source.size()),
+        checksum: source.version().facts.checksums.first().map(|checksum| checksum.algorithm),
+        seal: seal_for_object(Some(encryption)),
+    };
+    Ok(bucket.objects().stage_copy(target, source, 0..source.size()).await.map_err(CallFailure::from)?)
+}

@@ -1,0 +1,387 @@
+"""Every operation that creates or removes a version obeys every guard, as the guard stands when the version is
+published. Each operation is prepared through the second gateway, then the guard is set through the first, and then the
+operation is finished. Replicas have their tests in test_replica_defaults.py."""
+
+import base64
+import hashlib
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import timedelta
+
+import pytest
+from botocore.exceptions import ClientError
+
+from harness import forms
+from harness.accounts import admin_cli, new_account, random_name
+from harness.errors import refused
+from harness.files import pattern
+from harness.kept_data import FOLDER, restore
+from harness.raw_http import connect, read_response, send
+from harness.signing import now, plain
+from test_acl import PUBLIC_BLOCK
+from test_archives import END, EXTRACT, entry
+from test_object_lock import bucket_with_lock, in_days  # noqa: F401
+from test_policy import aws, set_policy, statement
+
+KEY = "guarded"
+BODY = pattern(20_000, "guards")
+PART = 5 * 1024 * 1024
+
+
+@dataclass
+class Scene:
+    """A bucket, a client of the first gateway for the administrator, and one of the second gateway for the writer."""
+
+    store: object
+    bucket: str
+
+    def __post_init__(self):
+        self.admin, self.writer = self.store.s3(), self.store.s3(gateway=1)
+        self.at = {"Bucket": self.bucket, "Key": KEY}
+
+    def raw(self, request):
+        """Sends a request to the second gateway. Raises like boto3."""
+        raise_unless_ok(send(self.store.address_of(1), request))
+
+    def paused(self, key, headers, body):
+        """Begins a PUT that the gateway has authorised. Returns the function that sends its body."""
+        md5 = base64.b64encode(hashlib.md5(body).digest()).decode()
+        headers = [*headers, ("Content-MD5", md5)]
+        request = plain("PUT", f"/{self.bucket}/{key}", self.store.host, headers=headers, body=body)
+        signed = self.store.signer().sign(request.with_headers(("Expect", "100-continue")))
+        connection = connect(self.store.address_of(1))
+        connection.sendall(signed.head_bytes())
+        assert connection.recv(100).startswith(b"HTTP/1.1 100")
+
+        def finish():
+            with connection:
+                connection.sendall(signed.body)
+                answer = read_response(connection, "PUT")
+            if answer.status == 503:
+                # The bytes were stored with an outdated encryption. Every SDK sends them again.
+                self.raw(self.store.signer().sign(request))
+            else:
+                raise_unless_ok(answer)
+
+        return finish
+
+    def versions(self):
+        listed = self.admin.list_object_versions(Bucket=self.bucket)
+        return sorted((found["Key"], found["VersionId"], found["ETag"]) for found in listed.get("Versions", []))
+
+
+def raise_unless_ok(answer):
+    if answer.status >= 300:
+        error = {"Error": {"Code": answer.error_code()}, "ResponseMetadata": {"HTTPStatusCode": answer.status}}
+        raise ClientError(error, "raw request")
+
+
+# Each function below prepares an operation that stores `BODY` under `KEY`, with a canned ACL. It returns the last step.
+
+
+def put(scene, acl):
+    return scene.paused(KEY, [("x-amz-acl", acl)], BODY)
+
+
+def form(scene, acl):
+    digest = base64.b64encode(hashlib.sha256(BODY).digest()).decode()
+    fields = forms.signed(scene.store, scene.bucket, [("key", KEY), ("acl", acl), ("x-amz-checksum-sha256", digest)])
+    request = forms.post(scene.store, scene.bucket, forms.body_of(fields, BODY))
+
+    def finish():
+        answer = send(scene.store.address_of(1), request)
+        raise_unless_ok(send(scene.store.address_of(1), request) if answer.status == 503 else answer)
+
+    return finish
+
+
+def copy(scene, acl):
+    scene.writer.put_object(Bucket=scene.bucket, Key="source", Body=BODY)
+    return lambda: scene.writer.copy_object(**scene.at, CopySource=f"{scene.bucket}/source", ACL=acl)
+
+
+def copy_onto_itself(scene, acl):
+    scene.writer.put_object(**scene.at, Body=BODY)
+    source = f"{scene.bucket}/{KEY}"
+    return lambda: scene.writer.copy_object(**scene.at, CopySource=source, MetadataDirective="REPLACE", ACL=acl)
+
+
+def complete(scene, acl):
+    upload = {**scene.at, "UploadId": scene.writer.create_multipart_upload(**scene.at, ACL=acl)["UploadId"]}
+    parts = [{"PartNumber": 1, "ETag": scene.writer.upload_part(**upload, PartNumber=1, Body=BODY)["ETag"]}]
+    return lambda: scene.writer.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+
+
+def rename(scene, acl):
+    scene.writer.put_object(Bucket=scene.bucket, Key="source", Body=BODY, ACL=acl)
+    return lambda: scene.writer.rename_object(**scene.at, RenameSource="source")
+
+
+def first_append(scene, acl):
+    scene.admin.delete_object(**scene.at)
+    return scene.paused(KEY, [("x-amz-write-offset-bytes", "0"), ("x-amz-acl", acl)], BODY)
+
+
+def append(scene, acl):
+    scene.writer.put_object(**scene.at, Body=BODY[:10], ACL=acl)
+    return scene.paused(KEY, [("x-amz-write-offset-bytes", "10")], BODY[10:])
+
+
+def archive(scene, acl):
+    return scene.paused("archive.tar", [EXTRACT, ("x-amz-acl", acl)], entry(KEY, BODY) + END)
+
+
+APPENDS = [first_append, append]
+WRITES = [put, form, copy, copy_onto_itself, complete, rename, archive, *APPENDS]
+
+
+def delete(scene, _):
+    return lambda: scene.writer.delete_object(**scene.at)
+
+
+def delete_many(scene, _):
+    def finish():
+        answer = scene.writer.delete_objects(Bucket=scene.bucket, Delete={"Objects": [{"Key": KEY}]})
+        for error in answer.get("Errors", []):
+            raise ClientError({"Error": error, "ResponseMetadata": {"HTTPStatusCode": 403}}, "DeleteObjects")
+
+    return finish
+
+
+def rename_away(scene, _):
+    return lambda: scene.writer.rename_object(Bucket=scene.bucket, Key="elsewhere", RenameSource=KEY)
+
+
+REMOVALS = [delete, delete_many, rename_away]
+
+
+def each(operations):
+    return pytest.mark.parametrize("operation", operations, ids=lambda operation: operation.__name__)
+
+
+def prepared(scene, operation, acl="private") -> Callable:
+    """Lets the second gateway cache the bucket, and prepares the operation there."""
+    scene.writer.list_objects_v2(Bucket=scene.bucket)
+    return operation(scene, acl)
+
+
+def encrypt_by_default(s3, bucket, **default):
+    rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": default}]}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)
+
+
+def retain_by_default(s3, bucket, days):
+    rule = {"Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": days}}} if days else {}
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", **rule})
+
+
+def block_public_acls(s3, bucket):
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={**PUBLIC_BLOCK, "BlockPublicAcls": True})
+
+
+def days_of_retention(s3, **at):
+    until = s3.head_object(**at).get("ObjectLockRetainUntilDate")
+    return until and round((until - now()) / timedelta(days=1))
+
+
+@pytest.fixture
+def scene(store, bucket):
+    return Scene(store, bucket)
+
+
+@pytest.fixture
+def locked(store, bucket_with_lock):  # noqa: F811
+    return Scene(store, bucket_with_lock)
+
+
+@each(WRITES)
+@pytest.mark.parametrize("algorithm", ["AES256", "aws:kms"])
+def test_a_new_version_gets_the_default_encryption(scene, operation, algorithm):
+    finish = prepared(scene, operation)
+    encrypt_by_default(scene.admin, scene.bucket, SSEAlgorithm=algorithm)
+    finish()
+    found = scene.admin.get_object(**scene.at, ChecksumMode="ENABLED")
+    assert (found.get("ServerSideEncryption"), found["Body"].read()) == (algorithm, BODY)
+    assert scene.admin.list_multipart_uploads(Bucket=scene.bucket).get("Uploads", []) == []
+
+
+@each([operation for operation in WRITES if operation not in APPENDS])
+def test_a_new_version_gets_the_default_retention(locked, operation):
+    finish = prepared(locked, operation)
+    retain_by_default(locked.admin, locked.bucket, 3)
+    finish()
+    assert days_of_retention(locked.admin, **locked.at) == 3
+    with refused(403, "AccessDenied"):
+        locked.admin.delete_object(**locked.at, VersionId=locked.admin.head_object(**locked.at)["VersionId"])
+
+
+@each(WRITES)
+def test_a_new_version_cannot_have_a_blocked_public_acl(scene, operation):
+    finish = prepared(scene, operation, "public-read")
+    block_public_acls(scene.admin, scene.bucket)
+    before = scene.versions()
+    with refused(403, "AccessDenied"):
+        finish()
+    assert scene.versions() == before
+
+
+@each(WRITES + REMOVALS)
+def test_a_new_deny_stops_the_operation(scene, operation):
+    scene.admin.put_object(**scene.at, Body=b"old")
+    finish = prepared(scene, operation)
+    denial = statement(scene.bucket, "Deny", "*", ["s3:PutObject", "s3:DeleteObject"], f"/{KEY}")
+    set_policy(scene.admin, scene.bucket, denial)
+    before = scene.versions()
+    with refused(403, "AccessDenied"):
+        finish()
+    assert scene.versions() == before
+    scene.admin.delete_bucket_policy(Bucket=scene.bucket)
+
+
+@each([operation for operation in WRITES + REMOVALS if operation is not first_append])
+@pytest.mark.parametrize("change", ["tagged", "replaced"])
+def test_a_new_tag_protects_its_object(scene, operation, change):
+    kept = {"StringEquals": {"s3:ExistingObjectTag/keep": "yes"}}
+    denial = statement(scene.bucket, "Deny", "*", ["s3:PutObject", "s3:DeleteObject"], Condition=kept)
+    set_policy(scene.admin, scene.bucket, denial)
+    scene.admin.put_object(**scene.at, Body=BODY[:10])
+    finish = prepared(scene, operation)
+    if change == "tagged":
+        scene.admin.put_object_tagging(**scene.at, Tagging={"TagSet": [{"Key": "keep", "Value": "yes"}]})
+    else:
+        scene.admin.put_object(**scene.at, Body=BODY[:10], Tagging="keep=yes")
+    before = scene.versions()
+    with refused(403, "AccessDenied"):
+        finish()
+    assert scene.versions() == before
+    scene.admin.delete_bucket_policy(Bucket=scene.bucket)
+
+
+@each(WRITES)
+def test_a_lifted_block_stops_nothing(scene, operation):
+    finish = prepared(scene, operation, "public-read")
+    block_public_acls(scene.admin, scene.bucket)
+    scene.writer.list_objects_v2(Bucket=scene.bucket)
+    scene.admin.delete_public_access_block(Bucket=scene.bucket)
+    finish()
+    assert scene.admin.get_object(**scene.at)["Body"].read() == BODY
+
+
+def test_a_change_of_other_tags_does_not_refuse_a_write(scene):
+    kept = {"StringEquals": {"s3:ExistingObjectTag/keep": "yes"}}
+    set_policy(scene.admin, scene.bucket, statement(scene.bucket, "Deny", "*", "s3:PutObject", Condition=kept))
+    finish = prepared(scene, put)
+    scene.admin.put_object(**scene.at, Body=b"old", Tagging="keep=no")
+    finish()
+    assert scene.admin.get_object(**scene.at)["Body"].read() == BODY
+
+
+@pytest.mark.parametrize(
+    ("written_under", "renamed_under", "needs_right"),
+    [
+        ("Enabled", "Enabled", True),
+        ("Enabled", "Suspended", True),
+        (None, "Enabled", True),
+        (None, "Suspended", False),
+        (None, None, False),
+    ],
+)
+def test_a_rename_that_takes_away_an_id_needs_the_right_to_delete_versions(
+    store, s3, bucket, written_under, renamed_under, needs_right
+):
+    def set_versioning(status):
+        if status:
+            s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
+
+    other = new_account(store)
+    client = other.client(store, gateway=1)
+    rights = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"]
+    set_policy(s3, bucket, statement(bucket, "Allow", aws(other), rights))
+    s3.put_bucket_ownership_controls(
+        Bucket=bucket, OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]}
+    )
+    set_versioning(written_under)
+    s3.put_object(Bucket=bucket, Key="old", Body=b"kept")
+    set_versioning(renamed_under)
+    if needs_right:
+        with refused(403, "AccessDenied"):
+            client.rename_object(Bucket=bucket, Key="new", RenameSource="old")
+        set_policy(s3, bucket, statement(bucket, "Allow", aws(other), [*rights, "s3:DeleteObjectVersion"]))
+    client.rename_object(Bucket=bucket, Key="new", RenameSource="old")
+    assert s3.get_object(Bucket=bucket, Key="new")["Body"].read() == b"kept"
+
+
+@pytest.mark.parametrize(("before", "after"), [(1, 5), (5, 1), (5, None)])
+def test_an_upload_gets_the_default_retention_of_its_completion_unless_it_names_one(locked, before, after):
+    s3 = locked.admin
+    retain_by_default(s3, locked.bucket, before)
+    finish = complete(locked, "private")
+    own = {"Bucket": locked.bucket, "Key": "own"}
+    lock = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": in_days(2)}
+    upload = {**own, "UploadId": s3.create_multipart_upload(**own, **lock)["UploadId"]}
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]}]
+    retain_by_default(s3, locked.bucket, after)
+    finish()
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    assert (days_of_retention(s3, **locked.at), days_of_retention(s3, **own)) == (after, 2)
+
+
+@pytest.mark.parametrize("algorithm", ["CRC32", "SHA256", "CRC64NVME"])
+def test_an_upload_that_is_encrypted_at_its_end_keeps_its_parts_and_checksums(s3, bucket, algorithm):
+    bodies, field = {2: pattern(PART, "first"), 7: b"last"}, f"Checksum{algorithm}"
+
+    def begin(key):
+        at = {"Bucket": bucket, "Key": key}
+        at["UploadId"] = s3.create_multipart_upload(**at, ChecksumAlgorithm=algorithm, Tagging="a=1")["UploadId"]
+        s3.upload_part(**at, PartNumber=9, Body=b"left out", ChecksumAlgorithm=algorithm)
+        sent = {n: s3.upload_part(**at, PartNumber=n, Body=b, ChecksumAlgorithm=algorithm) for n, b in bodies.items()}
+        return at, [{"PartNumber": n, "ETag": part["ETag"], field: part[field]} for n, part in sent.items()]
+
+    (plain_upload, plain_parts), (upload, parts) = begin("plain"), begin("encrypted")
+    expected = s3.complete_multipart_upload(**plain_upload, MultipartUpload={"Parts": plain_parts})
+    encrypt_by_default(s3, bucket, SSEAlgorithm="AES256")
+    with refused(400, "InvalidPart"):
+        s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{**parts[0], "ETag": "0" * 32}]})
+    with refused(404, "NoSuchKey"):
+        s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts}, IfMatch=expected["ETag"])
+    assert [found["UploadId"] for found in s3.list_multipart_uploads(Bucket=bucket)["Uploads"]] == [upload["UploadId"]]
+
+    done = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    assert (done["ETag"], done[field], done["ServerSideEncryption"]) == (expected["ETag"], expected[field], "AES256")
+    assert s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})["ETag"] == done["ETag"]
+    found = s3.get_object(Bucket=bucket, Key="encrypted", ChecksumMode="ENABLED")
+    assert (found["Body"].read(), found[field], found["TagCount"]) == (b"".join(bodies.values()), done[field], 1)
+    assert s3.get_object(Bucket=bucket, Key="encrypted", PartNumber=2)["Body"].read() == b"last"
+    assert s3.get_part(**upload, PartNumber=7)["Body"].read() == b"last"
+    assert s3.list_multipart_uploads(Bucket=bucket).get("Uploads", []) == []
+
+
+def test_an_upload_gets_the_default_key_of_its_completion_unless_it_names_an_encryption(store, scene):
+    s3, name = scene.admin, random_name("key")
+    admin_cli(store).call("kms", "create", name)
+    encrypt_by_default(s3, scene.bucket, SSEAlgorithm="AES256")
+    finish = complete(scene, "private")
+    own = {"Bucket": scene.bucket, "Key": "own"}
+    upload = {**own, "UploadId": s3.create_multipart_upload(**own, ServerSideEncryption="AES256")["UploadId"]}
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]}]
+    encrypt_by_default(s3, scene.bucket, SSEAlgorithm="aws:kms", KMSMasterKeyID=name)
+    assert finish()["SSEKMSKeyId"].endswith(name)
+    assert s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})["ServerSideEncryption"] == "AES256"
+    found = s3.get_object(**scene.at)
+    assert (found["SSEKMSKeyId"].endswith(name), found["Body"].read()) == (True, BODY)
+
+
+def test_until_an_upgrade_is_finished_an_upload_and_a_rename_keep_what_they_have(own_server):
+    restore(own_server, FOLDER / "format-1")
+    s3 = own_server.start().s3(retries=3)
+    assert "fixes that need the new format wait" in own_server.admin.command("status").stdout.decode()
+    s3.create_bucket(Bucket="waiting", ObjectLockEnabledForBucket=True)
+    scene = Scene(own_server, "waiting")
+    finishes = [prepared(scene, complete), prepared(scene, rename)]
+    encrypt_by_default(s3, "waiting", SSEAlgorithm="AES256")
+    retain_by_default(s3, "waiting", 3)
+    for finish in finishes:
+        finish()
+        found = s3.get_object(**scene.at)
+        assert found["Body"].read() == BODY
+        assert not {"ServerSideEncryption", "ObjectLockMode"} & set(found)
