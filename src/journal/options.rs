@@ -30,6 +30,8 @@ pub enum OnFence {
     /// Discard everything not known to be synced, remove the fence and allow writes. Use this only on the request of an
     /// administrator, such as `cairn admin disk admit`.
     Lift,
+    /// Act as if the journal were fenced, even if it is not. No byte of its files changes then.
+    Assume,
 }
 
 #[derive(Clone)]

@@ -75,7 +75,11 @@ pub(crate) async fn recover(
         files.put_spare(find_spare(disk, options, *id).await.map_err(io_error("look at a spare file"))?);
     }
     recovered.files = files.all().iter().map(|file| file.id).collect();
-    recovered.is_fenced = listing.has_fence && options.on_fence == OnFence::Keep;
+    recovered.is_fenced = match options.on_fence {
+        OnFence::Keep => listing.has_fence,
+        OnFence::Lift => false,
+        OnFence::Assume => true,
+    };
     if let Some(file) = newest {
         let end = if listing.has_fence { fence::read(disk, &options.folder).await } else { None };
         let recovery = Recovery { file: &file, options, durable_end: end.filter(|end| end.position.file == file.id) };

@@ -45,9 +45,10 @@ pub use cluster::{
 pub use error::MetadataError;
 pub use log::OpenLogError;
 pub use node::{
-    HostedShard, IdentityRecord, MemberFiles, MetadataNode, NodeIdentity, NodeParts, NodeSettings, OpenNodeError,
-    RecoverError, Recovered, RecoveredShard, RecoveredShards, Restore, RestoreError, RestoredMember, StartError,
-    StoppedMember, examine_member, give_up_members, read_identity, recover, recover_shards,
+    FirstMember, HostedShard, IdentityRecord, MemberFiles, MetadataNode, NodeIdentity, NodeParts, NodeSettings,
+    OpenNodeError, RecoverError, Recovered, RecoveredShard, RecoveredShards, Restore, RestoreError, RestoredMember,
+    StartError, StoppedLog, StoppedMember, begin_alone, examine_member, give_up_members, read_identity, recover,
+    recover_shards,
 };
 pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, SenderStart,

@@ -35,7 +35,7 @@ mod tail;
 mod tests;
 
 pub use open::OpenLogError;
-pub(crate) use open::{OpenedLog, open_log};
+pub(crate) use open::{LogFault, OpenedLog, open_log};
 pub(crate) use records::GenerationRecord;
 pub(crate) use storage::ShardLogStorage;
 pub(crate) use store::{LogStore, ShardLog};

@@ -86,6 +86,31 @@ impl RocksKv {
             KvProfile::Metadata => open_db(&options, path)?,
             KvProfile::Index => open_or_recreate(&options, path)?,
         };
+        Self::around(db, path, options, background, budget)
+    }
+
+    /// Opens the metadata in folder `path` without changing any file. All writes fail. No other process may be writing
+    /// to the folder.
+    pub fn open_read_only(path: &Path, budget: &KvBudget) -> Result<Self, OpenKvError> {
+        // The bindings would create a missing folder.
+        fs::read_dir(path).map_err(|source| OpenKvError::Folder { path: path.to_owned(), source })?;
+        let mut options = options::options(KvProfile::Metadata, budget, 0);
+        options.create_if_missing(false);
+        let background =
+            BackgroundThreads::reserve().map_err(|source| OpenKvError::Engine { path: path.to_owned(), source })?;
+        let db = DB::open_for_read_only(&options, path, false);
+        let db = db.map_err(|source| OpenKvError::Engine { path: path.to_owned(), source })?;
+        Self::around(db, path, options, background, budget)
+    }
+
+    fn around(
+        db: DB,
+        path: &Path,
+        options: Options,
+        background: BackgroundThreads,
+        budget: &KvBudget,
+    ) -> Result<Self, OpenKvError> {
+        let folder = |source| OpenKvError::Folder { path: path.to_owned(), source };
         let inner = Arc::new(Inner {
             db: Arc::new(db),
             path: path.to_owned(),
