@@ -30,6 +30,7 @@ impl DiskIdentity {
     /// Reads the identity of `directory`. Returns `None` if there is no identity file.
     pub async fn read(directory: &dyn Disk) -> Result<Option<Self>, IdentityError> {
         match read_file(directory, NAME).await {
+            Ok(bytes) if has_other_version(&bytes) => Err(IdentityError::UnknownFormat),
             Ok(bytes) => Self::from_file(&bytes).map(Some).ok_or(IdentityError::Damaged),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(source) => Err(IdentityError::Io { what: "read", source }),
@@ -87,6 +88,10 @@ impl DiskIdentity {
     }
 }
 
+fn has_other_version(file: &[u8]) -> bool {
+    file.strip_prefix(MAGIC).and_then(|rest| rest.get(..4)).is_some_and(|version| version != VERSION.to_le_bytes())
+}
+
 /// The identity file of a directory is missing or wrong.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
@@ -97,6 +102,8 @@ pub enum IdentityError {
     Foreign { found: DiskIdentity, expected: DiskIdentity },
     #[error("the identity file of the directory is damaged")]
     Damaged,
+    #[error("the identity file has a format that this release does not know: use the release that wrote it")]
+    UnknownFormat,
     #[error("cannot {what} the identity file")]
     Io {
         /// The verb for the message: "read" or "write".
@@ -109,7 +116,7 @@ pub enum IdentityError {
 impl HasKind for IdentityError {
     fn kind(&self) -> ErrorKind {
         match self {
-            Self::Missing | Self::Foreign { .. } => ErrorKind::Conflict,
+            Self::Missing | Self::Foreign { .. } | Self::UnknownFormat => ErrorKind::Conflict,
             Self::Damaged => ErrorKind::Corrupt,
             Self::Io { .. } => ErrorKind::Unavailable,
         }
@@ -143,6 +150,8 @@ mod tests {
         assert!(matches!(other.write(&*directory).await, Err(IdentityError::Foreign { .. })));
         disk.flip_bit("identity", 20, 1).expect("the file is there");
         assert!(matches!(identity().check(&*directory).await, Err(IdentityError::Damaged)));
+        disk.flip_bit("identity", 8, 1).expect("the file is there");
+        assert!(matches!(identity().check(&*directory).await, Err(IdentityError::UnknownFormat)));
         disk.fail_reads(1);
         assert!(matches!(identity().check(&*directory).await, Err(IdentityError::Io { .. })));
     }

@@ -119,8 +119,7 @@ pub async fn read_identity(disk: &dyn Disk) -> io::Result<Option<IdentityRecord>
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => bytes?,
     };
-    let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the identity file is damaged");
-    decode(&bytes).ok_or_else(damaged).map(Some)
+    decode(&bytes).map(Some).map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))
 }
 
 /// Durably replaces the identity file.
@@ -139,24 +138,35 @@ fn encode(identity: &IdentityRecord) -> Bytes {
     out.into()
 }
 
-fn decode(bytes: &Bytes) -> Option<IdentityRecord> {
-    let head = bytes.get(..HEAD_BYTES)?;
-    if head[..8] != MAGIC[..] || head[8..10] != VERSION.to_le_bytes() {
-        return None;
+fn decode(bytes: &Bytes) -> Result<IdentityRecord, Unreadable> {
+    let head = bytes.get(..HEAD_BYTES).filter(|head| head[..8] == MAGIC[..]).ok_or(Unreadable::Damaged)?;
+    if head[8..10] != VERSION.to_le_bytes() {
+        return Err(Unreadable::UnknownFormat);
     }
-    let len = u32::from_le_bytes(head[10..14].try_into().ok()?) as usize;
-    let digest = Digest128::from_be_bytes(head[14..].try_into().ok()?);
+    let record = checked_record(bytes).ok_or(Unreadable::Damaged)?;
+    // The record matches its digest, so some release has written exactly these bytes.
+    IdentityRecord::decode(record).map_err(|_| Unreadable::UnknownFormat)
+}
+
+/// Returns the record of a file with a whole header, if the record matches its digest.
+fn checked_record(bytes: &Bytes) -> Option<Bytes> {
+    let len = u32::from_le_bytes(bytes[10..14].try_into().ok()?) as usize;
+    let digest = Digest128::from_be_bytes(bytes[14..HEAD_BYTES].try_into().ok()?);
     let end = HEAD_BYTES.checked_add(len).filter(|end| *end <= bytes.len())?;
-    let record = bytes.slice(HEAD_BYTES..end);
-    if Digest128::of(0, &record) != digest {
-        return None;
-    }
-    IdentityRecord::decode(record).ok()
+    Some(bytes.slice(HEAD_BYTES..end)).filter(|record| Digest128::of(0, record) == digest)
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum Unreadable {
+    #[error("the identity file is damaged")]
+    Damaged,
+    #[error("the identity file has a format that this release does not know: use the release that wrote it")]
+    UnknownFormat,
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Bytes, ClusterId, Generation, IdentityRecord, NodeId, decode, encode};
+    use super::{Bytes, ClusterId, Generation, IdentityRecord, NodeId, Unreadable, decode, encode};
 
     fn identity() -> IdentityRecord {
         IdentityRecord {
@@ -171,7 +181,7 @@ mod tests {
     fn an_identity_is_read_back_from_a_padded_file() {
         let mut bytes = encode(&identity()).to_vec();
         bytes.resize(4_096, 0);
-        assert_eq!(decode(&bytes.into()), Some(identity()));
+        assert_eq!(decode(&bytes.into()), Ok(identity()));
     }
 
     #[test]
@@ -180,9 +190,11 @@ mod tests {
         for place in 0..bytes.len() {
             let mut changed = bytes.to_vec();
             changed[place] ^= 1;
-            assert_eq!(decode(&changed.into()), None, "byte {place}");
-            assert_eq!(decode(&bytes.slice(..place)), None);
+            let is_in_version = (8..10).contains(&place);
+            let reason = if is_in_version { Unreadable::UnknownFormat } else { Unreadable::Damaged };
+            assert_eq!(decode(&changed.into()), Err(reason), "byte {place}");
+            assert_eq!(decode(&bytes.slice(..place)), Err(Unreadable::Damaged));
         }
-        assert_eq!(decode(&Bytes::new()), None);
+        assert_eq!(decode(&Bytes::new()), Err(Unreadable::Damaged));
     }
 }
