@@ -7,6 +7,7 @@ use cairn_catalog::rows::ClusterRow;
 use cairn_gateway::ClusterKey;
 use cairn_runtime::Entropy;
 use clap::{Arg, ArgMatches, value_parser};
+use zeroize::Zeroizing;
 
 use crate::credentials::{self, Secret};
 use crate::directories::{CLUSTER_KEY_FILE, hex};
@@ -54,6 +55,16 @@ impl ClusterKeySource {
             }
             Self::Value(Secret(text)) => ClusterKey::parse(text, entropy.clone()).context("cannot read cluster-key"),
         }
+    }
+
+    /// Returns the digits of the key.
+    pub(crate) fn text(&self) -> Result<Zeroizing<String>> {
+        Ok(Zeroizing::new(match self {
+            Self::File(path) => {
+                std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?
+            }
+            Self::Value(Secret(text)) => text.clone(),
+        }))
     }
 
     /// Writes a new key to the file if the file does not exist.

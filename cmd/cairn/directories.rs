@@ -6,6 +6,8 @@
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
 //! restoring/   the member that `cairn admin metadata restore` is building
+//! converting/  the member that a conversion from format 0 is building
+//! metadata-format-0/, rows-format-0/  the member that was here before that conversion; nothing reads it
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
 //! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
 //! given-up     in a storage node: the ids of the metadata members that are excluded for good, one on each line
@@ -42,6 +44,7 @@ pub(crate) const INDEX: &str = "index";
 pub(crate) const METADATA: &str = "metadata";
 pub(crate) const ROWS: &str = "rows";
 pub(crate) const RESTORING: &str = "restoring";
+pub(crate) const CONVERTING: &str = "converting";
 
 /// Name of the cluster key's file in the data directories of `cairn server`.
 pub(crate) const CLUSTER_KEY_FILE: &str = "cluster-key";
@@ -71,6 +74,7 @@ pub(crate) const OWN_NAMES: &[&str] = &[
     REVOKED,
     REMOVED,
     RESTORING,
+    CONVERTING,
     CLUSTER_KEY_FILE,
     ROOT_PAIR_FILE,
 ];

@@ -100,6 +100,7 @@ const EXAMPLES: &[&str] = &[
     "cairn admin metadata recover --data /srv/cairn/disk{1...6}",
     "cairn admin metadata backup metadata.backup",
     "cairn admin metadata restore metadata.backup --data /mnt/disk{1...6} --cluster-key-file cluster.key",
+    "cairn admin metadata convert --data /mnt/metadata{1...3} --cluster-key-file cluster.key",
     "cairn admin metadata check-restore",
     "cairn admin metadata finish-restore --lose 4",
     "cairn kubernetes setup --name cairn",

@@ -7,7 +7,7 @@
 //! 2. The commands: `admin`, `cluster`, `kubernetes`.
 //! 3. The processes of a cluster: `roles`.
 //! 4. The admin port of each process: `admin_listener`.
-//! 5. The configuration: `config`, `default_buckets`.
+//! 5. The configuration, and the conversion of old data: `config`, `default_buckets`, `format0`.
 //! 6. Requests to a cluster: `founding`, `root_key`, `register`, `s3_client`, `http_client`.
 //! 7. Files and text: `telemetry`, `backup_file`, `cluster_key`, `release`, `directories`, `credentials`,
 //!    `output`, `text_file`, `braces`.
@@ -26,6 +26,7 @@ mod default_buckets;
 mod directories;
 mod dropin;
 mod examples;
+mod format0;
 mod founding;
 mod http_client;
 mod kubernetes;

@@ -5,6 +5,7 @@ mod account;
 mod arguments;
 mod backup;
 mod collect;
+mod convert;
 mod disk;
 mod failover;
 mod heal;
@@ -73,6 +74,7 @@ pub(crate) fn command() -> Command {
                 .subcommand(api_command("list", "Lists the metadata nodes, and how many shards each serves"))
                 .subcommands(backup::commands())
                 .subcommand(restore::command().arg(data().required(true)))
+                .subcommand(convert::command().arg(data().required(true)))
                 .subcommand(
                     api_command("add", "Adds a metadata node to a running cluster").arg(
                         Arg::new("address")
@@ -130,6 +132,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "list" => signed(matches, metadata::list),
                 "backup" => signed(matches, |client, output| backup::take(client, output, matches)),
                 "restore" => restore::run(matches, &data(matches)?),
+                "convert" => convert::run(matches, &data(matches)?),
                 "check-restore" => signed(matches, |client, output| backup::check(client, output).map(drop)),
                 "finish-restore" => signed(matches, |client, output| backup::finish(client, output, matches)),
                 "add" => signed(matches, |client, output| metadata::add(client, output, matches)),

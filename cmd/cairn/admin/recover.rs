@@ -21,7 +21,7 @@ use serde::Serialize;
 
 use crate::output::OutputFormat;
 use crate::release::{self, WrongRelease};
-use crate::{directories, roles};
+use crate::{directories, format0, roles};
 
 /// The last lines of a recovery's output.
 const CHECK_ADVICE: &str = "Cairn deletes no data until you have run `cairn admin metadata check-restore` and \
@@ -171,6 +171,7 @@ async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
     // The directory of a metadata node has the same layout as a data directory of `cairn server`.
     for data_directory in &with_added_directories(data) {
         match member(context, data_directory).await {
+            Err(_) if format0::is_due(data_directory) => format0::refuse(data_directory)?,
             Ok(member) => members.extend(member),
             Err(error) if matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => return Err(error),
             Err(error) if error.is::<WrongRelease>() => return Err(error),

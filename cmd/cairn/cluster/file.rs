@@ -14,12 +14,16 @@ pub(crate) struct ClusterFile {
     /// URLs at which S3 is served.
     pub(crate) endpoints: Vec<String>,
     pub(crate) root_credentials_file: PathBuf,
-    /// The directory to pass as `--certificates`.
+    /// The directory to pass as `--certificates`. Empty in a cluster of format 0.
+    #[serde(default)]
     pub(crate) operator_certificates: PathBuf,
     pub(crate) processes: Vec<ProcessEntry>,
     /// True until the cluster is fully initialised. Stays true if initialisation crashes.
     #[serde(default)]
     pub(crate) is_unfinished: bool,
+    /// True after a conversion from format 0, until all metadata nodes are part of the cluster again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_empty_metadata_nodes: bool,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -115,6 +119,7 @@ mod tests {
             operator_certificates: directory.path().join("operator"),
             processes: Vec::new(),
             is_unfinished: true,
+            has_empty_metadata_nodes: false,
         };
         file.write(directory.path()).expect("written");
         assert_eq!(ClusterFile::read(directory.path()).expect("read"), Some(file));

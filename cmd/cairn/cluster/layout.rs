@@ -72,7 +72,7 @@ impl Shape {
 const CLUSTER_KEY_FILE: &str = "cluster-key";
 
 /// Name of the folder with the certificate authority and all certificates.
-const CERTIFICATES: &str = "certificates";
+pub(super) const CERTIFICATES: &str = "certificates";
 
 /// Lays out a new cluster in `directory`: keys, certificates, configurations, empty data directories. `given` is the
 /// root key pair that the operator has configured, if any. If an earlier attempt was interrupted, its keys are kept.
@@ -115,8 +115,15 @@ pub(crate) fn lay_out(
     let endpoints = gateways.map(|process| format!("http://{}", process.address)).collect();
     let region = shape.region.clone();
     let operator_certificates = certificates.folder_of(OPERATOR);
-    let file =
-        ClusterFile { region, endpoints, root_credentials_file, operator_certificates, processes, is_unfinished: true };
+    let file = ClusterFile {
+        region,
+        endpoints,
+        root_credentials_file,
+        operator_certificates,
+        processes,
+        is_unfinished: true,
+        has_empty_metadata_nodes: false,
+    };
     file.processes.iter().try_for_each(|process| write_config(directory, process, &file))?;
     Ok((file, ports))
 }

@@ -6,6 +6,7 @@ mod contacts;
 mod file;
 mod init;
 mod layout;
+mod old_layout;
 mod ports;
 mod process;
 mod up;

@@ -17,6 +17,7 @@ use super::file::{ClusterFile, ProcessEntry, ProcessId};
 use super::init::{self, InitRequest, Initialised, initialise, root_pair_source};
 use super::layout::{Shape, cluster_key_file, lay_out};
 use super::ports::{self, HeldPorts};
+use super::old_layout;
 use super::process::{Lifetime, is_alive, kill, process_id, refuse_ended, spawn, terminate, wait_for};
 use crate::cluster_key::ClusterKeySource;
 use crate::credentials::{self, RootPair};
@@ -30,12 +31,15 @@ pub(crate) fn up(directory: &Path, shape: &Shape) -> Result<()> {
     let signals = Signals::listen()?;
     let given = credentials::configured(&root_pair_source())?;
     let (file, ports) = match ClusterFile::read(directory)? {
-        Some(file) => {
+        Some(mut file) => {
             warn_of_ignored(shape, given.as_ref(), &file, directory)?;
             if let Some(entry) = file.processes.iter().find(|entry| entry.process().is_some_and(is_alive)) {
                 bail!("{} is already running, as process {}: stop it first", entry.name, entry.pid.unwrap_or_default());
             }
             let ports = HeldPorts::of(&file)?;
+            if file.operator_certificates.as_os_str().is_empty() {
+                old_layout::convert(directory, &mut file)?;
+            }
             (file, ports)
         }
         None => lay_out(directory, shape, given, &roles::entropy())?,
@@ -113,6 +117,12 @@ impl Supervisor<'_> {
         self.start_role("metadata", "/health/live")?;
         if self.file.is_unfinished {
             self.make_cluster()?;
+        }
+        if self.file.has_empty_metadata_nodes {
+            let contacts = self.file.contacts();
+            self.run_step(move || old_layout::add_metadata_nodes(&contacts))?;
+            self.file.has_empty_metadata_nodes = false;
+            self.file.write(self.directory)?;
         }
         self.start_role("storage", "/health/serving")?;
         // Put the disks into service. Do so on every start, because the first start might have been interrupted before
@@ -278,6 +288,7 @@ mod tests {
             operator_certificates: path("operator"),
             processes: vec![entry("stopped"), running],
             is_unfinished: false,
+            has_empty_metadata_nodes: false,
         };
         file.write(directory.path()).unwrap();
         for (name, reason) in [("unknown", "has no process"), ("running", "already running")] {

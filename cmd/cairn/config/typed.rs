@@ -295,7 +295,10 @@ impl<'a> Reader<'a> {
     fn certificates(&mut self) -> Option<PathBuf> {
         let directory = self.path("certificates");
         if directory.is_none() {
-            self.faults.add("certificates: must be set. Name a directory that `cairn cluster cert issue` has made");
+            self.faults.add(
+                "certificates: must be set. Name a directory that `cairn cluster cert issue` has made. A cluster \
+                 without certificates first needs `cairn cluster cert init`",
+            );
         }
         directory
     }

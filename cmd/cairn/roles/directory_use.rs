@@ -37,6 +37,8 @@ pub(crate) struct ExaminedDirectory {
     /// After a restore: all metadata members with ids below this one are given up too.
     pub(crate) given_up_below: NodeId,
     pub(crate) revoked: BTreeSet<Serial>,
+    /// Whether the directory has metadata of format 0.
+    pub(crate) needs_conversion: bool,
 }
 
 /// How a process came to know about a directory.
@@ -91,6 +93,7 @@ impl ExaminedDirectory {
             given_up: BTreeSet::new(),
             given_up_below: NodeId(0),
             revoked: BTreeSet::new(),
+            needs_conversion: false,
         }
     }
 

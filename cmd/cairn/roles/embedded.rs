@@ -39,7 +39,7 @@ use crate::config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use crate::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use crate::directories::CLUSTER_KEY_FILE;
 use crate::founding::{self, Founding};
-use crate::{register, root_key};
+use crate::{format0, register, root_key};
 
 /// How long to wait for the members to elect a leader.
 const START_WAIT_MAX: Duration = Duration::from_secs(15);
@@ -61,6 +61,8 @@ pub(crate) async fn start_server(process: Process, config: ServerConfig) -> Resu
     } else {
         let key_source = cluster_key_source(&config, &data)?;
         let key = key_source.read(&context.entropy)?;
+        let convert = Box::pin(convert_format_0(&context, &data, &key_source));
+        AdminListener::refuse_during(&context, &listeners.admin, "the server converts its metadata\n", convert).await?;
         let opener = MemberOpener::new(&context, config.members);
         let open = Box::pin(Members::open(opener, &data, &process.metadata));
         let reason = "the server waits for a majority of its metadata members: its log names the missing \
@@ -78,6 +80,22 @@ pub(crate) async fn start_server(process: Process, config: ServerConfig) -> Resu
         (members, cluster, key_source)
     };
     serve(process, config, OpenedCluster { listeners, data, members, cluster, key_source }).await
+}
+
+/// Converts the metadata if it has format 0.
+async fn convert_format_0(context: &Context, data: &[ExaminedDirectory], key: &ClusterKeySource) -> Result<()> {
+    if !data.iter().any(|one| one.needs_conversion) {
+        return Ok(());
+    }
+    let mut directories = readable(data);
+    directories.retain(|directory| directory.exists());
+    if format0::convert(context, &directories, key).await?.is_some() {
+        tracing::info!(
+            "the metadata is converted from format 0, and the old release cannot start any more. The folders \
+             metadata-format-0 and rows-format-0 hold the old metadata, and may be deleted"
+        );
+    }
+    Ok(())
 }
 
 /// A cluster whose metadata service is running. Its disks are not mounted yet.
@@ -218,6 +236,7 @@ pub(crate) async fn open_metadata(
     let settings =
         MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER, feed_space: None };
     let data = examine(data).await?;
+    data.iter().filter(|one| one.needs_conversion).try_for_each(|one| format0::refuse(&one.directory))?;
     let open = Members::open(MemberOpener::new(context, settings), &data, nodes);
     let opened = context.clock.within(2 * START_WAIT_MAX, open).await;
     let (members, _) = opened.context("a majority of the metadata members is missing: mount their disks first")??;

@@ -20,6 +20,7 @@ use futures::stream::FuturesUnordered;
 
 use super::directory_use::{Content, ExaminedDirectory, Origin, absolute};
 use crate::directories::{self, HoldsMinioData};
+use crate::format0;
 use crate::release::{self, WrongRelease};
 
 /// Determines how long the process waits for slow directories. For example, if enough directories have answered after
@@ -130,6 +131,7 @@ fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
         given_up: directories::known_given_up(directory)?,
         given_up_below: directories::known_given_up_below(directory)?,
         revoked: directories::known_refusals(directory)?.revoked,
+        needs_conversion: format0::is_due(directory),
         ..ExaminedDirectory::new(directory, origin, content)
     })
 }

@@ -29,7 +29,7 @@ use super::directory_use::{ExaminedDirectory, absolute};
 use super::examine::{in_directory, is_being_read, join_until, make_space_on_all};
 use super::open_member::{MemberOpener, OpenMember, identity_in, set_aside};
 use crate::founding::FounderNode;
-use crate::{directories, register};
+use crate::{directories, format0, register};
 
 /// Pause between two checks of the directories, and the longest wait for one check.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -282,6 +282,10 @@ impl Members {
             return Ok(Found::Member);
         }
         self.close_in(&path).await;
+        if self.running.all().iter().any(is_working) {
+            let cluster = self.cluster;
+            in_directory(&path, move |path| format0::set_straggler_aside(path, cluster)).await?;
+        }
         let Some(identity) = identity_in(&path).await? else { return in_directory(&path, without_member).await };
         if identity.cluster != self.cluster {
             bail!("its member belongs to another cluster, {}", identity.cluster);

@@ -44,6 +44,7 @@ use cairn_runtime::Entropy;
 use cairn_runtime::entropy::EntropySource;
 
 use crate::config::{GatewayConfig, MetadataConfig, ReplicatorConfig, Resolved, Role, ServerConfig, StorageConfig};
+use crate::format0;
 
 pub(crate) use embedded::{open_metadata, start_server};
 pub(crate) use examine::examine;
@@ -63,6 +64,8 @@ pub(crate) fn run(role: Role, resolved: &Resolved) -> Result<()> {
             run_process(role, &config.common.clone(), async |process| start_server(process, config).await)
         }
         Role::Metadata => {
+            // This comes before the other checks, because a configuration of format 0 lacks the certificates.
+            resolved.list("data").iter().try_for_each(|directory| format0::refuse(directory.as_ref()))?;
             let config = MetadataConfig::from_resolved(resolved)?;
             run_process(role, &config.common.clone(), async |process| metadata::start(process, config).await)
         }

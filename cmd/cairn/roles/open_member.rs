@@ -18,7 +18,7 @@ use cairn_types::{MIB, NodeId};
 use super::examine::in_directory;
 use super::reopening;
 use crate::config::{MemberSettings, Part};
-use crate::{directories, release};
+use crate::{directories, format0, release};
 
 /// Longest wait for a member to close. Its device may be dead.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -168,6 +168,7 @@ impl OpenMember {
 /// Reads the identity of the stopped member in a data directory; `None` if there is no member.
 pub(super) async fn identity_in(path: &Path) -> Result<Option<IdentityRecord>> {
     let open = |path: &Path| {
+        format0::refuse(path)?;
         directories::has_metadata(path)?.then(|| directories::open(path, directories::METADATA)).transpose()
     };
     let Some(disk) = in_directory(path, open).await? else { return Ok(None) };
