@@ -11,7 +11,8 @@ from harness.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 
-FORMATS = sorted(int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir())
+# Format 0 needs a conversion, and has its own tests in test_format_0.py.
+FORMATS = sorted({int(folder.name.removeprefix("format-")) for folder in FOLDER.iterdir()} - {0})
 
 
 def assert_everything_works(s3, expected):
@@ -38,6 +39,11 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     newest = FORMATS[-1] + (release is STAND_IN)
     wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}")
     assert_everything_works(own_server.s3(), expected)
+
+
+def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished(own_cluster):
+    expected = restore(own_cluster, FOLDER / "format-1")
+    assert_everything_works(own_cluster.start().s3(), expected)
 
 
 def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):

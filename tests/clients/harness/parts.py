@@ -31,6 +31,8 @@ CORE_SCENARIOS = {
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
+    "test_kept_data.py::test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished",
+    "test_format_0.py::test_cluster_up_converts_its_cluster_and_makes_the_certificates",
     "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
     "test_certificates.py::test_a_removed_node_is_refused_until_its_name_is_readmitted",
     "test_upgrade.py::test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself",
