@@ -60,9 +60,7 @@ impl ClusterKeySource {
     /// Returns the digits of the key.
     pub(crate) fn text(&self) -> Result<Zeroizing<String>> {
         Ok(Zeroizing::new(match self {
-            Self::File(path) => {
-                std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?
-            }
+            Self::File(path) => crate::text_file::read(path)?,
             Self::Value(Secret(text)) => text.clone(),
         }))
     }
