@@ -156,7 +156,7 @@ mod tests {
     #[tokio::test]
     async fn all_ip_addresses_of_a_name_are_tried() {
         let resolver = Resolver::new(|_| Ok(vec![[127, 0, 0, 2].into(), [127, 0, 0, 1].into()]));
-        let network = TcpNetwork { resolver };
+        let network = TcpNetwork { resolver, ..TcpNetwork::default() };
         let listener = network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let address = format!("node:{}", listener.local_address().unwrap().port()).parse().unwrap();
         network.connect(&address).await.unwrap();
