@@ -8,7 +8,8 @@
 //! budget is sent while it is the only one.
 //!
 //! A request that needs room takes it from answers that are overdue, and their connections break off. So a client that
-//! does not read delays others by a few seconds at most.
+//! does not read delays others by a few seconds at most. A recipient's waiting requests get room only while the
+//! recipient holds less than half of the budget, so that its large answers leave room for those of others.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -50,6 +51,8 @@ struct Share {
     /// A request waits for `budget` only while it holds the lock of its recipient. So the many requests of one
     /// recipient take turns with those of the others. Several recipients can have the same lock.
     queues: [tokio::sync::Mutex<()>; ANSWER_QUEUES],
+    /// For each queue, the part of `budget` that its requests may reserve.
+    quotas: [ByteBudget; ANSWER_QUEUES],
     unsent: Mutex<UnsentAnswers>,
 }
 
@@ -84,6 +87,7 @@ impl AnswerMemory {
                 capacity,
                 budget: ByteBudget::new(capacity).shown_as(name),
                 queues: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
+                quotas: std::array::from_fn(|_| ByteBudget::new(capacity / 2)),
                 unsent: Mutex::default(),
             })
         };
@@ -106,9 +110,9 @@ impl AnswerMemory {
     /// `SlowDown` after [`ANSWER_WAIT_MAX`].
     pub(crate) async fn reserve(&self, recipient: Recipient, bytes: u64) -> Result<AnswerRoom, S3Error> {
         let AnswerRoom { share, .. } = self.room_for(recipient);
-        let permit = share.clock.within(ANSWER_WAIT_MAX, share.take_in_turn(recipient, bytes)).await;
-        let permit = permit.map_err(|_| S3Error::from(S3ErrorCode::SlowDown))?;
-        Ok(AnswerRoom { bytes: bytes.min(share.capacity), share, permits: vec![permit] })
+        let permits = share.clock.within(ANSWER_WAIT_MAX, share.take_in_turn(recipient, bytes)).await;
+        let permits = permits.map_err(|_| S3Error::from(S3ErrorCode::SlowDown))?;
+        Ok(AnswerRoom { bytes: bytes.min(share.capacity), share, permits })
     }
 }
 
@@ -125,9 +129,14 @@ impl Recipient {
 }
 
 impl Share {
-    async fn take_in_turn(&self, recipient: Recipient, bytes: u64) -> BytePermit {
+    async fn take_in_turn(&self, recipient: Recipient, bytes: u64) -> Vec<BytePermit> {
         let _turn = self.queues[recipient.queue()].lock().await;
-        let mut taking = pin!(self.budget.take(bytes));
+        let of_quota = self.take_from(&self.quotas[recipient.queue()], bytes).await;
+        vec![of_quota, self.take_from(&self.budget, bytes).await]
+    }
+
+    async fn take_from(&self, budget: &ByteBudget, bytes: u64) -> BytePermit {
+        let mut taking = pin!(budget.take(bytes));
         loop {
             if let Some(permit) = taking.as_mut().now_or_never() {
                 return permit;

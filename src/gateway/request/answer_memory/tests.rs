@@ -102,6 +102,22 @@ fn the_many_unread_answers_of_one_account_take_turns_with_those_of_another() {
 }
 
 #[test]
+fn the_large_answers_of_one_account_leave_room_for_another() {
+    sim::run(7, |context| async move {
+        let memory = memory(&context);
+        for _ in 0..8 {
+            let (memory, clock) = (Arc::clone(&memory), context.clock.clone());
+            context.tasks.spawn("greedy client", OnExit::Ignore, async move {
+                let _room = memory.reserve(ANN, MIB).await;
+                clock.sleep(ANSWER_WAIT_MAX).await;
+            });
+        }
+        context.clock.sleep(ANSWER_SEARCH_PAUSE).await;
+        assert!(memory.room_for(BOB).try_grow_to(MIB));
+    });
+}
+
+#[test]
 fn a_request_that_finds_no_room_gets_slow_down() {
     sim::run(6, |context| async move {
         let memory = memory(&context);
