@@ -13,7 +13,7 @@ use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{BodyFacts, Checksum, ObjectMeta, VersionRow};
 use cairn_encryption::{PartSalt, SealingKey};
-use cairn_runtime::boxed;
+use cairn_runtime::{Entropy, boxed};
 use cairn_s3::checksum::{Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum};
 use cairn_types::s3::{ChecksumType, ETag, ETagKind, Precondition};
 use cairn_types::{ObjectKey, VersionOrder};
@@ -105,7 +105,7 @@ impl Objects {
         }
         let scope = bucket.key_scope(&append.key);
         let entropy = &self.0.context.entropy;
-        let facts = facts_of_whole(append, source, staged.measured())?;
+        let facts = facts_of_whole(append, source, staged.measured(), entropy)?;
         let whole = match &append.data_key {
             Some(key) => sealed(facts.clone(), &key.checksums(PartSalt::Whole), entropy),
             None => facts.clone(),
@@ -135,6 +135,7 @@ fn facts_of_whole(
     append: &AppendRequest,
     source: Option<&VersionRow>,
     measured: &Measured,
+    entropy: &Entropy,
 ) -> Result<BodyFacts, ObjectError> {
     let Some(source) = source.filter(|source| source.facts.size > 0) else {
         return Ok(measured.body_facts(append.checksum.as_ref()));
@@ -143,30 +144,27 @@ fn facts_of_whole(
         Some(key) => opened(source.facts.clone(), key).map_err(ObjectError::Sealed)?,
         None => source.facts.clone(),
     };
-    Ok(facts_after_append(&before, &measured.part_facts(append.checksum.as_ref()), measured))
+    Ok(facts_after_append(&before, &measured.part_facts(append.checksum.as_ref()), entropy))
 }
 
 /// Returns size, ETag and checksums of an object after the append.
-fn facts_after_append(source: &BodyFacts, part: &BodyFacts, measured: &Measured) -> BodyFacts {
+fn facts_after_append(source: &BodyFacts, part: &BodyFacts, entropy: &Entropy) -> BodyFacts {
     let crc64_xz = source.crc64_xz.zip(part.crc64_xz);
     BodyFacts {
         size: source.size.saturating_add(part.size),
-        etag: etag_after_append(&source.etag, measured),
+        etag: etag_after_append(&source.etag, entropy),
         checksums: source.checksums.iter().filter_map(|sum| checksum_after_append(sum, source.size, part)).collect(),
         crc64_xz: crc64_xz.map(|(whole, crc)| checksum_combine(CrcAlgorithm::Crc64Xz, whole, crc, part.size)),
         ..BodyFacts::default()
     }
 }
 
-/// Returns the ETag after an append. The MD5 of the whole object cannot be computed from the MD5s of its pieces. So the
-/// new ETag is a hash of the old ETag and the MD5 of the new bytes, with a suffix to show that it is not a plain MD5.
-/// An object that was put in one piece gets `…-2` with the first append, then `…-3`, and so on.
-///
-/// If the MD5 of encrypted bytes must stay secret, their opaque ETag takes its place.
-fn etag_after_append(before: &ETag, measured: &Measured) -> ETag {
+/// Returns the ETag after an append. The ETag is random: one that follows from the bytes would let a caller who may
+/// only write confirm guesses about the earlier bytes. A suffix shows that it is not an MD5. An object that was put in
+/// one piece gets `…-2` with the first append, then `…-3`, and so on.
+fn etag_after_append(before: &ETag, entropy: &Entropy) -> ETag {
     let pieces = before.text.rsplit_once('-').and_then(|(_, count)| count.parse().ok()).unwrap_or(1_u64);
-    let hashed = [before.text.as_bytes(), measured.opaque_etag.unwrap_or(measured.md5).0.as_slice()].concat();
-    let text = format!("{}-{}", Md5Digest::of(&hashed).to_hex(), pieces.saturating_add(1));
+    let text = format!("{}-{}", Md5Digest(entropy.bytes()).to_hex(), pieces.saturating_add(1));
     ETag { kind: ETagKind::Composite, text }
 }
 

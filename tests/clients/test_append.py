@@ -154,12 +154,27 @@ def test_bytes_can_be_appended_to_an_encrypted_object(s3, bucket, algorithm, siz
         append(s3, bucket, b"more", len(whole), **({} if key else CUSTOMER_KEY))
 
 
-def test_an_append_that_encrypts_its_object_keeps_the_metadata_and_obeys_its_condition(s3, bucket):
+def test_only_a_successful_append_and_only_the_default_encrypts_an_existing_object(s3, bucket):
     etag = s3.put_object(Bucket=bucket, Key="object", Body=b"first", Metadata={"a": "1"}, Tagging="t=1")["ETag"]
+    for own in (CUSTOMER_KEY, {"ServerSideEncryption": "aws:kms"}):
+        with refused(400, "InvalidRequest"):
+            append(s3, bucket, b"more", 5, **own)
+    rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}]}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)
     with refused(412, "PreconditionFailed"):
-        append(s3, bucket, b"more", 5, ServerSideEncryption="aws:kms", IfMatch='"' + "0" * 32 + '"')
-    assert "ServerSideEncryption" not in s3.head_object(Bucket=bucket, Key="object")
-    append(s3, bucket, b"more", 5, ServerSideEncryption="aws:kms", IfMatch=etag)
+        append(s3, bucket, b"more", 5, IfMatch='"' + "0" * 32 + '"')
+    with refused(400, "BadDigest"):
+        append(s3, bucket, b"more", 5, ChecksumCRC32=checksum("CRC32", b"other"))
+    assert "ServerSideEncryption" not in s3.head_object(Bucket=bucket, Key="object", IfMatch=etag)
+    append(s3, bucket, b"more", 5, IfMatch=etag)
     found = s3.get_object(Bucket=bucket, Key="object")
     assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"firstmore", "aws:kms")
     assert (found["Metadata"], found["TagCount"]) == ({"a": "1"}, 1)
+
+
+def test_the_etag_after_an_append_does_not_follow_from_the_bytes(s3, bucket):
+    def etag_of(key):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"pin=4711")
+        return s3.put_object(Bucket=bucket, Key=key, Body=b"!", WriteOffsetBytes=8)["ETag"]
+
+    assert etag_of("secret") != etag_of("guess")

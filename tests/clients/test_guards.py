@@ -385,3 +385,26 @@ def test_until_an_upgrade_is_finished_an_upload_and_a_rename_keep_what_they_have
         found = s3.get_object(**scene.at)
         assert found["Body"].read() == BODY
         assert not {"ServerSideEncryption", "ObjectLockMode"} & set(found)
+
+
+@pytest.mark.parametrize(
+    ("condition", "settings"),
+    [
+        ({"StringNotEquals": {"s3:object-lock-mode": "GOVERNANCE"}}, {"ObjectLockMode": "GOVERNANCE"}),
+        ({"Null": {"s3:object-lock-remaining-retention-days": "true"}}, {"ObjectLockMode": "GOVERNANCE"}),
+        ({"StringNotEquals": {"s3:x-amz-storage-class": "STANDARD"}}, {"StorageClass": "STANDARD"}),
+        ({"StringEquals": {"s3:x-amz-server-side-encryption": "AES256"}}, {}),
+    ],
+    ids=["lock mode", "retention", "standard class", "default encryption"],
+)
+def test_a_policy_that_admits_a_put_admits_an_upload_with_the_same_headers(locked, condition, settings):
+    s3 = locked.admin
+    if "ObjectLockMode" in settings:
+        settings = {**settings, "ObjectLockRetainUntilDate": in_days(1)}
+    encrypt_by_default(s3, locked.bucket, SSEAlgorithm="AES256")
+    set_policy(s3, locked.bucket, statement(locked.bucket, "Deny", "*", "s3:PutObject", Condition=condition))
+    s3.put_object(**locked.at, Body=b"x", **settings)
+    upload = {**locked.at, "UploadId": s3.create_multipart_upload(**locked.at, **settings)["UploadId"]}
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=BODY)["ETag"]}]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    assert s3.get_object(**locked.at)["Body"].read() == BODY

@@ -318,6 +318,13 @@ ALL_USERS = "uri=http://acs.amazonaws.com/groups/global/AllUsers"
         ({"ACL": "public-read"}, "s3:PutObject", {"s3:x-amz-acl": "public-read"}),
         ({"ACL": "public-read"}, "s3:PutObjectAcl", {"s3:x-amz-acl": "public-read"}),
         ({"GrantReadACP": ALL_USERS}, "s3:PutObject", {"s3:x-amz-grant-read-acp": ALL_USERS}),
+        ({"StorageClass": "STANDARD_IA"}, "s3:PutObject", {"s3:x-amz-storage-class": "STANDARD_IA"}),
+        ({"WebsiteRedirectLocation": "/x"}, "s3:PutObject", {"s3:x-amz-website-redirect-location": "/x"}),
+        (
+            {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32},
+            "s3:PutObject",
+            {"s3:x-amz-server-side-encryption-customer-algorithm": "AES256"},
+        ),
     ],
 )
 def test_a_rename_is_denied_if_the_kept_tags_or_acl_violate_the_policy(store, s3, bucket, stored, action, condition):

@@ -60,7 +60,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
         checksum: command.checksum,
         config_version: scope.config_version,
         reserved_id: begun.to_reserved_id(),
-        defaults: command.defaults.clone().filter(|_| has_guards),
+        origin: command.origin.clone().filter(|_| has_guards),
         ..UploadRow::default()
     };
     draft.put(key, &row);

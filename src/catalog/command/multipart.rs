@@ -7,7 +7,7 @@ use cairn_types::{CanonicalId, UploadId};
 
 use super::checked::CheckedObject;
 use super::object::{Body, KeyScope};
-use crate::rows::{AttemptId, BodyFacts, ChecksumForm, ObjectLock, ObjectMeta, UploadDefaults, VersioningMode};
+use crate::rows::{AttemptId, BodyFacts, ChecksumForm, ObjectLock, ObjectMeta, UploadOrigin, VersioningMode};
 
 record! {
     /// Begins an upload. The sender chooses the upload id.
@@ -21,7 +21,7 @@ record! {
         /// Algorithm and kind of the checksum that the client chose.
         5 => pub checksum: Option<ChecksumForm>,
         /// Ignored before format 2.
-        30 => pub defaults: Option<UploadDefaults>,
+        30 => pub origin: Option<UploadOrigin>,
     }
 }
 

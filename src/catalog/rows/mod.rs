@@ -58,7 +58,7 @@ pub use selection::{RuleFilter, Selection};
 pub use session::{GenerationRow, HorizonRow, LeaseRow, SessionRow};
 pub use shard::{DigestRow, FormatRow, RangeRow, ReleaseInfo, ShardRow};
 pub use share::{ShareRow, ShareState, Usage};
-pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadDefaults, UploadRow, UploadState};
+pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadOrigin, UploadRow, UploadState};
 pub use version::{
     BodyFacts, BodyPlace, InlinePlace, ObjectLock, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces,
     UploadPlace, VersionKind, VersionRow,

@@ -48,18 +48,21 @@ record! {
         /// The id of the future version. It stays unused if versioning is not enabled when the upload is completed,
         /// because the version then gets the id `null`.
         10 => pub reserved_id: VersionOrder,
-        /// Absent before format 2, and if the request has named everything in `meta`.
-        30 => pub defaults: Option<UploadDefaults>,
+        /// Absent before format 2.
+        30 => pub origin: Option<UploadOrigin>,
     }
 }
 
 record! {
-    /// Says which attributes of an upload came from the bucket's defaults instead of the request. These attributes are
-    /// chosen again when the upload is completed.
+    /// Says how the settings of an upload were chosen. A setting that came from the bucket's defaults is chosen again
+    /// when the upload is completed.
     #[derive(Eq)]
-    pub struct UploadDefaults {
-        1 => pub encryption: bool,
-        2 => pub retention: bool,
+    pub struct UploadOrigin {
+        1 => pub has_default_encryption: bool,
+        2 => pub has_default_retention: bool,
+        /// The headers of CreateMultipartUpload that a policy can test, such as `x-amz-acl`. The requests for the parts
+        /// are decided with these values.
+        3 => pub headers: Vec<(String, String)>,
     }
 }
 

@@ -33,6 +33,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UnixMillis, VersionId};
 
 pub(crate) use self::before_serving::{BeforeServing, CheckedVersion};
+pub(crate) use self::condition_values::storage_headers;
 pub(crate) use self::retry::retry_on_change;
 pub(crate) use self::when_found::{Admitted, AdmittedReply, WhenFound};
 use super::missing_object::{marker_error, name_missing_key};

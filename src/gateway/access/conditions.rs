@@ -4,6 +4,7 @@
 
 use std::cell::{Cell, OnceCell};
 
+use cairn_catalog::rows::ObjectMeta;
 use cairn_policy::{Action, ConditionKey, Fact, KeyGroup, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
 use cairn_s3::address::{CopySource, Namespace};
@@ -50,14 +51,45 @@ pub(super) struct ConditionValues<'a> {
     pub(super) new_tags: OnceCell<Option<TagSet>>,
 }
 
+const LOCK_MODE_HEADER: &str = "x-amz-object-lock-mode";
+const RETAIN_UNTIL_HEADER: &str = "x-amz-object-lock-retain-until-date";
+const LEGAL_HOLD_HEADER: &str = "x-amz-object-lock-legal-hold";
+
+/// Returns the settings that `request` names for a new object with `meta`, as conditions see them. Leaves out the tags.
+pub(crate) fn setting_headers(request: &RequestFacts, meta: &ObjectMeta) -> Vec<(String, String)> {
+    const NAMES: [&str; 13] = [
+        "x-amz-acl",
+        "x-amz-grant-full-control",
+        "x-amz-grant-read",
+        "x-amz-grant-read-acp",
+        "x-amz-grant-write",
+        "x-amz-grant-write-acp",
+        "x-amz-server-side-encryption",
+        "x-amz-server-side-encryption-customer-algorithm",
+        "x-amz-storage-class",
+        "x-amz-website-redirect-location",
+        LOCK_MODE_HEADER,
+        RETAIN_UNTIL_HEADER,
+        LEGAL_HOLD_HEADER,
+    ];
+    let sent = NAMES.into_iter().filter_map(|name| Some((name.to_owned(), request.header(name)?)));
+    // Conditions see a KMS key as its ARN, however the request has named it.
+    let key = request.header(KMS_KEY_HEADER).and(meta.encryption.as_ref());
+    sent.chain(key.map(|row| (KMS_KEY_HEADER.to_owned(), row.key_id.clone()))).collect()
+}
+
+fn remaining_days(until: Option<UnixMillis>, now: UnixMillis) -> Values<'static> {
+    Values::of(until.map(|until| Value::Number(until.0.saturating_sub(now.0).div_ceil(DAY_MS))))
+}
+
 impl RequestFacts {
     /// Returns a header as policy conditions see it: with the overrides applied (see `ConditionOverrides`).
     fn header(&self, name: &'static str) -> Option<String> {
-        if self.overrides.ignored_headers.iter().any(|start| name.starts_with(start)) {
-            return None;
-        }
         if let Some((_, value)) = self.overrides.stored_headers.iter().find(|(stored, _)| *stored == name) {
             return Some(value.clone());
+        }
+        if self.overrides.ignored_headers.iter().any(|start| name.starts_with(start)) {
+            return None;
         }
         match &self.overrides.form {
             Some(headers) if name.starts_with("x-amz-") => {
@@ -74,17 +106,17 @@ impl RequestFacts {
 
     fn lock_mode(&self) -> Option<String> {
         let of_document = self.overrides.retention.map(|retention| retention.mode.as_str().to_owned());
-        of_document.or_else(|| self.header("x-amz-object-lock-mode"))
+        of_document.or_else(|| self.header(LOCK_MODE_HEADER))
     }
 
     fn retain_until(&self) -> Option<UnixMillis> {
-        let of_header = || parse_iso_date(&self.header("x-amz-object-lock-retain-until-date")?);
+        let of_header = || parse_iso_date(&self.header(RETAIN_UNTIL_HEADER)?);
         self.overrides.retention.map(|retention| retention.until).or_else(of_header)
     }
 
     fn legal_hold(&self) -> Option<String> {
         let of_document = self.overrides.legal_hold.map(|hold| hold.as_str().to_owned());
-        of_document.or_else(|| self.header("x-amz-object-lock-legal-hold"))
+        of_document.or_else(|| self.header(LEGAL_HOLD_HEADER))
     }
 
     fn signature_version(&self) -> Option<&'static str> {
@@ -134,7 +166,15 @@ impl ConditionValues<'_> {
             let named = upload.headers.iter().filter(|(name, _)| *name == wanted);
             Values::Many(named.map(|(_, value)| value.as_str().into()).collect())
         };
+        let retain_until = || {
+            let (_, date) = upload.headers.iter().find(|(name, _)| name == RETAIN_UNTIL_HEADER)?;
+            parse_iso_date(date)
+        };
         match key.fact() {
+            Fact::LockMode => header(LOCK_MODE_HEADER),
+            Fact::LockRetainUntil => Values::of(retain_until().map(Value::Time)),
+            Fact::LockRemainingDays => remaining_days(retain_until(), self.request.now),
+            Fact::LegalHold => header(LEGAL_HOLD_HEADER),
             Fact::RequestObjectTag => Values::of_tag(&upload.tags, key),
             Fact::RequestObjectTagKeys => tag_keys(&upload.tags),
             Fact::KmsKey => header(KMS_KEY_HEADER),
@@ -202,10 +242,7 @@ impl ConditionValues<'_> {
             Fact::CopySource => Values::of(self.copy_source()),
             Fact::LockMode => Values::of(request.lock_mode()),
             Fact::LockRetainUntil => Values::of(request.retain_until().map(Value::Time)),
-            Fact::LockRemainingDays => {
-                let left = request.retain_until().map(|until| until.0.saturating_sub(request.now.0));
-                Values::of(left.map(|left| Value::Number(left.div_ceil(DAY_MS))))
-            }
+            Fact::LockRemainingDays => remaining_days(request.retain_until(), request.now),
             Fact::LegalHold => Values::of(request.legal_hold()),
             Fact::KmsKey => Values::of(self.kms_key()),
             // Unlike AWS, Cairn also accepts an ETag in this header. Such a write can replace an object, so it must not

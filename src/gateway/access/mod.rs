@@ -27,8 +27,9 @@ mod right;
 mod ruling;
 
 pub(crate) use authorised_bucket::{
-    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, WhenFound, retry_on_change,
+    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, WhenFound, retry_on_change, storage_headers,
 };
+pub(crate) use conditions::setting_headers;
 pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
 pub(crate) use missing_object::name_missing_key;
 pub(crate) use operation_keys::condition_keys_of;

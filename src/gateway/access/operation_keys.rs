@@ -59,8 +59,10 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
             CopySource,
             MetadataDirective,
         ]),
-        // A rename presents the ACL and the tags that the object keeps.
-        Operation::RenameObject(_) => creates_object(&[Acl, Tags, Storage, IfMatch, IfNoneMatch]),
+        // A rename presents the settings that the object keeps.
+        Operation::RenameObject(_) => {
+            creates_object(&[Acl, Tags, Storage, Encryption, CustomerKey, IfMatch, IfNoneMatch])
+        }
 
         Operation::CreateMultipartUpload(_) => {
             prepares_object(&[Acl, Tags, Storage, Retention, LegalHold, Encryption, CustomerKey])
@@ -127,6 +129,14 @@ fn prepares_object(of_request: &'static [KeyGroup]) -> OperationKeys {
 
 /// Adds the settings that the upload got when it began. SDKs cannot repeat them in later requests.
 fn with_upload(row: OperationKeys) -> OperationKeys {
-    let of_upload = &[KeyGroup::Acl, KeyGroup::Tags, KeyGroup::Storage, KeyGroup::Encryption, KeyGroup::CustomerKey];
+    let of_upload = &[
+        KeyGroup::Acl,
+        KeyGroup::Tags,
+        KeyGroup::Storage,
+        KeyGroup::Retention,
+        KeyGroup::LegalHold,
+        KeyGroup::Encryption,
+        KeyGroup::CustomerKey,
+    ];
     OperationKeys { of_upload, ..row }
 }

@@ -160,7 +160,7 @@ async fn complete_with_current_parts(
 fn lock_to_publish(bucket: &AuthorisedBucket, upload: &UploadRow) -> Result<Option<ObjectLock>, S3Error> {
     let mut meta = upload.meta.clone();
     if let Some(lock) = &mut meta.lock
-        && upload.defaults.as_ref().is_some_and(|defaults| defaults.retention)
+        && upload.origin.as_ref().is_some_and(|origin| origin.has_default_retention)
     {
         lock.retention = None;
     }
@@ -175,7 +175,7 @@ async fn encryption_to_add(
     upload: &UploadRow,
 ) -> Result<Option<NewEncryption>, S3Error> {
     let stored = upload.meta.encryption.as_ref();
-    if stored.is_some() && !upload.defaults.as_ref().is_some_and(|defaults| defaults.encryption) {
+    if stored.is_some() && !upload.origin.as_ref().is_some_and(|origin| origin.has_default_encryption) {
         return Ok(None);
     }
     missing_default_encryption(exchange, bucket, stored).await

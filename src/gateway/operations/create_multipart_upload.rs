@@ -1,6 +1,6 @@
 //! `POST /bucket/key?uploads`: begins a multipart upload. The upload keeps the metadata of the future object.
 
-use cairn_catalog::rows::{Encryption, ObjectMeta, UploadDefaults};
+use cairn_catalog::rows::{Encryption, ObjectMeta, UploadOrigin};
 use cairn_objects::NewUpload;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -8,7 +8,7 @@ use cairn_s3::operation::{CreateMultipartUpload, CreateMultipartUploadOutput};
 use cairn_types::{CanonicalId, UploadId};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change, setting_headers};
 use crate::buckets::Freshness;
 use crate::encryption::shown_encryption;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
@@ -60,21 +60,20 @@ async fn begin(
     let upload_id = retry_on_change!(bucket, |view| async {
         let mut upload = upload.clone();
         protection.apply_to(bucket, &mut upload.meta)?;
-        upload.defaults = defaults_in(&upload.meta, create);
+        upload.origin = Some(origin_of(exchange, create, &upload.meta));
         exchange.gateway.objects().create_upload(&view, upload).await.map_err(CallFailure::from)
     })?;
     Ok((upload_id, upload.meta.encryption))
 }
 
-/// Returns the attributes of `meta` that the request has not named; `None` if there are none.
-fn defaults_in(meta: &ObjectMeta, create: &CreateMultipartUpload) -> Option<UploadDefaults> {
+fn origin_of(exchange: &Exchange, create: &CreateMultipartUpload, meta: &ObjectMeta) -> UploadOrigin {
     let has_retention = meta.lock.as_ref().is_some_and(|lock| lock.retention.is_some());
-    let defaults = UploadDefaults {
-        encryption: meta.encryption.is_some() && create.settings.encryption.method.is_none(),
-        retention: has_retention && create.settings.lock.retention.is_none(),
-        ..UploadDefaults::default()
-    };
-    (defaults != UploadDefaults::default()).then_some(defaults)
+    UploadOrigin {
+        has_default_encryption: meta.encryption.is_some() && create.settings.encryption.method.is_none(),
+        has_default_retention: has_retention && create.settings.lock.retention.is_none(),
+        headers: setting_headers(&exchange.facts, meta),
+        ..UploadOrigin::default()
+    }
 }
 
 fn new_upload(create: &CreateMultipartUpload, initiator: &CanonicalId, encryption: Option<Encryption>) -> NewUpload {
@@ -90,6 +89,6 @@ fn new_upload(create: &CreateMultipartUpload, initiator: &CanonicalId, encryptio
         initiator: initiator.clone(),
         meta: ObjectMeta { encryption, ..meta },
         checksum: create.checksum.map(checksum_form),
-        defaults: None,
+        origin: None,
     }
 }

@@ -13,7 +13,7 @@ use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, VersionId, VersionOrder};
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, storage_headers};
 use crate::buckets::Freshness;
 use crate::encryption::NewEncryption;
 use crate::renames::RenameKeys;
@@ -168,14 +168,14 @@ async fn encrypted_copy(
     Ok(Some(EncryptedCopy { source: source.order, staged, encryption }))
 }
 
-/// Checks that the caller could upload an object with the same tags and ACL to `key`. Otherwise a caller could upload a
+/// Checks that the caller could upload an object with the same settings to `key`. Otherwise a caller could upload a
 /// public object to `drafts/` and rename it to `private/`, where a policy forbids public objects.
 async fn check_kept_attributes(
     bucket: &mut AuthorisedBucket,
     key: &ObjectKey,
     meta: &ObjectMeta,
 ) -> Result<(), S3Error> {
-    let headers = acl_headers(bucket.access(), meta)?;
+    let mut headers = acl_headers(bucket.access(), meta)?;
     let mut rights = vec![Right::on_object(Action::PutObject, key, None)];
     if !meta.tags.is_empty() {
         rights.push(Right::on_new_object(Action::PutObjectTagging, key));
@@ -183,6 +183,7 @@ async fn check_kept_attributes(
     if !headers.is_empty() {
         rights.push(Right::on_new_object(Action::PutObjectAcl, key));
     }
+    headers.extend(storage_headers(meta));
     bucket.check_as_if_sent(rights, &meta.tags, headers).await
 }
 

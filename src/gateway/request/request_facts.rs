@@ -46,7 +46,7 @@ pub(crate) struct OperationKeys {
 #[derive(Default)]
 pub(crate) struct UploadValues {
     /// A name appears twice if two values of the header lead to the stored setting.
-    pub(crate) headers: Vec<(&'static str, String)>,
+    pub(crate) headers: Vec<(String, String)>,
     pub(crate) tags: Vec<(String, String)>,
 }
 
@@ -62,7 +62,7 @@ pub(crate) struct ConditionOverrides {
     /// the HTTP request, because these fields describe the new object.
     pub(crate) form: Option<HeaderMap>,
     /// Conditions treat a header as absent if its name begins with one of these. For example, an append keeps the
-    /// object's ACL, so its `x-amz-acl` has no effect and must not satisfy a condition.
+    /// object's ACL, so its `x-amz-acl` has no effect and must not satisfy a condition. `stored_headers` still count.
     pub(crate) ignored_headers: Vec<&'static str>,
     /// Conditions treat these headers as if the client had sent them. For example, a rename presents the object's ACL
     /// as `x-amz-acl`.

@@ -146,7 +146,7 @@ fn an_encrypted_multipart_version_keeps_its_id_and_parts() {
             initiator: owner(),
             meta: encrypted(&encryption),
             checksum: None,
-            defaults: None,
+            origin: None,
         };
         let upload = objects.create_upload(bucket, new).await.unwrap();
         let bodies = [body(5 * MIB as usize, 1), body(5, 2), body(7, 3)];

@@ -89,7 +89,7 @@ fn parts_of_one_object_have_keys_of_their_own() {
     on_cluster(6, |cluster| async move {
         let (sealing_key, encryption) = sealing(EncryptionMode::Managed, 9);
         let meta = encrypted(&encryption);
-        let new = NewUpload { key: key("key"), initiator: owner(), meta, checksum: None, defaults: None };
+        let new = NewUpload { key: key("key"), initiator: owner(), meta, checksum: None, origin: None };
         let upload = cluster.objects.create_upload(&cluster.bucket, new).await.unwrap();
         let bodies = [body(5 * MIB as usize + 3, 60), body(5 * MIB as usize, 61), body(10, 62)];
         let mut parts = Vec::new();
@@ -158,7 +158,7 @@ fn rows_of_an_encrypted_object_hold_no_checksum_in_clear() {
             initiator: owner(),
             meta: encrypted(&encryption),
             checksum: None,
-            defaults: None,
+            origin: None,
         };
         let upload = cluster.objects.create_upload(&cluster.bucket, new).await.unwrap();
         let staged = stage(&cluster, &sealing_key, PartSalt::Part([3; 16]), body, Some(body.len())).await;

@@ -131,7 +131,7 @@ fn appends_before_and_after_renames_read_back_and_their_losses_are_noted() {
 #[test]
 fn parts_of_a_renamed_upload_are_found() {
     on_cluster(6, |cluster| async move {
-        let new = NewUpload { key: key("key a"), initiator: owner(), meta: meta(), checksum: None, defaults: None };
+        let new = NewUpload { key: key("key a"), initiator: owner(), meta: meta(), checksum: None, origin: None };
         let upload = cluster.objects.create_upload(&cluster.bucket, new).await.unwrap();
         let bodies = [body(5 * MIB as usize, 107), body(9, 108)];
         let mut parts = Vec::new();

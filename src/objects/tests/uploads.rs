@@ -16,7 +16,7 @@ use crate::{
 const PART: usize = 5 * MIB as usize;
 
 async fn begin(cluster: &Cluster, checksum: Option<ChecksumForm>) -> UploadId {
-    let new = NewUpload { key: key("key"), initiator: owner(), meta: meta(), checksum, defaults: None };
+    let new = NewUpload { key: key("key"), initiator: owner(), meta: meta(), checksum, origin: None };
     cluster.objects.create_upload(&cluster.bucket, new).await.unwrap()
 }
 

@@ -8,7 +8,7 @@ pub use complete::{CompleteParts, ListedUploadPart, UploadParts};
 use cairn_catalog::command::{AbortUpload, CreateUpload, KeyScope, PublishPart};
 use cairn_catalog::query::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 use cairn_catalog::reply::PartPublished;
-use cairn_catalog::rows::{ChecksumForm, ObjectMeta, UploadDefaults, UploadPlace, UploadRow};
+use cairn_catalog::rows::{ChecksumForm, ObjectMeta, UploadOrigin, UploadPlace, UploadRow};
 use cairn_runtime::boxed;
 use cairn_types::{CanonicalId, ObjectKey, UploadId};
 
@@ -26,8 +26,8 @@ pub struct NewUpload {
     pub meta: ObjectMeta,
     /// Algorithm and type of the object's checksum, if the client announced them.
     pub checksum: Option<ChecksumForm>,
-    /// Says which attributes in `meta` came from the bucket's defaults.
-    pub defaults: Option<UploadDefaults>,
+    /// Says how the attributes in `meta` were chosen.
+    pub origin: Option<UploadOrigin>,
 }
 
 /// Describes a new part. Its bytes are passed separately.
@@ -61,7 +61,7 @@ impl Objects {
             initiator: new.initiator,
             meta: new.meta,
             checksum: new.checksum,
-            defaults: new.defaults,
+            origin: new.origin,
             ..CreateUpload::default()
         };
         self.0.submit(scope, command, None).await?;

@@ -37,7 +37,7 @@ pub(super) async fn assert_equal(source: &Bucket, destination: &Bucket, name: &V
 
 pub(super) async fn put_in_parts(bucket: &Bucket, name: &str, bodies: &[Vec<u8>]) -> VersionName {
     let (objects, view, meta) = (bucket.objects(), &bucket.local().await.view, bucket.meta().await);
-    let new = NewUpload { key: key(name), initiator: meta.owner.clone(), meta, checksum: None, defaults: None };
+    let new = NewUpload { key: key(name), initiator: meta.owner.clone(), meta, checksum: None, origin: None };
     let upload = objects.create_upload(view, new).await.unwrap();
     let mut parts = Vec::new();
     for (number, body) in (1..).step_by(3).zip(bodies) {

@@ -287,7 +287,7 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             scope,
             upload: words.upload(),
             meta: words.meta(),
-            defaults: words.has("defaults").then(|| UploadDefaults {
+            origin: words.has("defaults").then(|| UploadOrigin {
                 encryption: true,
                 retention: true,
                 ..Default::default()

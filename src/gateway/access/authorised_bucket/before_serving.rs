@@ -158,7 +158,8 @@ impl AuthorisedBucket<BeforeServing> {
         self.check_for_attempt(Self { rights: vec![right], ..self.clone() }).await
     }
 
-    /// Checks `rights` as if the request had sent `tags` and `headers`. Call it inside the retry loop.
+    /// Checks `rights` as if the request had sent `tags` and `headers`, and no other headers about encryption. Call it
+    /// inside the retry loop.
     ///
     /// # Errors
     /// `AccessDenied`
@@ -168,7 +169,7 @@ impl AuthorisedBucket<BeforeServing> {
         tags: &[(String, String)],
         headers: Vec<(&'static str, String)>,
     ) -> Result<(), S3Error> {
-        let mut imagined = Self { rights, ..self.with_stored_tags(tags, Vec::new()) };
+        let mut imagined = Self { rights, ..self.with_stored_tags(tags, vec!["x-amz-server-side-encryption"]) };
         Arc::make_mut(&mut imagined.exchange.facts).overrides.stored_headers = headers;
         self.check_for_attempt(imagined).await
     }

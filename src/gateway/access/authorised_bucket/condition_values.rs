@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
-use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta};
+use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta, UploadOrigin};
 use cairn_objects::{ObjectError, ReadRequest};
 use cairn_policy::BucketAccess;
 use cairn_s3::S3Error;
@@ -49,8 +49,9 @@ impl AuthorisedBucket {
             _ => None,
         });
         let Some((key, upload)) = named else { return Ok(()) };
-        let values = match Box::pin(self.meta_of_upload(key, upload)).await {
-            Ok(meta) => values_of(self.access(), meta)?,
+        let values = match Box::pin(self.settings_of_upload(key, upload)).await {
+            Ok((meta, Some(origin))) => UploadValues { headers: origin.headers, tags: meta.tags },
+            Ok((meta, None)) => values_of(self.access(), meta)?,
             Err(ObjectError::NoSuchUpload) => UploadValues::default(),
             Err(error) => return Err(error.into()),
         };
@@ -58,19 +59,25 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    async fn meta_of_upload(&self, key: &ObjectKey, upload: UploadId) -> Result<ObjectMeta, ObjectError> {
+    /// Returns the metadata of the upload's object, and the headers that began the upload if they are stored.
+    async fn settings_of_upload(
+        &self,
+        key: &ObjectKey,
+        upload: UploadId,
+    ) -> Result<(ObjectMeta, Option<UploadOrigin>), ObjectError> {
         match self.objects().upload(&self.view(), key, upload).await {
             // A client may repeat a CompleteMultipartUpload that has succeeded. The object then has the settings.
             Err(ObjectError::NoSuchUpload) => {
                 let target = LookupTarget::Part(Box::new(PartTarget { upload, number: 1, ..PartTarget::default() }));
                 let request = ReadRequest { key: key.clone(), target, body: BodyRange::Nothing };
-                Ok(self.objects().open(&self.view(), request).await?.version().meta.clone())
+                Ok((self.objects().open(&self.view(), request).await?.version().meta.clone(), None))
             }
-            open => Ok(open?.meta),
+            open => open.map(|row| (row.meta, row.origin)),
         }
     }
 }
 
+/// Returns the values of a request that would give an object `meta`.
 fn values_of(bucket: &BucketAccess, meta: ObjectMeta) -> Result<UploadValues, S3Error> {
     let mut headers = acl_headers(bucket, &meta)?;
     if meta.acl.is_some() && headers.is_empty() {
@@ -80,14 +87,21 @@ fn values_of(bucket: &BucketAccess, meta: ObjectMeta) -> Result<UploadValues, S3
             headers.push(("x-amz-acl", CannedAcl::BucketOwnerFullControl.as_str().to_owned()));
         }
     }
+    headers.extend(storage_headers(&meta));
+    let headers = headers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    Ok(UploadValues { headers, tags: meta.tags })
+}
+
+/// Returns an object's storage class, redirect and encryption as the headers of an upload.
+pub(crate) fn storage_headers(meta: &ObjectMeta) -> Vec<(&'static str, String)> {
+    let mut headers: Vec<_> = meta.encryption.iter().flat_map(encryption_headers).collect();
     if meta.class != StorageClass::Standard {
         headers.push(("x-amz-storage-class", meta.class.as_str().to_owned()));
     }
     if let Some(location) = &meta.headers.website_redirect {
         headers.push(("x-amz-website-redirect-location", String::from_utf8_lossy(location).into_owned()));
     }
-    headers.extend(meta.encryption.iter().flat_map(encryption_headers));
-    Ok(UploadValues { headers, tags: meta.tags })
+    headers
 }
 
 fn encryption_headers(encryption: &Encryption) -> Vec<(&'static str, String)> {

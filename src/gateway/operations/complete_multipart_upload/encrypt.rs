@@ -80,7 +80,7 @@ impl EncryptedCopy {
             initiator: self.original.initiator.clone(),
             meta: ObjectMeta { encryption: Some(self.encryption.row.clone()), ..self.original.meta.clone() },
             checksum: self.original.checksum,
-            defaults: self.original.defaults.clone(),
+            origin: self.original.origin.clone(),
         };
         retry_on_change!(self.bucket, |view| self.bucket.objects().create_upload(&view, new.clone()))
     }

@@ -37,8 +37,7 @@ pub(super) async fn append(
     let mut meta = new_meta(&exchange.writer(), headers, user_metadata, put.tags.clone(), &put.settings);
     let mut append = Append { exchange, key: &put.key, offset, acl, precondition: put.precondition.clone() };
     let mut existing = append.check(bucket, &mut meta).await?;
-    let encryption = append.encryption(bucket, &put.settings.encryption, &mut existing, &mut meta).await;
-    let encryption = encryption.map_err(|error| with_condition(error, &put.precondition))?;
+    let encryption = encryption_after(exchange, bucket, &put.settings.encryption, existing.as_ref()).await?;
     let seal = match (&encryption, &existing) {
         (Some(stored), Some(_)) => Some(seal_with_new_salt(exchange, &stored.key, &stored.row)),
         (new, _) => seal_for_object(new.as_ref()),
@@ -51,6 +50,16 @@ pub(super) async fn append(
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
     let StagedBody { staged, checksum } =
         payload.stage(&exchange.gateway, bucket.pin(), &put.key, seal, checks).await?;
+
+    // The body has arrived and is verified, so a client's mistake can no longer leave the object changed.
+    if let (Some(new), Some(plain)) = (&encryption, existing.as_ref().filter(|found| !is_encrypted(found))) {
+        let replaced = Box::pin(append.encrypt_existing(bucket, plain, new)).await;
+        replaced.map_err(|error| with_condition(error, &put.precondition))?;
+        existing = append.check(bucket, &mut meta).await?;
+        if key_id_of(existing.as_ref()).as_ref() != Some(&new.row.encryption_id) {
+            return Err(S3ErrorCode::ServiceUnavailable.into());
+        }
+    }
 
     let staged_for = key_id_of(existing.as_ref());
     let data_key = encryption.map(|encryption| encryption.key);
@@ -119,29 +128,6 @@ impl Append<'_> {
         Ok(existing)
     }
 
-    /// Returns the encryption of the whole object after the append. If the request or the bucket's default demands an
-    /// encryption that `existing` lacks, first replaces `existing` with an encrypted copy.
-    async fn encryption(
-        &mut self,
-        bucket: &mut AuthorisedBucket,
-        requested: &RequestedEncryption,
-        existing: &mut Option<OpenVersion>,
-        meta: &mut ObjectMeta,
-    ) -> Result<Option<NewEncryption>, S3Error> {
-        if !existing.as_ref().is_some_and(is_encrypted) {
-            let Some(new) = new_encryption(self.exchange, bucket, requested).await? else { return Ok(None) };
-            let Some(plain) = existing.as_ref() else { return Ok(Some(new)) };
-            self.encrypt_existing(bucket, plain, &new).await?;
-            *existing = self.check(bucket, meta).await?;
-        }
-        let stored = existing.as_ref().and_then(|found| found.version().meta.encryption.clone());
-        // Another request can have replaced the encrypted copy.
-        let row = stored.ok_or(S3ErrorCode::ServiceUnavailable)?;
-        check_same_encryption(Some(&row), requested)?;
-        let key = key_for_more_bytes(self.exchange, Some(&row), requested.customer_key()).await?;
-        Ok(key.map(|key| NewEncryption { row, key }))
-    }
-
     /// Replaces the object with an encrypted copy of itself, if the request's condition holds.
     async fn encrypt_existing(
         &mut self,
@@ -149,11 +135,6 @@ impl Append<'_> {
         plain: &OpenVersion,
         encryption: &NewEncryption,
     ) -> Result<(), S3Error> {
-        // In format 1, the shard could not verify that the copy replaces the very version that was read.
-        if !has_guards_format(self.exchange).await? {
-            let message = "An append can encrypt an existing object when the upgrade of the cluster is finished.";
-            return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
-        }
         let version = plain.version();
         let readable = bucket.latest_version(self.key, BodyRange::From(0)).await?;
         if readable.version().order != version.order {
@@ -177,6 +158,32 @@ impl Append<'_> {
         }
         bucket.authorise_again().await
     }
+}
+
+/// Returns the encryption of the whole object after the append. An existing object keeps its encryption. Only the
+/// bucket's default can add one, because a request's own key could lock other readers out of the existing bytes.
+async fn encryption_after(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    requested: &RequestedEncryption,
+    existing: Option<&OpenVersion>,
+) -> Result<Option<NewEncryption>, S3Error> {
+    let Some(existing) = existing else { return new_encryption(exchange, bucket, requested).await };
+    if let Some(row) = existing.version().meta.encryption.clone() {
+        check_same_encryption(Some(&row), requested)?;
+        let key = key_for_more_bytes(exchange, Some(&row), requested.customer_key()).await?;
+        return Ok(key.map(|key| NewEncryption { row, key }));
+    }
+    let by_default = new_encryption(exchange, bucket, &RequestedEncryption::default()).await?;
+    if requested.method.is_some() {
+        check_same_encryption(by_default.as_ref().map(|new| &new.row), requested)?;
+    }
+    // In format 1, the shard could not verify that an encrypted copy replaces the very version that was read.
+    if by_default.is_some() && !has_guards_format(exchange).await? {
+        let message = "An append can encrypt an existing object when the upgrade of the cluster is finished.";
+        return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
+    }
+    Ok(by_default)
 }
 
 fn is_encrypted(found: &OpenVersion) -> bool {

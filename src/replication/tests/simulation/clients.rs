@@ -100,7 +100,7 @@ impl Client<'_> {
     /// a single part. That keeps the runs cheap, because in S3 every part except the last must be large.
     async fn put_in_parts(&mut self, view: &BucketView, key: &ObjectKey) -> Result<(Published, Vec<u8>), Failure> {
         let (objects, meta, number) = (self.bucket.objects(), self.meta(), 1 + self.random.below(9) as u16);
-        let new = NewUpload { key: key.clone(), initiator: meta.owner.clone(), meta, checksum: None, defaults: None };
+        let new = NewUpload { key: key.clone(), initiator: meta.owner.clone(), meta, checksum: None, origin: None };
         let upload = objects.create_upload(view, new).await?;
         let (staged, body) = self.stage(view, key).await?;
         objects.put_part(view, PutPart { key: key.clone(), upload, number, checksum: None }, &staged).await?;
