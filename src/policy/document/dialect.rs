@@ -4,8 +4,15 @@
 use std::collections::BTreeSet;
 
 use super::json::Json;
-use crate::action::{ActionScope, actions_matching};
+use crate::action::{Action, ActionScope, ActionSet, actions_matching};
 use crate::pattern::Glob;
+
+/// Actions that also cover versions on MinIO, each with the action that AWS uses for versions.
+const VERSION_ACTIONS: [(Action, Action); 3] = [
+    (Action::GetObject, Action::GetObjectVersion),
+    (Action::DeleteObject, Action::DeleteObjectVersion),
+    (Action::ListBucket, Action::ListBucketVersions),
+];
 
 /// A part of a valid policy that does less than it seems to.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, thiserror::Error)]
@@ -20,6 +27,8 @@ pub enum DialectWarning {
     UnknownAction { action: String },
     #[error(r#"${{...}} is plain text in this policy. To use variables, add "Version": "2012-10-17""#)]
     VariablesWithoutVersion,
+    #[error("the Deny of {denied} does not cover requests for versions, as it does on MinIO. Deny {missing} too")]
+    VersionsNotDenied { denied: &'static str, missing: &'static str },
 }
 
 /// Returns the warnings for the policy of a user. A document that is not JSON has none.
@@ -31,6 +40,7 @@ pub fn dialect_warnings(document: &[u8]) -> BTreeSet<DialectWarning> {
     }
     let statements = policy.items_of("Statement");
     for statement in statements {
+        warnings.extend(undenied_versions(statements, statement));
         for action in texts(statement, "Action") {
             if is_unknown(statement, action) {
                 warnings.insert(DialectWarning::UnknownAction { action: action.to_owned() });
@@ -45,8 +55,8 @@ pub fn dialect_warnings(document: &[u8]) -> BTreeSet<DialectWarning> {
 /// other services, so those get no warning. The exception is a `Deny` for KMS, which seems to protect something.
 fn is_unknown(statement: &Json, action: &str) -> bool {
     let service = action.split(':').next().unwrap_or_default().to_ascii_lowercase();
-    let is_deny = texts(statement, "Effect").any(|effect| effect == "Deny");
-    (service == "s3" || service == "admin" || (service == "kms" && is_deny)) && actions_matching(action).is_empty()
+    (service == "s3" || service == "admin" || (service == "kms" && is_deny(statement)))
+        && actions_matching(action).is_empty()
 }
 
 /// Warns if `action` includes actions on buckets, and `statement` names all objects of a bucket, while no statement
@@ -73,6 +83,35 @@ fn uncovered_bucket(statements: &[Json], statement: &Json, action: &str) -> Opti
             }
         })
     })
+}
+
+/// Warns if `statement` denies an action such as `s3:DeleteObject`, and no statement denies the action for versions on
+/// the same resources. An `Allow` is not looked for, because it may be in another policy of the user.
+fn undenied_versions(statements: &[Json], statement: &Json) -> Vec<DialectWarning> {
+    let denies = |one: &Json, action: Action| is_deny(one) && actions_of(one).contains(action);
+    let names = |other: &Json, resource: &str| texts(other, "Resource").any(|text| Glob::parse(text).matches(resource));
+    let has_same_resources = |other: &Json| {
+        other.items_of("NotResource") == statement.items_of("NotResource")
+            && texts(statement, "Resource").all(|resource| names(other, resource))
+    };
+    let mut warnings = Vec::new();
+    for (plain, versioned) in VERSION_ACTIONS {
+        if denies(statement, plain)
+            && !statements.iter().any(|other| denies(other, versioned) && has_same_resources(other))
+        {
+            warnings.push(DialectWarning::VersionsNotDenied { denied: plain.as_str(), missing: versioned.as_str() });
+        }
+    }
+    warnings
+}
+
+fn is_deny(statement: &Json) -> bool {
+    texts(statement, "Effect").any(|effect| effect == "Deny")
+}
+
+fn actions_of(statement: &Json) -> ActionSet {
+    let listed = |name: &str| texts(statement, name).map(actions_matching).fold(ActionSet::default(), ActionSet::union);
+    if statement.items_of("NotAction").is_empty() { listed("Action") } else { listed("NotAction").complement() }
 }
 
 fn texts<'j>(json: &'j Json, name: &str) -> impl Iterator<Item = &'j str> + use<'j> {
@@ -106,6 +145,22 @@ mod tests {
             let is_about_b =
                 matches!(&found[..], [DialectWarning::ObjectsOnly { bucket, .. }] if bucket == "arn:aws:s3:::b");
             assert!(is_about_b, "{statements:?}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn a_deny_must_name_the_action_for_versions_too() {
+        for (denied, missing) in [
+            ("s3:GetObject", "s3:GetObjectVersion"),
+            ("s3:DeleteObject", "s3:DeleteObjectVersion"),
+            ("s3:ListBucket", "s3:ListBucketVersions"),
+        ] {
+            let expected = [DialectWarning::VersionsNotDenied { denied, missing }];
+            let deny = format!("Deny {denied} b*");
+            assert_eq!(warnings(&["Allow s3:* *", deny.as_str()]), expected);
+            assert_eq!(warnings(&[deny.as_str(), format!("Deny {missing} other*").as_str()]), expected);
+            assert_eq!(warnings(&[deny.as_str(), format!("Deny {missing} *").as_str()]), []);
+            assert_eq!(warnings(&[format!("Deny {denied}* b*").as_str()]), []);
         }
     }
 
