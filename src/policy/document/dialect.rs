@@ -60,10 +60,14 @@ fn is_unknown(statement: &Json, action: &str) -> bool {
 }
 
 /// Warns if `action` includes actions on buckets, and `statement` names all objects of a bucket, while no statement
-/// with the same effect applies any of those actions to the bucket itself.
+/// with the same effect applies any of those actions to the bucket itself. If `action` includes the listing, only
+/// the listing counts.
 fn uncovered_bucket(statements: &[Json], statement: &Json, action: &str) -> Option<DialectWarning> {
-    let on_buckets: Vec<_> =
+    let mut on_buckets: Vec<_> =
         actions_matching(action).iter().filter(|action| action.scope() == ActionScope::Bucket).collect();
+    if on_buckets.contains(&Action::ListBucket) {
+        on_buckets = vec![Action::ListBucket];
+    }
     if on_buckets.is_empty() {
         return None;
     }
@@ -139,6 +143,7 @@ mod tests {
             &["Allow s3:* b/*"][..],
             &["Allow s3:ListBucket b/*", "Allow s3:GetBucketLocation b"],
             &["Allow s3:* b/*", "Allow s3:ListBucket other"],
+            &["Allow s3:* b/*", "Allow s3:GetBucketLocation *", "Allow s3:ListAllMyBuckets *"],
             &["Deny s3:* b/*", "Allow s3:* *"],
         ] {
             let found = warnings(statements);
