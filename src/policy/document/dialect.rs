@@ -29,6 +29,11 @@ pub enum DialectWarning {
     VariablesWithoutVersion,
     #[error("the Deny of {denied} does not cover requests for versions, as it does on MinIO. Deny {missing} too")]
     VersionsNotDenied { denied: &'static str, missing: &'static str },
+    #[error(
+        "the Deny on {resource} matches no KMS key. Write arn:aws:kms:REGION:ACCOUNT:key/NAME, or \
+         arn:aws:kms:*:*:key/NAME"
+    )]
+    NoKmsKey { resource: String },
 }
 
 /// Returns the warnings for the policy of a user. A document that is not JSON has none.
@@ -41,6 +46,7 @@ pub fn dialect_warnings(document: &[u8]) -> BTreeSet<DialectWarning> {
     let statements = policy.items_of("Statement");
     for statement in statements {
         warnings.extend(undenied_versions(statements, statement));
+        warnings.extend(unmatched_keys(statement));
         for action in texts(statement, "Action") {
             if is_unknown(statement, action) {
                 warnings.insert(DialectWarning::UnknownAction { action: action.to_owned() });
@@ -107,6 +113,40 @@ fn undenied_versions(statements: &[Json], statement: &Json) -> Vec<DialectWarnin
         }
     }
     warnings
+}
+
+/// Warns about the resources of a `Deny` for KMS that can match no key. A resource of another service gets no warning
+/// if the statement also names a key, because one statement may serve several services.
+fn unmatched_keys(statement: &Json) -> Vec<DialectWarning> {
+    let is_for_kms =
+        |action: &str| action.to_ascii_lowercase().starts_with("kms:") && !actions_matching(action).is_empty();
+    if !is_deny(statement) || !texts(statement, "Action").any(is_for_kms) {
+        return Vec::new();
+    }
+    let names_a_key = texts(statement, "Resource").any(may_name_key);
+    texts(statement, "Resource")
+        .filter(|resource| !may_name_key(resource) && (!names_a_key || resource.contains(":kms:")))
+        .map(|resource| DialectWarning::NoKmsKey { resource: resource.to_owned() })
+        .collect()
+}
+
+/// Returns whether `resource` could match an ARN of the form `arn:aws:kms:REGION:ACCOUNT:key/NAME`.
+fn may_name_key(resource: &str) -> bool {
+    let begins_like_a_key = Glob::parse(resource).matches_some_with("arn:aws:kms:");
+    let fields: Vec<&str> = resource.split(':').collect();
+    match fields[..] {
+        // The name of a variable has a colon of its own.
+        _ if resource.contains("${") => begins_like_a_key,
+        [_, _, service, region, account, name] => {
+            begins_like_a_key
+                && Glob::parse(service).matches("kms")
+                && !region.is_empty()
+                && !account.is_empty()
+                && Glob::parse(name).matches_some_with("key/")
+        }
+        // A `*` must stand for the missing fields.
+        _ => begins_like_a_key && resource.contains('*') && !resource.contains("::") && !resource.contains("alias/"),
+    }
 }
 
 fn is_deny(statement: &Json) -> bool {
@@ -176,7 +216,7 @@ mod tests {
             &["Allow s3:* b/*", "Allow s3:List* *"],
             &["Allow s3:* b*"],
             &["Allow s3:* b/home/*"],
-            &["Allow s3:GetObject b/*", "Allow kms:Encrypt *", "Allow ec2:* *", "Deny kms:* *"],
+            &["Allow s3:GetObject b/*", "Allow kms:Encrypt *", "Allow ec2:* *"],
         ] {
             assert_eq!(warnings(statements), [], "{statements:?}");
         }
@@ -189,5 +229,27 @@ mod tests {
             assert_eq!(warnings(&[&format!("{effect} {action} *")]), [expected]);
         }
         assert_eq!(warnings(&["Allow s3:GetObject b/${aws:username}/*"]), [DialectWarning::VariablesWithoutVersion]);
+    }
+
+    #[test]
+    fn a_deny_for_kms_must_be_able_to_match_a_key() {
+        let found = |resources: &[&str]| -> Vec<DialectWarning> {
+            let policy = serde_json::json!({"Statement": {"Effect": "Deny", "Action": "kms:*", "Resource": resources}});
+            dialect_warnings(policy.to_string().as_bytes()).into_iter().collect()
+        };
+        for resource in [
+            "arn:aws:kms:::k1",
+            "arn:aws:kms:::*",
+            "arn:aws:kms:*:*:alias/k1",
+            "arn:aws:kms:*:alias/k1",
+            "arn:aws:s3:::*",
+        ] {
+            assert_eq!(found(&[resource]), [DialectWarning::NoKmsKey { resource: resource.to_owned() }]);
+        }
+        for resource in
+            ["*", "arn:aws:kms:*", "arn:aws:kms:*:key/k1", "arn:aws:kms:*:*:*", "arn:aws:kms:eu-1:111122223333:key/k1"]
+        {
+            assert_eq!(found(&[resource, "arn:aws:s3:::b"]), [], "{resource}");
+        }
     }
 }
