@@ -163,6 +163,7 @@ def test_a_header_may_be_unsigned_only_if_it_changes_no_meaning(wire):
 def test_a_proxy_may_change_signed_headers_that_are_about_the_connection(wire):
     changes = [
         ("expect", "100-continue", None),
+        ("expect", "100-Continue", None),
         ("transfer-encoding", "chunked", None),
         ("connection", "keep-alive", None),
         ("connection", "Keep-Alive", "close"),

@@ -24,7 +24,7 @@ const CHECKED_ELSEWHERE: [&str; 4] =
 const REPLACED_BY_PROXIES: [(&str, &[&str]); 2] =
     [("accept-encoding", &["identity", "gzip"]), ("connection", &["keep-alive", "Keep-Alive", "close"])];
 
-/// Headers that proxies remove, with the only value that clients send.
+/// Headers that proxies remove, with the value that clients send. `Expect` has a second spelling.
 const REMOVED_BY_PROXIES: [(&str, &str); 3] =
     [("expect", "100-continue"), ("te", "trailers"), ("transfer-encoding", "chunked")];
 
@@ -53,7 +53,7 @@ fn may_be_unsigned(name: &str, headers: &HeaderMap, query: &QueryParameters<'_>)
         || value_in_query(name, query).is_some_and(|value| has_only(&value))
 }
 
-/// Returns the sets of headers that the client may have signed: nearly always just `headers`, and at most 24 sets.
+/// Returns the sets of headers that the client may have signed: nearly always just `headers`, and at most 48 sets.
 ///
 /// # Errors
 ///
@@ -73,6 +73,10 @@ pub(super) fn as_signed<'a>(
     let mut sets = vec![restored];
     for (name, values) in REPLACED_BY_PROXIES.into_iter().filter(|(name, _)| signed.covers(name)) {
         add_alternatives(&mut sets, name, values.iter().map(|value| HeaderValue::from_static(value)));
+    }
+    if signed.covers("expect") && !headers.contains_key("expect") {
+        // The AWS SDK for Go v1 signs this spelling when it repeats an upload.
+        add_alternatives(&mut sets, "expect", [HeaderValue::from_static("100-Continue")]);
     }
     add_alternatives(&mut sets, "host", host_without_default_port(headers));
     Ok(sets)
