@@ -84,6 +84,27 @@ def test_with_a_region_other_regions_are_refused(narrowed):
         narrowed.s3().create_bucket(Bucket="far", CreateBucketConfiguration={"LocationConstraint": "eu-west-1"})
 
 
+def status_for_region(store, region):
+    return send(store.address, store.signer().but(region=region).sign(plain("GET", "/site", store.host))).status
+
+
+def test_the_variable_that_minio_ignores_only_names_the_region(links):
+    with dropin(links, "named", MINIO_REGION_NAME="eu-a") as store:
+        assert status_for_region(store, "auto") == 200
+        assert s3_in(store, "eu-a").get_bucket_location(Bucket="site")["LocationConstraint"] == "eu-a"
+
+
+def test_minio_region_wins_over_the_site_region_but_not_over_a_stored_one(links):
+    both = {"MINIO_REGION": "eu-a", "MINIO_SITE_REGION": "eu-b"}
+    for data, variables, statuses in [
+        ("both-regions", both, [200, 400]),
+        ("stored-region", {"MINIO_SITE_REGION": "eu-b"}, [400, 200]),
+        ("stored-region", both, [400, 200]),
+    ]:
+        with dropin(links, data, **variables) as store:
+            assert [status_for_region(store, region) for region in ("eu-a", "eu-b")] == statuses
+
+
 def test_signatures_of_version_2_work_unless_a_setting_of_cairn_refuses_them(default, narrowed):
     assert buckets(default.s3(signature_version="s3"))
     with pytest.raises(ClientError, match="InvalidRequest"):

@@ -108,9 +108,13 @@ impl Minio {
     fn server_config(&self, variables: &mut Variables) -> Result<ServerConfig> {
         let address = self.address.clone().or_else(|| variables.take(&["MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"]));
         let address = address.or_else(|| std::env::var("CAIRN_LISTEN").ok());
+        let binding_region = variables.take(&["MINIO_REGION", "MINIO_SITE_REGION"]);
+        // MinIO ignores this variable, and accepts every region. Existing volumes have it as their region's name.
+        let region_name = if binding_region.is_none() { variables.take(&["MINIO_REGION_NAME"]) } else { None };
+        let is_only_named = region_name.is_some();
         let values = [
             ("listen", Some(listen_address(address.as_deref().unwrap_or(":9000"))?.to_string())),
-            ("region", region(variables)),
+            ("region", binding_region.or(region_name).as_deref().and_then(region)),
             ("cors-origins", variables.take(&["MINIO_API_CORS_ALLOW_ORIGIN"])),
             ("domain", variables.take(&["MINIO_DOMAIN"])),
             ("log-format", self.json.then(|| "json".to_owned())),
@@ -122,7 +126,7 @@ impl Minio {
         // MinIO's defaults, which show in no compose file.
         resolved.replace_default("allow-sigv2", "true");
         resolved.replace_default("cors-origins", "*");
-        if !resolved.is_given("region") {
+        if is_only_named || !resolved.is_given("region") {
             resolved.replace_default("any-region", "true");
         }
         let mut config = ServerConfig::from_resolved(&resolved)?;
@@ -172,11 +176,10 @@ impl Minio {
     }
 }
 
-/// Returns the region that the variables name. MinIO also takes names such as `EU_1`, which Cairn cannot store. The
-/// server then has no region of its own, so it accepts the signatures for that name too.
-fn region(variables: &mut Variables) -> Option<String> {
-    let name = variables.take(&["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"])?;
-    config::region(&name).inspect_err(|fault| eprintln!("minio: every region is accepted, because {fault}")).ok()
+/// Checks the name of a region. MinIO also takes names such as `EU_1`, which Cairn cannot store. The server then has no
+/// region of its own, so it accepts the signatures for that name too.
+fn region(name: &str) -> Option<String> {
+    config::region(name).inspect_err(|fault| eprintln!("minio: every region is accepted, because {fault}")).ok()
 }
 
 /// Reads the root key pair, and puts it into `config`. Call this before `drop_root`, because the pair may be in files
