@@ -1,5 +1,6 @@
 """Sends the same requests to a real MinIO and to Cairn's `minio server`. The manual lists each differing status."""
 
+import json
 import os
 import re
 
@@ -36,6 +37,20 @@ def test_the_manual_lists_exactly_the_requests_whose_status_differs(real_minio, 
     differences = {name: (theirs[name], ours[name]) for name in theirs if theirs[name] != ours[name]}
     listed = {name: (int(minio), int(cairn)) for name, minio, cairn in ROW.findall(PAGE.read_text())}
     assert differences == listed
+
+
+def test_a_policy_that_minio_returns_can_be_put_to_cairn(real_minio, links):
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"}
+    policy = {"Version": "2012-10-17", "Id": "Policy1", "Statement": [statement]}
+    s3 = real_minio.s3()
+    s3.create_bucket(Bucket="site")
+    s3.put_bucket_policy(Bucket="site", Policy=json.dumps(policy))
+    exported = s3.get_bucket_policy(Bucket="site")["Policy"]
+    assert json.loads(exported)["ID"] == "Policy1"
+    with dropin(links, "imported") as store:
+        store.s3().put_bucket_policy(Bucket="site", Policy=exported)
+        store.s3().put_object(Bucket="site", Key="key")
+        assert http_status(f"{store.endpoint}/site/key") == 200
 
 
 def test_the_real_mc_works_with_signatures_of_version_2(links, tmp_path):

@@ -84,7 +84,7 @@ pub enum PolicyError {
     /// The operator cannot compare this value.
     #[error("Invalid value for {operator}: {text}")]
     ConditionValue { operator: String, text: String },
-    /// The policy is valid, but a release with format 1 could not read this condition key or date.
+    /// The policy is valid, but a release with format 1 could not read this element, condition key or date.
     #[error("Policy can use {text} only after the upgrade of the cluster is finished")]
     NeedsFormat2 { text: String },
     #[error("Policy has an invalid variable: {text}")]

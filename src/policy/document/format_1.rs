@@ -14,7 +14,11 @@ const KEYS_OF_FORMAT_2: [&str; 3] = ["s3:if-match", "s3:if-none-match", "s3:obje
 /// # Errors
 /// [`PolicyError::NeedsFormat2`]
 pub fn require_format_1(document: &[u8]) -> Result<(), PolicyError> {
-    match Json::parse(document)?.items_of("Statement").iter().find_map(text_of_format_2) {
+    let policy = Json::parse(document)?;
+    if !policy.items_of("ID").is_empty() {
+        return Err(PolicyError::NeedsFormat2 { text: "ID".to_owned() });
+    }
+    match policy.items_of("Statement").iter().find_map(text_of_format_2) {
         Some(text) => Err(PolicyError::NeedsFormat2 { text: text.to_owned() }),
         None => Ok(()),
     }
@@ -68,5 +72,12 @@ mod tests {
             let expected = refused.map(|text| PolicyError::NeedsFormat2 { text: text.to_owned() });
             assert_eq!(require_format_1(document.as_bytes()).err(), expected, "{element}");
         }
+    }
+
+    #[test]
+    fn the_id_in_the_spelling_of_minio_needs_format_2() {
+        let expected = PolicyError::NeedsFormat2 { text: "ID".to_owned() };
+        assert_eq!(require_format_1(br#"{"ID":"a","Statement":[]}"#), Err(expected));
+        assert_eq!(require_format_1(br#"{"Id":"a","Statement":[]}"#), Ok(()));
     }
 }

@@ -64,7 +64,10 @@ impl Policy {
             Some("2012-10-17") => Language::Of2012,
             Some(_) => return Err(PolicyError::Version),
         };
-        elements.take_text("Id")?;
+        if elements.take_text("Id")?.is_none() {
+            // MinIO writes this spelling when it returns a policy.
+            elements.take_text("ID")?;
+        }
         let statements = match elements.take("Statement") {
             None => return Err(PolicyError::MissingElement { name: "Statement" }),
             Some(Json::List(list)) => list,

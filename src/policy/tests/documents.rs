@@ -78,6 +78,13 @@ fn two_versions_and_any_id_are_accepted() {
 }
 
 #[test]
+fn the_id_may_be_spelled_as_minio_writes_it_but_not_in_both_ways() {
+    assert!(parse_bucket_policy(&json!({"ID": "a", "Statement": statement()}).to_string()).is_ok());
+    let both = json!({"Id": "a", "ID": "a", "Statement": statement()});
+    assert_eq!(refusal(&both), PolicyError::UnknownElement { name: text("ID") });
+}
+
+#[test]
 fn a_policy_has_one_statement_or_a_list() {
     assert_eq!(refusal(&json!({"Version": "2012-10-17"})), PolicyError::MissingElement { name: "Statement" });
     assert_eq!(refusal(&json!({"Statement": []})), PolicyError::NoStatement);
