@@ -192,6 +192,20 @@ def test_settings_that_ask_for_nothing_do_not_stop_the_start(links):
     assert "--idle-timeout is ignored" in (links / "idle.log").read_text()
 
 
+def test_a_domain_with_a_port_a_target_that_is_off_and_an_empty_file_do_not_stop_the_start(links, tmp_path):
+    (tmp_path / "empty").write_text("\n")
+    variables = {
+        "MINIO_DOMAIN": "s3.test:9000,other.test",
+        "MINIO_NOTIFY_WEBHOOK_ENABLE_MAIN": "off",
+        "MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN": "http://127.0.0.1:1",
+        "MINIO_ROOT_USER_FILE": str(tmp_path / "empty"),
+    }
+    with dropin(links, "lenient", **variables) as store:
+        for host in ("site.s3.test:9000", "site.other.test"):
+            answer = send(store.address, store.signer().sign(plain("GET", "/", host)))
+            assert answer.xml().findtext("Name") == "site"
+
+
 def refusal(command, folder, **variables):
     done = run(command, clean_environment(HOME=str(folder), **variables), seconds=20, check=False, cwd=folder)
     assert done.returncode == 1, done

@@ -11,6 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
+use cairn_s3::address::{AddressStyles, Addressing};
 use cairn_tls::CertificateFiles;
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
@@ -116,7 +117,7 @@ impl Minio {
             ("listen", Some(listen_address(address.as_deref().unwrap_or(":9000"))?.to_string())),
             ("region", binding_region.or(region_name).as_deref().and_then(region)),
             ("cors-origins", variables.take(&["MINIO_API_CORS_ALLOW_ORIGIN"])),
-            ("domain", variables.take(&["MINIO_DOMAIN"])),
+            ("domain", variables.take(&["MINIO_DOMAIN"]).as_deref().map(without_ports)),
             ("log-format", self.json.then(|| "json".to_owned())),
         ];
         let mut flags = BTreeMap::from([("data", self.data(variables)?)]);
@@ -130,6 +131,7 @@ impl Minio {
             resolved.replace_default("any-region", "true");
         }
         let mut config = ServerConfig::from_resolved(&resolved)?;
+        Addressing::new(config.s3.domains.iter().cloned(), AddressStyles::Both).context("MINIO_DOMAIN")?;
         config.s3.certificates.extend(self.certificates(variables)?);
         Ok(config)
     }
@@ -180,6 +182,15 @@ impl Minio {
 /// region of its own, so it accepts the signatures for that name too.
 fn region(name: &str) -> Option<String> {
     config::region(name).inspect_err(|fault| eprintln!("minio: every region is accepted, because {fault}")).ok()
+}
+
+/// Removes the ports from a list of domains such as `localhost:9000,s3.test`. A domain applies to every port.
+fn without_ports(domains: &str) -> String {
+    let hosts = domains.split(',').map(|domain| match domain.trim().rsplit_once(':') {
+        Some((host, port)) if port.parse::<u16>().is_ok() => host,
+        _ => domain,
+    });
+    hosts.collect::<Vec<_>>().join(",")
 }
 
 /// Reads the root key pair, and puts it into `config`. Call this before `drop_root`, because the pair may be in files

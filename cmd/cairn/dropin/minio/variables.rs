@@ -65,7 +65,9 @@ impl Variables {
 
     fn refuse_unsupported(&mut self) -> Result<()> {
         for (prefix, harm) in REFUSED {
-            let asked = self.0.iter().filter(|(name, value)| name.starts_with(prefix) && !turns_off(name, value));
+            let asked = self.0.iter().filter(|(name, value)| {
+                name.starts_with(prefix) && !turns_off(name, value) && !self.is_target_off(name)
+            });
             let names: Vec<&str> = asked.map(|(name, _)| name.as_str()).collect();
             if !names.is_empty() {
                 bail!("Cairn does not support {prefix}*, so {harm}. To start anyway, remove {}", names.join(", "));
@@ -77,6 +79,16 @@ impl Variables {
             bail!("Cairn would still accept the root key pair. To start anyway, remove MINIO_API_ROOT_ACCESS");
         }
         Ok(())
+    }
+
+    /// Returns whether a variable describes a target for events that is turned off. For example,
+    /// `MINIO_NOTIFY_WEBHOOK_ENABLE_A=off` turns off `MINIO_NOTIFY_WEBHOOK_ENDPOINT_A`.
+    fn is_target_off(&self, name: &str) -> bool {
+        let switches = self.0.iter().filter(|(switch, value)| turns_off(switch, value));
+        let mut targets = switches.filter_map(|(switch, _)| switch.split_once("ENABLE"));
+        name.starts_with("MINIO_NOTIFY_")
+            && !name.contains("_ENABLE")
+            && targets.any(|(kind, target)| name.starts_with(kind) && name.ends_with(target))
     }
 
     /// Returns the value of the first of these variables that is set, and marks the variable as used.
@@ -104,8 +116,12 @@ impl Variables {
     }
 
     /// Returns the content of the file that the variable `NAME_FILE` names, or else the value of the variable `NAME`.
+    /// An empty file yields to the variable, but never to the default pair.
     fn take_secret(&mut self, name: &str) -> Result<Option<String>> {
-        Ok(self.take_file(&format!("{name}_FILE"))?.or_else(|| self.take(&[name])))
+        Ok(match self.take_file(&format!("{name}_FILE"))? {
+            Some(content) if !content.is_empty() => Some(content),
+            missing_or_empty => self.take(&[name]).or(missing_or_empty),
+        })
     }
 
     fn take_file(&mut self, name: &str) -> Result<Option<String>> {
