@@ -206,6 +206,16 @@ def test_a_domain_with_a_port_a_target_that_is_off_and_an_empty_file_do_not_stop
             assert answer.xml().findtext("Name") == "site"
 
 
+def test_flags_may_be_spelled_as_in_go(links):
+    with dropin(links, "go", flags=["-quiet", "--anonymous=true", "--json=False", "-idle-timeout", "30s"]) as store:
+        environment = clean_environment(HOME=str(links), MC_HOST_s=f"http://{USER}:{PASSWORD}@{store.host}")
+        for flag in ("-ignore-existing", "--ignore-existing=true"):
+            done = run([links / "mc", "--json=True", "mb", flag, "s/site"], environment)
+            assert json.loads(done.stdout)["status"] == "success"
+        assert run([links / "mc", "mb", "--ignore-existing=no", "s/new"], environment, check=False).returncode == 2
+    assert "--idle-timeout is ignored" in (links / "go.log").read_text()
+
+
 def refusal(command, folder, **variables):
     done = run(command, clean_environment(HOME=str(folder), **variables), seconds=20, check=False, cwd=folder)
     assert done.returncode == 1, done

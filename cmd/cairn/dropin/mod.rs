@@ -3,6 +3,7 @@
 //! image, these commands and the entry point are all links to the `cairn` binary.
 
 mod curl;
+mod go_flags;
 mod mc;
 mod minio;
 

@@ -1,6 +1,5 @@
 //! The flags that the real `mc` takes before and after every command.
 
-use std::ffi::OsString;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -8,9 +7,6 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 use clap::builder::FalseyValueParser;
 use http::{HeaderName, HeaderValue};
-
-/// The global flags without a value.
-const SWITCHES: [&str; 7] = ["json", "insecure", "quiet", "no-color", "disable-pager", "dp", "debug"];
 
 #[derive(Args)]
 pub(super) struct GlobalFlags {
@@ -56,16 +52,4 @@ fn resolution(text: &str) -> Result<Resolution> {
 fn header(text: &str) -> Result<(HeaderName, HeaderValue)> {
     let (name, value) = text.split_once(':').context("write NAME:VALUE")?;
     Ok((name.trim().parse()?, value.trim().parse()?))
-}
-
-/// Rewrites the spellings that programs in Go also take: `-json` and `--json=true` become `--json`, and `--json=false`
-/// is dropped.
-pub(super) fn respell(word: OsString) -> Option<OsString> {
-    let Some(flag) = word.to_str().and_then(|word| word.strip_prefix('-')) else { return Some(word) };
-    let flag = flag.strip_prefix('-').unwrap_or(flag);
-    match flag.split_once('=').unwrap_or((flag, "true")) {
-        (name, "true" | "1") if SWITCHES.contains(&name) => Some(format!("--{name}").into()),
-        (name, "false" | "0") if SWITCHES.contains(&name) => None,
-        _ => Some(word),
-    }
 }

@@ -25,6 +25,7 @@ use self::buckets::{Anonymous, Mb, Rb, Versioning};
 use self::flags::GlobalFlags;
 use self::objects::{Cp, Ls, Mirror, Rm, stat};
 use self::transfer::Source;
+use super::go_flags::respell;
 use crate::output::OutputFormat;
 use crate::roles::run_client;
 use crate::s3_client::connections::HttpClient;
@@ -121,7 +122,7 @@ pub(super) fn has_command(name: &str) -> bool {
 }
 
 pub(super) fn run(command_line: Vec<OsString>) -> ExitCode {
-    let Mc { command, flags } = Mc::parse_from(command_line.into_iter().filter_map(flags::respell));
+    let Mc { command, flags } = Mc::parse_from(respell(&<Mc as clap::CommandFactory>::command(), command_line));
     report::choose(if flags.json { OutputFormat::Json } else { OutputFormat::Text });
     if flags.speed_limit.is_some() {
         report::remark("--limit-upload and --limit-download are ignored");

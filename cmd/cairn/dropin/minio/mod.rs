@@ -17,6 +17,7 @@ use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
 use self::console::ConsolePage;
 use self::variables::Variables;
+use super::go_flags::respell;
 use crate::config::{self, Role, RootPairUse, ServerConfig};
 use crate::credentials::{self, RootPair, RootPairSource, Secret};
 use crate::default_buckets::DefaultBuckets;
@@ -74,7 +75,9 @@ struct Minio {
 
 pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
     let ignored = IGNORED_FLAGS.map(|name| Arg::new(name).long(name).action(ArgAction::Set).hide(true));
-    let matches = Minio::command().args(ignored).get_matches_from(command_line);
+    let command = Minio::command().args(ignored);
+    let command_line = respell(&command, command_line);
+    let matches = command.get_matches_from(command_line);
     let minio = Minio::from_arg_matches(&matches)?;
     let mut variables = Variables::read()?;
     let mut config = minio.server_config(&mut variables)?;
