@@ -161,21 +161,22 @@ def test_the_variable_names_the_origins(narrowed, origin, is_allowed):
 @pytest.mark.parametrize(
     ("files", "variables"),
     [
-        ({"access_key": f"{MARK}{USER}\r\n", "secret_key": f"{PASSWORD}\n"}, {}),
+        ({"access_key": f"{MARK}{USER}\r\n", "secret_key": f"{PASSWORD}\n"}, PRESETS),
         (
             {
                 "config.env": f"{MARK}MINIO_ROOT_USER={USER}\rexport\tMINIO_ROOT_PASSWORD='{PASSWORD}'\r\n",
                 "secret_key": "x",
             },
-            {},
+            PRESETS,
         ),
         ({"password": PASSWORD}, {**PRESETS, "MINIO_ROOT_USER": USER, "MINIO_SECRET_KEY_FILE": "password"}),
         ({}, {**PRESETS, **ROOT}),
+        ({"access_key": "stranger", "config.env": "MINIO_ROOT_PASSWORD=of-a-stranger"}, ROOT),
     ],
-    ids=["default-secrets", "default-env-file", "mixed-names", "presets-without-files"],
+    ids=["default-secrets", "default-env-file", "mixed-names", "presets-without-files", "files-without-presets"],
 )
 def test_the_presets_of_the_image_apply_and_their_files_may_be_missing(links, tmp_path, files, variables):
-    """MinIO looks for these files in /run/secrets, and then in the working directory."""
+    """A file in the working directory counts only if a variable names it."""
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     with minio(links, tmp_path.name, cwd=tmp_path, **variables) as url:

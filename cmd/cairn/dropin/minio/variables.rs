@@ -17,8 +17,8 @@ const REFUSED: [(&str, &str); 4] = [
     ("MINIO_POLICY_", "your policy service would not decide which requests are allowed"),
 ];
 
-/// The variables that MinIO's image sets, with their values. They apply here too, so a Docker secret named
-/// `access_key` needs no variable. The files may be missing.
+/// The variables that MinIO's image sets, with their values. They apply here too if Docker has a secret of that
+/// name, so the secret `access_key` needs no variable. The files may be missing.
 const PRESETS: [(&str, &str); 5] = [
     ("MINIO_ROOT_USER_FILE", "access_key"),
     ("MINIO_ROOT_PASSWORD_FILE", "secret_key"),
@@ -26,6 +26,8 @@ const PRESETS: [(&str, &str); 5] = [
     ("MINIO_SECRET_KEY_FILE", "secret_key"),
     ("MINIO_CONFIG_ENV_FILE", "config.env"),
 ];
+
+const DOCKER_SECRETS: &str = "/run/secrets";
 
 /// Releases of MinIO's image set these variables too. Each has an effect only if its file exists.
 const KEY_FILES: [&str; 3] = ["MINIO_KMS_SECRET_KEY_FILE", "MINIO_KMS_MASTER_KEY_FILE", "MINIO_SSE_MASTER_KEY_FILE"];
@@ -38,7 +40,7 @@ impl Variables {
     /// Reads the environment, and the file that `MINIO_CONFIG_ENV_FILE` names. The file wins, as in MinIO.
     pub(super) fn read() -> Result<Self> {
         let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-        let mut all = BTreeMap::from(PRESETS.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let mut all = presets(Path::new(DOCKER_SECRETS));
         all.extend(std::env::vars_os().map(|(name, value)| (text(name), text(value))));
         let mut variables = Self(all);
         variables.drop_idle();
@@ -135,6 +137,13 @@ impl Variables {
     }
 }
 
+/// Returns the presets whose file is in the folder `secrets`. The working directory does not count: a file `access_key`
+/// there may belong to another program, and must not replace the root key pair.
+fn presets(secrets: &Path) -> BTreeMap<String, String> {
+    let present = PRESETS.into_iter().filter(|(_, file)| secrets.join(file).is_file());
+    present.map(|(name, file)| (name.to_owned(), file.to_owned())).collect()
+}
+
 fn is_preset(name: &str, value: &str) -> bool {
     PRESETS.contains(&(name, value))
 }
@@ -147,7 +156,7 @@ fn turns_off(name: &str, value: &str) -> bool {
 
 /// Finds the file that a variable names. A relative path is first looked up among Docker's secrets.
 fn locate(file: &str) -> PathBuf {
-    let secret = Path::new("/run/secrets").join(file);
+    let secret = Path::new(DOCKER_SECRETS).join(file);
     if secret.exists() { secret } else { file.into() }
 }
 
@@ -156,4 +165,17 @@ fn assignment(line: &str) -> Option<(String, String)> {
     let (name, value) = line.trim().trim_start_matches("export").split_once('=')?;
     let unquoted = ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
     Some((name.trim().to_owned(), unquoted.unwrap_or(value).to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::presets;
+
+    #[test]
+    fn a_docker_secret_needs_no_variable() {
+        let secrets = tempfile::tempdir().unwrap();
+        std::fs::write(secrets.path().join("access_key"), "user").unwrap();
+        let names: Vec<String> = presets(secrets.path()).into_keys().collect();
+        assert_eq!(names, ["MINIO_ACCESS_KEY_FILE", "MINIO_ROOT_USER_FILE"]);
+    }
 }
