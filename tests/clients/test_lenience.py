@@ -123,6 +123,15 @@ def test_standard_headers_are_harmless_in_a_query(wire):
     wire.send(wire.signer.presign(wire.put([("If-None-Match", "*")])), 412)
 
 
+def test_an_empty_header_does_not_displace_a_value_in_the_query(wire):
+    described = [("Content-Type", "image/png"), ("Content-Disposition", "attachment")]
+    wire.send(wire.signer.presign(wire.put(described)).with_headers(*[(name, "") for name, _ in described]))
+    found = wire.signed("GET")
+    assert [(name, found.header(name.lower())) for name, _ in described] == described
+    old = wire.signer.presign_v2(wire.put(), f"/{wire.bucket}/k", int(time.time()) + 600)
+    wire.send(old.with_query(("Content-Type", "text/html")).with_headers(("Content-Type", "")), 403)
+
+
 def test_headers_in_the_query_count_against_the_limit_of_headers(wire):
     for name in ["content-type", "Content-Disposition", "x-amz-unknown"]:
         response = wire.send(wire.signer.sign(wire.put([(name, "x" * 15_000)])), 400)

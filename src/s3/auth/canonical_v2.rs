@@ -143,7 +143,8 @@ impl StringToSign<'_> {
     /// signature would cover only one value, but all values would be stored.
     fn header(&self, name: &str) -> Option<Vec<u8>> {
         let mut lines = self.head.headers.get_all(name).iter().map(|value| value.as_bytes().trim_ascii().to_vec());
-        let own = lines.next();
+        // As in `RequestHeaders`, an empty header yields to the query. So the value in the query must be signed.
+        let own = lines.next().filter(|value| !value.is_empty());
         lines.next().is_none().then(|| own.or_else(|| self.in_query(name)).unwrap_or_default())
     }
 

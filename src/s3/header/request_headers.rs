@@ -33,9 +33,15 @@ impl<'a> RequestHeaders<'a> {
     /// query is refused if a real header could not carry it, for example because it has a line break.
     pub(crate) fn new(sent: &'a HeaderMap, query: &Query) -> Result<Self, S3Error> {
         let mut headers = Self { merged: Cow::Borrowed(sent), is_checksum_open: false };
+        // An empty header counts as absent, so it must not displace the value that the signer of a URL has chosen.
+        for (name, _) in query.iter().filter(|(name, _)| is_description(name)) {
+            if sent.contains_key(name) && !has_value(sent, name) {
+                headers.merged.to_mut().remove(name);
+            }
+        }
         for (name, text) in query.iter() {
             match HeaderInQuery::of(name) {
-                Some(HeaderInQuery::Fallback) if sent.contains_key(name) => {}
+                Some(HeaderInQuery::Fallback) if has_value(sent, name) => {}
                 Some(HeaderInQuery::Binding | HeaderInQuery::Fallback) => headers.add_from_query(name, text)?,
                 Some(HeaderInQuery::Ignored) | None => {}
             }
@@ -136,6 +142,15 @@ pub(crate) fn is_absent_if_empty(name: &str) -> bool {
     !name.starts_with("x-amz-meta-")
         && !matches!(name, "x-amz-copy-source" | "x-amz-rename-source" | "content-md5")
         && ChecksumAlgorithm::from_header_name(name).is_none()
+}
+
+/// Returns whether a query parameter stands for a header that describes an object, such as `Content-Type`.
+fn is_description(name: &str) -> bool {
+    HeaderInQuery::of(name) == Some(HeaderInQuery::Fallback)
+}
+
+fn has_value(headers: &HeaderMap, name: &str) -> bool {
+    headers.get_all(name).iter().any(|value| !value.is_empty())
 }
 
 fn is_checksum_of_nothing(name: &HeaderName, value: &HeaderValue) -> bool {
