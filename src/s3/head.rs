@@ -41,7 +41,7 @@ impl<'a> RequestHead<'a> {
     /// value that the operation parsers see. Returns `None` if the value is absent, empty or malformed.
     pub fn header(&self, name: &'static str) -> Option<String> {
         let query = Query::parse(self.query).ok()?;
-        let headers = RequestHeaders::new(self.headers, &query).ok()?;
+        let headers = RequestHeaders::of(self, &query).ok()?;
         headers.nonempty(name).ok()?.map(str::to_owned)
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::address::form_decode;
 use crate::error::{S3Error, S3ErrorCode};
-use crate::header::is_hoisted;
+use crate::header::HeaderInQuery;
 use crate::limits::QUERY_PARAMETERS_MAX;
 use crate::names::{PARAMETERS_READ, SUB_RESOURCES, has};
 
@@ -77,8 +77,10 @@ fn is_signature(name: &str) -> bool {
 
 /// Returns whether a parameter may appear only once. This holds for known parameters, and for headers that are sent in
 /// the query ("hoisted"). The exception is `tagKeys`, which `UntagResource` repeats to list several tag keys.
+/// Headers such as `Content-Type` are left to `RequestHeaders`, because a read ignores them.
 fn must_be_single(name: &str) -> bool {
-    name != "tagKeys" && (is_hoisted(name) || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
+    let is_binding = HeaderInQuery::of(name) == Some(HeaderInQuery::Binding);
+    name != "tagKeys" && (is_binding || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
 }
 
 fn decoded(text: &str) -> Result<String, S3Error> {

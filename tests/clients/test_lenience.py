@@ -6,7 +6,7 @@ import subprocess
 import time
 from dataclasses import replace
 from datetime import timedelta, timezone
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 import pytest
 import urllib3
@@ -138,6 +138,23 @@ def test_headers_in_the_query_count_against_the_limit_of_headers(wire):
         assert response.error_code() == "RequestHeaderSectionTooLarge"
         assert name.lower() in response.xml().findtext("Message")
     wire.signed("GET", status=404)
+
+
+def test_long_tags_fit_into_a_query(wire, s3, bucket):
+    tags = {f"{number}{'é' * 60}": "é" * 100 for number in range(10)}
+    wire.send(wire.signer.presign(wire.put([("x-amz-tagging", urlencode(tags))])))
+    assert {tag["Key"]: tag["Value"] for tag in s3.get_object_tagging(Bucket=bucket, Key="k")["TagSet"]} == tags
+
+
+def test_only_a_write_checks_the_descriptions_in_its_query(wire):
+    wire.send(wire.signer.sign(wire.put()))
+    for query in [
+        [("Content-Type", "a\nb")],
+        [("cache-control", "1"), ("Cache-Control", "2")],
+        [("cache-control", "1"), ("cache-control", "2")],
+    ]:
+        assert wire.signed("GET", query).body == BODY
+        wire.signed("PUT", query, status=400)
 
 
 def test_an_empty_body_gets_100_continue(wire):

@@ -5,12 +5,13 @@
 use std::borrow::Cow;
 
 use cairn_types::s3::ChecksumAlgorithm;
-use http::HeaderMap;
 use http::header::{CONTENT_LENGTH, HeaderName, HeaderValue, TRANSFER_ENCODING};
+use http::{HeaderMap, Method};
 
 use super::HeaderInQuery;
 use crate::checksum::ChecksumHasher;
 use crate::error::{S3Error, S3ErrorCode};
+use crate::head::RequestHead;
 use crate::limits::HEADER_SECTION_BYTES_MAX;
 use crate::query::Query;
 
@@ -32,21 +33,32 @@ impl<'a> RequestHeaders<'a> {
     /// Merges the real headers and the headers from the query, and leaves out empty optional headers. A value in the
     /// query is refused if a real header could not carry it, for example because it has a line break.
     pub(crate) fn new(sent: &'a HeaderMap, query: &Query) -> Result<Self, S3Error> {
+        Self::merge(sent, &query.iter().collect::<Vec<_>>())
+    }
+
+    /// Like [`RequestHeaders::new`], but a GET or HEAD skips parameters such as `Content-Type`, which it never uses.
+    pub(crate) fn of(head: &RequestHead<'a>, query: &Query) -> Result<Self, S3Error> {
+        let is_read = *head.method == Method::GET || *head.method == Method::HEAD;
+        let used: Vec<_> = query.iter().filter(|(name, _)| !is_read || !is_description(name)).collect();
+        Self::merge(head.headers, &used)
+    }
+
+    fn merge(sent: &'a HeaderMap, parameters: &[(&str, &str)]) -> Result<Self, S3Error> {
         let mut headers = Self { merged: Cow::Borrowed(sent), is_checksum_open: false };
         // An empty header counts as absent, so it must not displace the value that the signer of a URL has chosen.
-        for (name, _) in query.iter().filter(|(name, _)| is_description(name)) {
-            if sent.contains_key(name) && !has_value(sent, name) {
+        for &(name, _) in parameters {
+            if is_description(name) && sent.contains_key(name) && !has_value(sent, name) {
                 headers.merged.to_mut().remove(name);
             }
         }
-        for (name, text) in query.iter() {
+        for &(name, text) in parameters {
             match HeaderInQuery::of(name) {
                 Some(HeaderInQuery::Fallback) if has_value(sent, name) => {}
                 Some(HeaderInQuery::Binding | HeaderInQuery::Fallback) => headers.add_from_query(name, text)?,
                 Some(HeaderInQuery::Ignored) | None => {}
             }
         }
-        headers.check_size()?;
+        headers.check_size(sent)?;
         headers.remove_empty();
         Ok(headers)
     }
@@ -69,9 +81,12 @@ impl<'a> RequestHeaders<'a> {
         Ok(())
     }
 
-    fn check_size(&self) -> Result<(), S3Error> {
+    fn check_size(&self, sent: &HeaderMap) -> Result<(), S3Error> {
+        // Tags have limits of their own, and valid ones can need more than all headers may have.
+        let counts = |name: &HeaderName| name.as_str() != "x-amz-tagging" || sent.contains_key(name);
+        let counted = || self.merged.iter().filter(|(name, _)| counts(name));
         // The 4 extra bytes of each header are `: ` and the line end.
-        let sizes = || self.merged.iter().map(|(name, value)| (name.as_str().len() + value.len() + 4, name.as_str()));
+        let sizes = || counted().map(|(name, value)| (name.as_str().len() + value.len() + 4, name.as_str()));
         if sizes().map(|(bytes, _)| bytes).sum::<usize>() <= HEADER_SECTION_BYTES_MAX {
             return Ok(());
         }

@@ -59,7 +59,7 @@ impl S3Request {
     /// Parses a request even if its operation is not implemented.
     pub(crate) fn parse_any(head: &RequestHead<'_>, addressing: &Addressing) -> Result<Self, S3Error> {
         let query = Query::parse(head.query)?;
-        let headers = RequestHeaders::new(head.headers, &query)?;
+        let headers = RequestHeaders::of(head, &query)?;
         let parameters = RequestParameters { query: &query, headers: &headers };
         let Routed { operation, namespace, ignored_headers } = route(head, addressing, parameters)?;
         let payer = headers.nonempty("x-amz-request-payer")?;
