@@ -257,6 +257,11 @@ def test_an_empty_optional_header_is_absent(wire):
     wire.signed("DELETE", headers=empty, status=204)
 
 
+def test_an_empty_part_of_a_signature_is_refused_by_name(wire):
+    assert "Authorization" in wire.refusal(wire.request("GET", headers=[("Authorization", "")]), 403)
+    assert "x-amz-content-sha256" in wire.refusal(wire.request("GET", headers=[("x-amz-content-sha256", "")]), 400)
+
+
 def test_elements_are_read_in_every_spelling(wire, s3, bucket):
     for root, part in [("CompletedMultipartUpload", "Part"), ("completemultipartupload", "Parts")]:
         at = {"Bucket": bucket, "Key": "k"}

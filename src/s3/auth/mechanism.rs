@@ -50,7 +50,7 @@ impl<'a> Mechanism<'a> {
     fn of_header(text: &'a str) -> Result<Self, S3Error> {
         let (scheme, rest) = text.split_once([' ', '\t']).unwrap_or((text, ""));
         match scheme {
-            "" => Err(refusal::denied("Access Denied")),
+            "" => Err(refusal::denied("The header Authorization is empty")),
             canonical::ALGORITHM => Ok(Self::HeaderV4(rest.trim())),
             "AWS" => Ok(Self::HeaderV2(rest.trim())),
             _ => Err(refusal::unsupported_type().element("ArgumentName", "Authorization")),
