@@ -262,6 +262,12 @@ def test_an_empty_part_of_a_signature_is_refused_by_name(wire):
     assert "x-amz-content-sha256" in wire.refusal(wire.request("GET", headers=[("x-amz-content-sha256", "")]), 400)
 
 
+def test_a_read_may_have_an_empty_part_number_or_an_encoding_in_capitals(wire):
+    wire.signed("PUT", body=BODY, key="ü")
+    assert wire.signed("GET", [("partNumber", "")], key="ü").body == BODY
+    assert b"<Key>%C3%BC</Key>" in wire.signed("GET", [("encoding-type", "URL")], key="").body
+
+
 def test_elements_are_read_in_every_spelling(wire, s3, bucket):
     for root, part in [("CompletedMultipartUpload", "Part"), ("completemultipartupload", "Parts")]:
         at = {"Bucket": bucket, "Key": "k"}

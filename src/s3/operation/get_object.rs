@@ -102,7 +102,7 @@ pub enum RequestedBytes {
 
 impl RequestedBytes {
     fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
-        let part = request.query.get("partNumber").map(PartNumber::parse).transpose()?;
+        let part = request.query.nonempty("partNumber").map(PartNumber::parse).transpose()?;
         match (part, request.headers.all().get(http::header::RANGE)) {
             (Some(_), Some(_)) => {
                 let message = "Cannot specify both Range header and partNumber query parameter";

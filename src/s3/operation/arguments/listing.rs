@@ -30,7 +30,7 @@ impl ListScope {
     pub(crate) fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
         let encoding = match request.query.nonempty("encoding-type") {
             None => KeyEncoding::Plain,
-            Some("url") => KeyEncoding::Url,
+            Some(text) if text.eq_ignore_ascii_case("url") => KeyEncoding::Url,
             Some(other) => {
                 let message = "Invalid Encoding Method specified in Request";
                 return Err(S3Error::invalid_argument("encoding-type", other, message));
