@@ -315,6 +315,7 @@ def test_a_self_signed_certificate_is_served_and_can_be_trusted(links, tmp_path,
         assert b" site/" in run([links / "mc", "ls", "s"], environment).stdout
         curl, url = [links / "curl", "-f"], f"https://{host}/minio/health/live"
         run([*curl, "--cacert", own / "public.crt", url])
+        run([*curl, url], clean_environment(CURL_CA_BUNDLE=str(own / "public.crt")))
         run([*curl, "-k", url])
         assert "only if it is itself among the trusted" in refusal([*curl, "--cacert", other / "public.crt", url], own)
         by_address = [*curl, "--cacert", own / "public.crt", f"https://{store.host}"]

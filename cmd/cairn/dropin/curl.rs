@@ -45,7 +45,7 @@ struct Curl {
     /// Accept any certificate
     #[arg(short = 'k', long)]
     insecure: bool,
-    /// Also trust the authorities in this file
+    /// Also trust the authorities in this file; by default CURL_CA_BUNDLE
     #[arg(long)]
     cacert: Vec<PathBuf>,
     /// Send HEAD, and print the headers
@@ -91,7 +91,10 @@ struct Curl {
 struct BadStatus(u16);
 
 pub(super) fn run(command_line: Vec<OsString>) -> ExitCode {
-    let curl = Curl::parse_from(command_line);
+    let mut curl = Curl::parse_from(command_line);
+    if curl.cacert.is_empty() {
+        curl.cacert.extend(std::env::var_os("CURL_CA_BUNDLE").map(PathBuf::from).filter(|file| file.is_file()));
+    }
     let Err(error) = run_client(async |context| curl.fetch_with_retries(&context).await) else {
         return ExitCode::SUCCESS;
     };
