@@ -484,3 +484,41 @@ def other_services(ask: Asker) -> None:
         ask.send(f"{action} of STS", ask.signer.but(service="sts").sign(request, hash_header=False))
     ask("`PATCH /b/key`", "PATCH /b/key")
     ask("`POST /b/key`", "POST /b/key")
+
+
+@topic
+def odd_spellings(ask: Asker) -> None:
+    signer, get, put = ask.signer, ask.request("GET /b/key"), ask.request("PUT /b/key", body=BODY)
+    ask.send("a signed PUT without `x-amz-content-sha256`", signer.sign(put, hash_header=False))
+    for method in ("PUT", "DELETE"):
+        request = ask.request(f"{method} /b/other?t=123")
+        ask.send(f"a presigned {method} with an unknown signed parameter", signer.presign(request))
+    basic = ("Authorization", "Basic dXNlcjpwYXNzd29yZA==")
+    ask.send("a presigned URL with `Authorization: Basic`", signer.presign(get).with_headers(basic))
+    ask.send("a presigned URL with an empty `Authorization`", signer.presign(get).with_headers(("Authorization", "")))
+    mode = ("x-amz-checksum-mode", "ENABLED")
+    ask.send("a presigned GET with an unsigned `x-amz-checksum-mode`", signer.presign(get).with_headers(mode))
+    crc = ("x-amz-checksum-crc32", encoded(zlib.crc32(BODY).to_bytes(4, "big")))
+    ask.send("a presigned PUT with an unsigned checksum", signer.presign(put).with_headers(crc))
+    for line in ("GET /b/key?versionId=", "DELETE /b/other?versionId=", "GET /b?list-type=", "GET //"):
+        ask(f"`{line}`", line)
+    ask("CopyObject with an empty `versionId`", "PUT /b/copy", {"x-amz-copy-source": f"/{ask.bucket}/key?versionId="})
+    ask("PutObjectTagging without `<TagSet>`", "PUT /b/key?tagging", body="<Tagging/>")
+    without_value = xml("Tagging", TagSet=xml("Tag", Key="a"))
+    ask("PutObjectTagging without `<Value>`", "PUT /b/key?tagging", body=without_value)
+    upload = "/b/large?uploadId=" + ask.prepare("POST /b/large?uploads").xml().findtext("UploadId")
+    ask.prepare(f"PUT {upload}&partNumber=1", body=BODY)
+    result = xml("CompleteMultipartUploadResult", Part=f"<PartNumber>1</PartNumber><ETag>{ETAG}</ETag>")
+    ask("CompleteMultipartUpload with the root of its answer", f"POST {upload}", body=result)
+    ask.prepare("PUT /b-locked", {"x-amz-bucket-object-lock-enabled": "true"})
+    until = (now() + timedelta(days=1)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    lock = {"x-amz-object-lock-mode": "governance", "x-amz-object-lock-retain-until-date": until}
+    digest = {"Content-MD5": encoded(hashlib.md5(BODY).digest())}
+    ask("PutObject with the lock mode `governance`", "PUT /b-locked/key", {**lock, **digest}, BODY)
+    arn = f"arn:aws:s3:::{ask.bucket}"
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"{arn}/*"}
+    for name, policy in {
+        "`statement` in lower case": {"statement": [statement]},
+        "the resource `b*`": {"Statement": [{**statement, "Resource": f"{arn}*"}]},
+    }.items():
+        ask(f"PutBucketPolicy with {name}", "PUT /b?policy", body=json.dumps({"Version": "2012-10-17", **policy}))
