@@ -53,7 +53,8 @@ pub(super) fn rename_object<S: CatalogRead>(
         config_version: scope.config_version,
         ..before.clone()
     };
-    let has_guards = draft.has_reached(GUARDS_FORMAT)?;
+    let has_defaults = command.lock.is_some() || command.encrypted.is_some();
+    let has_guards = has_defaults && draft.has_reached(GUARDS_FORMAT)?;
     replace_lock(&mut version, command.lock.as_ref().filter(|_| has_guards));
     let old_body = match command.encrypted.as_ref().filter(|_| has_guards) {
         Some(copy) => {

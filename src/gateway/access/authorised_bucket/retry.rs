@@ -133,6 +133,10 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     pub(super) async fn catch_up_with_shard(&mut self, refusal: BucketRefusal) -> Result<(), S3Error> {
         let before = Arc::clone(&self.bucket);
         self.look_up_since(self.found_at).await?;
+        if matches!(refusal, BucketRefusal::Stale(of_shard) if self.bucket.config_version < of_shard) {
+            // The cache has seen only the first of several changes. No refusal may rest on that state.
+            self.look_up_since(self.found_at).await?;
+        }
         self.count_attempt()?;
         let was_re_created = before.id != self.bucket.id;
         if !was_re_created {
