@@ -288,8 +288,8 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             upload: words.upload(),
             meta: words.meta(),
             origin: words.has("defaults").then(|| UploadOrigin {
-                encryption: true,
-                retention: true,
+                has_default_encryption: true,
+                has_default_retention: true,
                 ..Default::default()
             }),
             ..Default::default()
