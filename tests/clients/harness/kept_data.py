@@ -69,12 +69,50 @@ def replicate(store):
         s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     s3.put_object(Bucket="destination", Key="own", Body=SMALL)
-    rule = {"Status": "Enabled", "Prefix": "", "Destination": {"Bucket": "arn:aws:s3:::destination"}}
-    configuration = {"Role": "arn:aws:iam::123456789012:role/unused", "Rules": [rule]}
-    s3.put_bucket_replication(Bucket="source", ReplicationConfiguration=configuration)
+    set_rule(s3, "source", "destination")
     at = {"Bucket": "source", "Key": "replicated"}
     s3.put_object(**at, Body=LARGE, Tagging="a=b")
+    wait_for_replica(store, at)
+
+
+def protect_by_default(store):
+    """Stores versions that got a bucket's default encryption or retention after their bytes had arrived: an upload, a
+    rename and, in a single server, replicas. Also stores an encrypted object with appended bytes."""
+    s3 = store.s3()
+    encryption = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
+    lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Years": 70}}}
+    s3.create_bucket(Bucket="appends")
+    s3.put_object(Bucket="appends", Key="moved", Body=LARGE)
+    s3.put_bucket_encryption(Bucket="appends", ServerSideEncryptionConfiguration=encryption)
+    s3.rename_object(Bucket="appends", Key="renamed", RenameSource="/appends/moved")
+    s3.put_object(Bucket="appends", Key="appended", Body=LARGE)
+    s3.put_object(Bucket="appends", Key="appended", Body=SMALL, WriteOffsetBytes=len(LARGE))
+
+    for bucket in ("originals", "defaults"):
+        s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    at = {"Bucket": "defaults", "Key": "completed"}
+    upload = begin_upload(s3, at, [LARGE])
+    s3.put_bucket_encryption(Bucket="defaults", ServerSideEncryptionConfiguration=encryption)
+    s3.put_object_lock_configuration(Bucket="defaults", ObjectLockConfiguration=lock)
+    complete_upload(s3, at, upload)
+
+    set_rule(s3, "originals", "defaults")
+    s3.put_object(Bucket="originals", Key="small", Body=SMALL)
+    at = {"Bucket": "originals", "Key": "parts"}
+    complete_upload(s3, at, begin_upload(s3, at, [LARGE]))
+    for key in ("small", "parts"):
+        wait_for_replica(store, {"Bucket": "originals", "Key": key})
+
+
+def set_rule(s3, source, destination):
+    rule = {"Status": "Enabled", "Prefix": "", "Destination": {"Bucket": f"arn:aws:s3:::{destination}"}}
+    configuration = {"Role": "arn:aws:iam::123456789012:role/unused", "Rules": [rule]}
+    s3.put_bucket_replication(Bucket=source, ReplicationConfiguration=configuration)
+
+
+def wait_for_replica(store, at):
     if store.kind == "server":
+        s3 = store.s3()
         wait_until(lambda: s3.head_object(**at)["ReplicationStatus"] == "COMPLETED", "the replica has arrived", 30)
 
 
@@ -147,6 +185,7 @@ def keep(store):
     """Fills a new store, and writes its archive and its description."""
     fill(shrink(store).start().s3())
     replicate(store)
+    protect_by_default(store)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()
