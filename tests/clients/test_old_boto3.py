@@ -10,7 +10,9 @@ from harness.parts import CORE_ON_A_CLUSTER
 from harness.places import CACHE, CHECKOUT
 
 PACKAGES = CACHE / "old-boto3"
-FILES = [*sorted(CORE_ON_A_CLUSTER - {"test_cached_buckets.py"}), "test_tagging.py", "test_lenience.py"]
+# These files need a second gateway or the admin port, and the inner run gets only one S3 endpoint.
+NEED_MORE_THAN_S3 = {"test_cached_buckets.py", "test_guards.py"}
+FILES = [*sorted(CORE_ON_A_CLUSTER - NEED_MORE_THAN_S3), "test_tagging.py", "test_lenience.py"]
 FILES_WITH_MANY_CLIENTS = ["test_lifecycle.py", "test_sdks.py"]
 
 # The tests that use parameters which came after boto3 1.34.
