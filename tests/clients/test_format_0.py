@@ -213,6 +213,80 @@ def test_commands_that_no_member_has_applied_stop_the_conversion(own_server):
     assert "no member has applied" in refusal(own_server.disks()[1:])
 
 
+def test_old_copies_of_members_do_not_count_towards_the_majority(own_server):
+    unpack(own_server, "copied")
+    directories = [own_server.disks()[0], own_server.directory / "copy2", own_server.directory / "copy3"]
+    said = refusal(directories)
+    assert UNCHANGED in said and "only 1 of 3 metadata members are here" in said
+    assert all(f"{copy} is an old copy" in said for copy in directories[1:]) and "copy it again" in said
+
+
+def test_a_member_that_a_recovery_gave_up_is_not_converted(own_server):
+    unpack(own_server, "recovered")
+    survivor, given_up = own_server.disks()[0], own_server.directory / "given-up"
+    for directories in ([survivor, given_up], [*own_server.disks(), given_up]):
+        said = refusal(directories)
+        assert UNCHANGED in said and "have different histories" in said and str(given_up) in said
+    assert own_server.start().s3().get_object(Bucket="recovered", Key="after the recovery")["Body"].read() == SMALL
+
+
+@pytest.mark.faults
+def test_a_storage_node_that_was_emptied_keeps_its_name(own_cluster):
+    unpack(own_cluster, "emptied")
+    metadata, key = data_directories(own_cluster)[:3], own_cluster.state / "cluster-key"
+    said = convert(metadata, "--cluster-key-file", key).stdout.decode()
+    issued = re.search(r"cert issue storage (.*)", said)[1].split()
+    assert sorted(issued) == [process["name"] for process in own_cluster.processes("storage")]
+    [replaced] = re.findall(r"`cairn admin node remove (\d+)`", said)
+
+    s3 = own_cluster.start().s3()
+    own_cluster.admin.command("node", "remove", replaced)
+    upgrade_command(own_cluster, "finish")
+    wait_until(lambda: own_cluster.admin.status()["degraded_blobs"] == 0, "the object is healed")
+    assert s3.get_object(Bucket="emptied", Key="before")["Body"].read() == LARGE
+
+
+@pytest.mark.faults
+def test_a_conversion_that_ends_after_it_took_effect_names_its_steps_again(own_cluster):
+    kept = unpack(own_cluster)
+    metadata, key = data_directories(own_cluster)[:3], ["--cluster-key-file", own_cluster.state / "cluster-key"]
+    # The second directory cannot take the file `format`.
+    (metadata[1] / "format.new").mkdir()
+    first = convert(metadata, *key)
+    assert first.returncode == 0 and b"the conversion has taken effect" in first.stderr, first
+    (metadata[1] / "format.new").rmdir()
+    steps = first.stdout.split(b"\n", 1)[1]
+    assert b"cairn cluster cert issue storage" in steps
+
+    def crash_after_the_last_rename():
+        (metadata[0] / "converting").mkdir()
+        (metadata[0] / "format").unlink()
+
+    crash_after_the_last_rename()
+    again = convert(reversed(metadata), *key)
+    assert again.returncode == 0 and again.stdout.endswith(steps) and f"is in {metadata[0]}" in again.stdout.decode()
+    assert [format_of(directory) for directory in metadata] == [1] * 3
+
+    own_cluster.start().stop()
+    crash_after_the_last_rename()
+    assert_whole(own_cluster.start(), kept)
+
+
+@pytest.mark.faults
+def test_the_members_that_were_set_aside_replace_a_lost_conversion(own_server):
+    kept, disks = unpack(own_server), own_server.disks()
+    assert convert(disks).returncode == 0
+    lost = next(disk for disk in disks if (disk / "metadata").exists())
+    shutil.rmtree(lost)
+    left = [disk for disk in disks if disk != lost]
+    said = refusal(left)
+    assert "rename the folders metadata-format-0 and rows-format-0 back" in said and "recover" not in said
+    for folder in [folder for disk in left for folder in disk.glob("*-format-0")]:
+        assert str(folder.parent) in said
+        folder.rename(folder.with_name(folder.name.removesuffix("-format-0")))
+    assert_whole(own_server.start(), kept)
+
+
 def test_mistakes_of_the_operator_change_nothing(own_cluster, own_server, tmp_path):
     unpack(own_cluster)
     unpack(own_server, "killed")

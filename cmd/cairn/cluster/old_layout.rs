@@ -22,7 +22,8 @@ pub(super) fn convert(directory: &Path, file: &mut ClusterFile) -> Result<()> {
     let metadata = file.processes.iter().filter(|process| process.role == "metadata");
     let data: Vec<PathBuf> = metadata.flat_map(|process| process.data.clone()).filter(|path| path.exists()).collect();
     let key = ClusterKeySource::File(cluster_key_file(directory));
-    roles::run_client(async |context| format0::convert(&context, &data, &key).await)?;
+    let converted = roles::run_client(async |context| format0::convert(&context, &data, &key).await)?;
+    converted.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
 
     let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;
     for process in &file.processes {

@@ -19,8 +19,8 @@ use cairn_types::ClusterId;
 use super::old_cluster;
 use crate::directories::{CONVERTING, METADATA, ROWS};
 
-const OLD_METADATA: &str = "metadata-format-0";
-const OLD_ROWS: &str = "rows-format-0";
+pub(super) const OLD_METADATA: &str = "metadata-format-0";
+pub(super) const OLD_ROWS: &str = "rows-format-0";
 
 /// A durable rename within a data directory.
 struct Rename<'a> {

@@ -4,6 +4,9 @@
 //! No acknowledged change is lost. This release cannot apply commands of format 0, so it needs rows that include every
 //! committed command. A command can only be committed if a majority of the voters has it in their logs. A voter that is
 //! missing here, or whose log cannot be trusted, counts as if it had the command.
+//!
+//! Positions in logs can be compared only within one history. The old `recover` starts a second history, and keeps no
+//! list of the members that it gives up. So the members must show that they share the history of each source.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,14 +15,15 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use bytes::Bytes;
 use cairn_catalog::rows::{RangeRow, Row};
-use cairn_metadata::{LogIdRecord, PayloadRecord, StoppedLog, StoredMembershipRecord, VoterSet};
+use cairn_metadata::{LogIdRecord, PayloadRecord, StoppedLog, StoredMembershipRecord};
 use cairn_runtime::Context;
 use cairn_runtime::disk::Disk;
 use cairn_runtime::kv;
 use cairn_runtime::production::{KvBudget, OpenDiskError, RocksKv};
 use cairn_types::record::{Reader, Record, record};
-use cairn_types::{NodeId, ShardId};
+use cairn_types::{Generation, NodeId, ShardId};
 
+use super::folders::{OLD_METADATA, OLD_ROWS, has_old_folders};
 use super::identity::{self, Found, OldIdentity};
 use crate::directories::{self, METADATA, ROWS};
 
@@ -48,12 +52,15 @@ record! {
     }
 }
 
+#[derive(Default)]
 pub(super) struct OldMembers {
     /// All directories with a member of format 0, usable or not.
     pub(super) directories: Vec<PathBuf>,
     pub(super) usable: Vec<OldMember>,
     /// For each of the other members, a sentence that says why it is unusable.
     troubles: Vec<String>,
+    /// The directories whose member an earlier conversion has set aside.
+    set_aside: Vec<PathBuf>,
 }
 
 pub(super) struct OldMember {
@@ -71,18 +78,28 @@ pub(super) struct Source<'a> {
     pub(super) range: RangeRow,
     pub(super) member: &'a OldMember,
     pub(super) applied: LogIdRecord,
-    /// One set, or two during a change of the members.
-    voters: &'a [VoterSet],
+    membership: &'a StoredMembershipRecord,
+}
+
+/// What the log of a member says.
+struct Testimony {
+    /// The shards in which the log has a needed command that the shard's source has not applied.
+    shards_ahead: BTreeSet<ShardId>,
+    /// The last start of each member that the log knows.
+    starts: BTreeMap<NodeId, Generation>,
 }
 
 /// Opens the members in `directories`. Fails if the old release is running, or if the members do not belong together.
 pub(super) async fn open(directories: &[PathBuf], budget: &KvBudget) -> Result<OldMembers> {
-    let mut old = OldMembers { directories: Vec::new(), usable: Vec::new(), troubles: Vec::new() };
+    let mut old = OldMembers::default();
     let mut seen: Vec<(&Path, OldIdentity)> = Vec::new();
     for directory in directories {
         let identity = match identity::read(directory) {
             Ok(Found::Old(identity)) => identity,
-            Ok(Found::Nothing | Found::Later(_)) => continue,
+            Ok(Found::Nothing | Found::Later(_)) => {
+                old.set_aside.extend(has_old_folders(directory).then(|| directory.clone()));
+                continue;
+            }
             Err(error) => {
                 old.troubles.push(format!("{error:#}"));
                 continue;
@@ -109,56 +126,130 @@ fn check_pair(directories: [&Path; 2], [first, second]: [&OldIdentity; 2]) -> Re
     Ok(())
 }
 
-/// Chooses the source of each shard. Fails if the sources might lack an acknowledged change.
-pub(super) async fn choose_sources<'a>(context: &Context, old: &'a OldMembers) -> Result<Vec<Source<'a>>> {
+/// Chooses the source of each shard. Fails if the sources might lack an acknowledged change. Also returns a warning for
+/// each member that could not be used.
+pub(super) async fn choose_sources<'a>(
+    context: &Context,
+    old: &'a OldMembers,
+) -> Result<(Vec<Source<'a>>, Vec<String>)> {
     let mut troubles = old.troubles.clone();
-    let first = old.usable.first().ok_or_else(|| lacks_majority("no usable member of format 0 is here", &troubles))?;
+    let first =
+        old.usable.first().ok_or_else(|| old.lacks_majority("no usable member of format 0 is here", &troubles))?;
     let mut sources = Vec::new();
     for hosted in &first.identity.shards {
         let source = |member: &'a OldMember| {
             let AppliedRow { applied, membership, .. } = member.applied.get(&hosted.shard)?;
-            let (range, voters) = (hosted.range.clone(), &membership.membership.voters);
-            Some(Source { shard: hosted.shard, range, member, applied: (*applied)?, voters })
+            Some(Source { shard: hosted.shard, range: hosted.range.clone(), member, applied: (*applied)?, membership })
         };
-        let newest = old.usable.iter().filter_map(source).max_by_key(|source| source.applied);
-        sources.push(newest.ok_or_else(|| unapplied(hosted.shard))?);
+        let candidates = || old.usable.iter().filter_map(source);
+        let newest = candidates().max_by_key(|source| source.applied).ok_or_else(|| unapplied(hosted.shard))?;
+        candidates().try_for_each(|other| check_one_history(&other, &newest))?;
+        sources.push(newest);
     }
 
-    // For each member whose log can be trusted, the shards in which it has a command beyond the source's rows.
-    let mut ahead = BTreeMap::new();
-    for member in &old.usable {
-        match member.shards_ahead(context, &sources).await {
-            Ok(shards) => drop(ahead.insert(member.identity.node, shards)),
-            Err(error) => troubles.push(format!("The log in {} is unusable: {error:#}", member.directory.display())),
-        }
-    }
-    for Source { shard, voters, .. } in &sources {
+    let witnesses = trusted_logs(context, &old.usable, &sources, &mut troubles).await;
+    for Source { shard, membership, .. } in &sources {
+        // One set, or two during a change of the members.
+        let voters = &membership.membership.voters;
         let has_majority = |counts: &dyn Fn(&NodeId) -> bool| {
             voters.iter().any(|set| 2 * set.nodes.iter().filter(|node| counts(node)).count() > set.nodes.len())
         };
         let all: BTreeSet<&NodeId> = voters.iter().flat_map(|set| &set.nodes).collect();
-        if has_majority(&|node| !ahead.contains_key(node)) {
-            let here = all.iter().filter(|node| ahead.contains_key(**node)).count();
-            return Err(lacks_majority(&format!("only {here} of {} metadata members are here", all.len()), &troubles));
+        if has_majority(&|node| !witnesses.contains_key(node)) {
+            let here = all.iter().filter(|node| witnesses.contains_key(**node)).count();
+            return Err(
+                old.lacks_majority(&format!("only {here} of {} metadata members are here", all.len()), &troubles)
+            );
         }
-        if has_majority(&|node| ahead.get(node).is_none_or(|shards| shards.contains(shard))) {
+        if has_majority(&|node| witnesses.get(node).is_none_or(|log| log.shards_ahead.contains(shard))) {
             return Err(unapplied(*shard));
         }
     }
-    troubles.iter().for_each(|trouble| tracing::warn!("{trouble}. The other members have everything"));
-    Ok(sources)
+    Ok((sources, troubles.iter().map(|trouble| format!("{trouble}. The other members have everything")).collect()))
+}
+
+/// Reads the logs. Leaves out each log that may lack a command which its member has acknowledged, and adds the reason
+/// to `troubles`.
+async fn trusted_logs(
+    context: &Context,
+    members: &[OldMember],
+    sources: &[Source<'_>],
+    troubles: &mut Vec<String>,
+) -> BTreeMap<NodeId, Testimony> {
+    let mut logs = BTreeMap::new();
+    for member in members {
+        match member.testimony(context, members, sources).await {
+            Ok(testimony) => drop(logs.insert(member.identity.node, testimony)),
+            Err(error) => troubles.push(format!("The log in {} is unusable: {error:#}", member.directory.display())),
+        }
+    }
+    let is_old_copy = |member: &&OldMember| {
+        let start_in = |log: &Testimony| log.starts[&member.identity.node];
+        logs.get(&member.identity.node).is_some_and(|own| logs.values().any(|other| start_in(other) > start_in(own)))
+    };
+    for member in members.iter().filter(is_old_copy).collect::<Vec<_>>() {
+        logs.remove(&member.identity.node);
+        let directory = member.directory.display();
+        troubles.push(format!("{directory} is an old copy, because its member has run since: copy it again"));
+    }
+    logs
+}
+
+/// Fails unless the rows of `newest` can have grown from those of `other`.
+fn check_one_history(other: &Source<'_>, newest: &Source<'_>) -> Result<()> {
+    let ids = [other, newest].map(|source| source.member.identity.node);
+    ensure!(
+        !have_parted((ids[0], other.applied, other.membership), (ids[1], newest.membership)),
+        "the members in {} and {} have different histories, because `cairn admin metadata recover` gave one of them \
+         up. Move the folders {METADATA} and {ROWS} of the given-up member out of its directory, and try again. If no \
+         member was ever given up: {START_OLD_RELEASE}",
+        other.member.directory.display(),
+        newest.member.directory.display()
+    );
+    Ok(())
+}
+
+/// Returns whether the voters that a member has applied cannot have led to those of the member `newest`.
+pub(super) fn have_parted(
+    (node, applied, earlier): (NodeId, LogIdRecord, &StoredMembershipRecord),
+    (newest, later): (NodeId, &StoredMembershipRecord),
+) -> bool {
+    if earlier.log_id == later.log_id {
+        return false;
+    }
+    // Within one history, other voters can only come from an entry behind those that `node` has applied.
+    let follows = later.log_id.is_some_and(|id| id.term >= applied.term && id.index_plus_1 > applied.index_plus_1);
+    // Ids rise, and a member never returns. So `newest` is a voter, or has joined later and has a higher id than the
+    // voters. And while `node` is the only voter, nobody can get ahead of it.
+    let voters: BTreeSet<NodeId> = earlier.membership.voters.iter().flat_map(|set| set.nodes.clone()).collect();
+    let has_joined = voters.last() < Some(&newest) && voters != BTreeSet::from([node]);
+    !(follows && (voters.contains(&newest) || has_joined))
 }
 
 fn unapplied(shard: ShardId) -> anyhow::Error {
     anyhow!("the logs of shard {} hold commands that no member has applied. {START_OLD_RELEASE}", shard.0)
 }
 
-fn lacks_majority(finding: &str, troubles: &[String]) -> anyhow::Error {
-    let troubles: String = troubles.iter().map(|trouble| format!("{trouble}. ")).collect();
-    anyhow!(
-        "{finding}, and a majority is needed. {troubles}Mount or name the directories of all members. If a majority is \
-         lost for good, run `cairn admin metadata recover` with the old release. {START_OLD_RELEASE}"
-    )
+impl OldMembers {
+    fn lacks_majority(&self, finding: &str, troubles: &[String]) -> anyhow::Error {
+        let troubles: String = troubles.iter().map(|trouble| format!("{trouble}. ")).collect();
+        let set_aside: Vec<_> = self.set_aside.iter().map(|directory| directory.display().to_string()).collect();
+        let advice = if set_aside.is_empty() {
+            format!(
+                "Mount or name the directories of all members. If a majority is lost for good, run `cairn admin \
+                 metadata recover` with the old release. {START_OLD_RELEASE}"
+            )
+        } else {
+            format!(
+                "An earlier conversion has set aside the members in {}: mount or name the directory that it converted \
+                 into. If that one is lost, and no later release has ever served this data, rename the folders \
+                 {OLD_METADATA} and {OLD_ROWS} back to {METADATA} and {ROWS}, and try again. If a later release has \
+                 served, these folders are out of date: use `cairn admin metadata restore`",
+                set_aside.join(" and ")
+            )
+        };
+        anyhow!("{finding}, and a majority is needed. {troubles}{advice}")
+    }
 }
 
 impl OldMember {
@@ -177,10 +268,9 @@ impl OldMember {
         Ok(Self { directory: directory.to_owned(), identity, rows, log, applied })
     }
 
-    /// Returns the shards in which this member's log has a needed command that the shard's source has not applied.
-    async fn shards_ahead(&self, context: &Context, sources: &[Source<'_>]) -> Result<BTreeSet<ShardId>> {
+    async fn testimony(&self, context: &Context, all: &[Self], sources: &[Source<'_>]) -> Result<Testimony> {
         let log = StoppedLog::open(context, Arc::clone(&self.log)).await?;
-        let shards = async {
+        let testimony = async {
             log.fault().map_or(Ok(()), |fault| Err(anyhow!(fault)))?;
             ensure!(log.generation(self.identity.node) >= self.identity.generation, "it has lost its newest records");
             let mut shards = BTreeSet::new();
@@ -191,11 +281,12 @@ impl OldMember {
                     shards.insert(source.shard);
                 }
             }
-            Ok(shards)
+            let starts = all.iter().map(|other| (other.identity.node, log.generation(other.identity.node))).collect();
+            Ok(Testimony { shards_ahead: shards, starts })
         };
-        let shards = shards.await;
+        let testimony = testimony.await;
         log.close().await;
-        shards
+        testimony
     }
 }
 

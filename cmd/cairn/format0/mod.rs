@@ -17,6 +17,7 @@ mod keys;
 mod members;
 mod object_rows;
 mod root_rows;
+mod steps;
 #[cfg(test)]
 mod tests;
 
@@ -39,7 +40,6 @@ use self::identity::Found;
 use self::keys::Keys;
 use self::members::{OldMember, Source};
 use self::object_rows::ObjectRows;
-pub(crate) use self::root_rows::NamedNode;
 use self::root_rows::{OldCluster, RootRows};
 use crate::cluster_key::ClusterKeySource;
 use crate::directories::{self, CONVERTING, METADATA, ROWS};
@@ -55,35 +55,43 @@ const SPARE_BYTES: u64 = 32 * MIB;
 pub(crate) struct Converted {
     /// The directory of the new member.
     pub(crate) directory: PathBuf,
-    /// The processes of a cluster, with the names that their certificates must have. The new member comes first.
-    /// Empty for a `cairn server`.
-    pub(crate) nodes: Vec<NamedNode>,
+    /// False if the metadata had a later format already.
+    pub(crate) is_new: bool,
+    /// What the operator must do next. `None` if the member was not made by a conversion.
+    pub(crate) steps: Option<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
-/// Converts the members in `directories`. Returns `None` if they were converted before. In that case, sets aside any
-/// old member that was missing then.
-pub(crate) async fn convert(
-    context: &Context,
-    directories: &[PathBuf],
-    key: &ClusterKeySource,
-) -> Result<Option<Converted>> {
+/// Converts the members in `directories`. If they were converted before, sets aside any old member that was missing
+/// then. Never fails after a conversion has taken effect.
+pub(crate) async fn convert(context: &Context, directories: &[PathBuf], key: &ClusterKeySource) -> Result<Converted> {
     let _locks = folders::lock(directories)?;
-    if let Some(cluster) = converted_cluster(directories)? {
+    let mut converted = if let Some((directory, cluster)) = later_member(directories)? {
         folders::tidy(directories, cluster)?;
-        return Ok(None);
-    }
-    let converted = async {
-        folders::undo(directories)?;
-        let converted = convert_members(context, directories, key).await;
-        if converted.is_err() {
-            folders::undo(directories)?;
+        Converted {
+            directory: directory.to_owned(),
+            is_new: false,
+            steps: steps::kept(directory),
+            warnings: Vec::new(),
         }
-        converted
+    } else {
+        let converted = async {
+            folders::undo(directories)?;
+            let converted = convert_members(context, directories, key).await;
+            if converted.is_err() {
+                folders::undo(directories)?;
+            }
+            converted
+        };
+        converted.await.context("the data of format 0 was not converted, and nothing was changed")?
     };
-    let converted = converted.await.context("the data of format 0 was not converted, and nothing was changed")?;
-    folders::finish(&converted.directory)?;
-    directories.iter().try_for_each(|directory| mark(directory))?;
-    Ok(Some(converted))
+    for directory in directories {
+        // A process repeats both steps when it opens the directory.
+        if let Err(error) = folders::finish(directory).and_then(|()| mark(directory)) {
+            converted.warnings.push(format!("the conversion has taken effect, but a directory needs care: {error:#}"));
+        }
+    }
+    Ok(converted)
 }
 
 /// Returns whether a directory has a member of format 0, or the remains of an interrupted conversion.
@@ -91,8 +99,12 @@ pub(crate) fn is_due(directory: &Path) -> bool {
     directory.join(CONVERTING).exists() || old_cluster(directory).is_some()
 }
 
-/// Fails if [`is_due`] is true. The error says how to convert the directory.
+/// Fails if a directory must be converted first, and says how. Deletes the remains of a conversion that has taken
+/// effect.
 pub(crate) fn refuse(directory: &Path) -> Result<()> {
+    if directory.join(CONVERTING).exists() && matches!(identity::read(directory), Ok(Found::Later(_))) {
+        return folders::finish(directory);
+    }
     ensure!(
         !is_due(directory),
         "{} has metadata of format 0, from before release 0.1.0. `cairn server` converts its directories when it \
@@ -117,12 +129,14 @@ fn old_cluster(directory: &Path) -> Option<ClusterId> {
     }
 }
 
-/// Returns the cluster of a member that has a later format, if one of the directories has such a member.
-fn converted_cluster(directories: &[PathBuf]) -> Result<Option<ClusterId>> {
-    for directory in directories {
+/// Returns the directory and the cluster of a member that has a later format. Prefers the member that a conversion has
+/// made.
+fn later_member(directories: &[PathBuf]) -> Result<Option<(&Path, ClusterId)>> {
+    let converted = directories.iter().filter(|directory| steps::kept(directory).is_some());
+    for directory in converted.chain(directories) {
         if let Ok(Found::Later(cluster)) = identity::read(directory) {
             release::check_directory(directory)?;
-            return Ok(Some(cluster));
+            return Ok(Some((directory, cluster)));
         }
     }
     Ok(None)
@@ -132,7 +146,7 @@ fn converted_cluster(directories: &[PathBuf]) -> Result<Option<ClusterId>> {
 async fn convert_members(context: &Context, directories: &[PathBuf], key: &ClusterKeySource) -> Result<Converted> {
     let budget = KvBudget::new(ENGINE_BYTES, ENGINE_BYTES);
     let old = members::open(directories, &budget).await?;
-    let sources = members::choose_sources(context, &old).await?;
+    let (sources, warnings) = members::choose_sources(context, &old).await?;
     let root = sources.iter().find(|source| source.shard == ShardId::ROOT).context("no member has the root shard")?;
     let cluster = kv::read(&root.member.rows, OldCluster::read).await??;
     let target = choose_target(&old.usable, cluster.is_server())?;
@@ -140,10 +154,12 @@ async fn convert_members(context: &Context, directories: &[PathBuf], key: &Clust
 
     let keys = Keys::new(key, &cluster, root.member.rows.snapshot(), context.entropy.clone())?;
     let root_rows = RootRows::new(cluster, &target.directory, target.identity.node, Arc::new(keys))?;
-    let converted = Converted { directory: target.directory.clone(), nodes: root_rows.named_nodes() };
-    build(context, &target.directory.join(CONVERTING), &sources, root_rows, &budget).await.map_err(with_remedy)?;
+    let (staging, steps) =
+        (target.directory.join(CONVERTING), steps::describe(&target.directory, root_rows.named_nodes()));
+    build(context, &staging, &sources, root_rows, &budget).await.map_err(with_remedy)?;
+    steps::keep(&staging, &steps)?;
     folders::swap(&old.directories, &target.directory)?;
-    Ok(converted)
+    Ok(Converted { directory: target.directory.clone(), is_new: true, steps: Some(steps), warnings })
 }
 
 /// Chooses the member whose directory gets the new member. In a cluster, that is the first one that the operator has

@@ -64,14 +64,16 @@ pub(super) struct OldCluster {
 }
 
 /// A process of a converted cluster.
-#[derive(Clone)]
-pub(crate) struct NamedNode {
-    pub(crate) role: Role,
+pub(super) struct NamedNode {
+    pub(super) role: Role,
     /// The name that the certificate must have.
-    pub(crate) name: String,
-    pub(crate) address: String,
+    pub(super) name: String,
+    pub(super) address: String,
     /// The node's id before the conversion.
-    id: NodeId,
+    pub(super) id: NodeId,
+    /// Whether a later storage node has the same address. In format 0, a storage node with emptied directories
+    /// registered as a new node, and its earlier row stayed.
+    pub(super) is_replaced: bool,
 }
 
 pub(super) struct RootRows {
@@ -111,20 +113,24 @@ impl OldCluster {
         taken.extend(nodes().filter(|(_, role, _)| *role == Role::Metadata).map(|(id, ..)| metadata_name(id)));
         let mut named = Vec::new();
         for (id, role, profile) in nodes() {
+            let same_address =
+                nodes().filter(|(_, other_role, other)| (*other_role, &other.address) == (role, &profile.address));
+            let is_replaced = role == Role::Storage && same_address.map(|(other, ..)| other).max() > Some(id);
             let name = match role {
                 Role::Metadata => metadata_name(id),
+                _ if is_replaced => String::new(),
                 _ if Identity::new(role, &profile.name).is_ok() && taken.insert(profile.name.clone()) => {
                     profile.name.clone()
                 }
                 _ => String::new(),
             };
-            named.push(NamedNode { role, name, address: profile.address.clone(), id });
+            named.push(NamedNode { role, name, address: profile.address.clone(), id, is_replaced });
         }
+        named.sort_by_key(|node| (node.id != first, node.is_replaced));
         for node in named.iter_mut().filter(|node| node.name.is_empty()) {
             let mut names = (1u64..).map(|number| format!("{}-{number}", node.role));
             node.name = names.find(|name| taken.insert(name.clone())).expect("some number is free");
         }
-        named.sort_by_key(|node| node.id != first);
         named
     }
 }
@@ -162,8 +168,8 @@ impl RootRows {
         self.cluster.row.next_node
     }
 
-    pub(super) fn named_nodes(&self) -> Vec<NamedNode> {
-        self.named.clone()
+    pub(super) fn named_nodes(&self) -> &[NamedNode] {
+        &self.named
     }
 
     fn node(&self, id: NodeId, mut row: NodeRow) -> NodeRow {

@@ -15,6 +15,7 @@ use cairn_catalog::rows::{
     PartRow, Row, RunPageRow, RunRow, SecretChecksums, ShareRow, ShareState, UploadPlace, VersionRow,
 };
 use cairn_encryption::{EncryptionId, Layers, PartSalt, SealingKey};
+use cairn_metadata::{LogIdRecord, MembershipRecord, StoredMembershipRecord, VoterSet};
 use cairn_placement::ClusterMap;
 use cairn_runtime::kv::{self, Kv, KvWrite};
 use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
@@ -28,6 +29,7 @@ use zeroize::Zeroizing;
 use super::ENGINE_BYTES;
 use super::copy::{copy_tables, put, read, tables_of};
 use super::keys::Keys;
+use super::members::have_parted;
 use super::object_rows::ObjectRows;
 use super::root_rows::{OldCluster, OldClusterMap, OldGroup, RootRows};
 use crate::cluster_key::ClusterKeySource;
@@ -186,4 +188,27 @@ fn every_process_gets_a_name_of_its_own_that_a_certificate_can_carry() {
     assert_eq!(named, [&["metadata-1"][..], &storage, &["gateway-1"]].concat());
     let stored = |id| new.get::<NodeRow>(&node_key(NodeId(id))).unwrap().profile.name;
     assert_eq!([stored(2), stored(9), stored(50)], ["storage-2", "gateway-1", "metadata-1"]);
+}
+
+#[test]
+fn a_member_that_is_only_behind_is_told_from_one_with_another_history() {
+    let at = |(term, index_plus_1)| LogIdRecord { term, index_plus_1 };
+    let voters = |since, nodes: &[u64]| {
+        let voters = vec![VoterSet { nodes: nodes.iter().copied().map(NodeId).collect() }];
+        let membership = MembershipRecord { voters, ..MembershipRecord::default() };
+        StoredMembershipRecord { log_id: Some(at(since)), membership, ..StoredMembershipRecord::default() }
+    };
+    let parted = |own, newest, later| have_parted((NodeId(1), at((2, 50)), own), (NodeId(newest), later));
+    let (founded, replaced) = (voters((0, 1), &[1, 2, 3]), voters((5, 60), &[2, 3, 4]));
+    assert!(!parted(&founded, 2, &founded));
+    assert!(!parted(&founded, 2, &replaced) && !parted(&founded, 4, &replaced));
+
+    // Member 1 was recovered alone, and may have got new members since. The others ran on to higher terms.
+    let (alone, regrown) = (voters((2, 40), &[1]), voters((2, 45), &[1, 5, 6]));
+    for own in [&alone, &regrown] {
+        assert!(parted(own, 2, &founded) && parted(own, 2, &replaced) && parted(own, 4, &replaced));
+    }
+    // Member 1 was given up, and the survivor was behind it.
+    let survivor = voters((3, 48), &[2]);
+    assert!(parted(&founded, 2, &survivor));
 }

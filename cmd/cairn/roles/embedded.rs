@@ -89,7 +89,9 @@ async fn convert_format_0(context: &Context, data: &[ExaminedDirectory], key: &C
     }
     let mut directories = readable(data);
     directories.retain(|directory| directory.exists());
-    if format0::convert(context, &directories, key).await?.is_some() {
+    let converted = format0::convert(context, &directories, key).await?;
+    converted.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    if converted.is_new {
         tracing::info!(
             "the metadata is converted from format 0, and the old release cannot start any more. The folders \
              metadata-format-0 and rows-format-0 hold the old metadata, and may be deleted"

@@ -1,9 +1,9 @@
 """Writes and unpacks the archives in tests/clients/kept_data/format-0, which hold each kind of thing that the
-conversion to format 1 touches. Beside the server and the cluster, there is the archive `killed`: a server whose last
-command is only in the logs.
+conversion to format 1 touches. Beside the server and the cluster, there are small archives of states that need care.
+Their functions below describe them.
 
 The archives are never written again. They came from `python -m harness.kept_format_0`, run in tests/clients with
-CAIRN_BIN set to the binary of commit 13933da.
+CAIRN_BIN set to the binary of commit 13933da. That command writes only the archives that are missing.
 """
 
 import base64
@@ -11,6 +11,7 @@ import datetime
 import hashlib
 import json
 import re
+import shutil
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -50,6 +51,7 @@ CUSTOMER_HEADERS = CUSTOMER | {
     "SSECustomerKey": base64.b64encode(CUSTOMER["SSECustomerKey"].encode()).decode(),
     "SSECustomerKeyMD5": base64.b64encode(hashlib.md5(CUSTOMER["SSECustomerKey"].encode()).digest()).decode(),
 }
+MEMBER_FOLDERS = ["metadata", "rows"]
 TAX_KEY = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "team/tax"}
 
 
@@ -295,7 +297,59 @@ def keep_killed(server: Server) -> None:
     pack(server, "killed", {})
 
 
-def pack(store: Server | Cluster, name: str, kept: dict) -> None:
+def keep_copied(server: Server) -> None:
+    """Writes the archive of a server that ran again after two members were copied to `copy2` and `copy3`. Its last PUT
+    is only in the logs."""
+    shrink(server).start().s3().create_bucket(Bucket="copied")
+    assert server.stop() == 0
+    copies = [copy_member(server.disks()[number - 1], server.directory / f"copy{number}") for number in (2, 3)]
+    server.start().s3().put_object(Bucket="copied", Key="only in the logs", Body=SMALL)
+    server.kill()
+    pack(server, "copied", {}, *copies)
+
+
+def keep_recovered(server: Server) -> None:
+    """Writes the archive of a server that took a PUT after its first member was recovered alone. The directory
+    `given-up` has the second member, which had reached a higher term."""
+    shrink(server).start().s3().create_bucket(Bucket="recovered")
+    assert server.stop() == 0
+    disks = server.disks()
+    survivor = copy_member(disks[0], server.directory / "survivor")
+    # Each start holds an election.
+    for _ in range(6):
+        server.start().s3().list_objects_v2(Bucket="recovered")
+        assert server.stop() == 0
+    given_up = copy_member(disks[1], server.directory / "given-up")
+    for disk in disks:
+        for folder in MEMBER_FOLDERS:
+            shutil.rmtree(disk / folder, ignore_errors=True)
+    copy_member(survivor, disks[0])
+    run([cairn_binary(), "admin", "metadata", "recover", "--data", disks[0]])
+    server.start().s3().put_object(Bucket="recovered", Key="after the recovery", Body=SMALL)
+    assert server.stop() == 0
+    pack(server, "recovered", {}, given_up)
+
+
+def keep_emptied(cluster: Cluster) -> None:
+    """Writes the archive of a cluster whose node storage-2 has registered again with an emptied directory."""
+    s3 = shrink(cluster).start().s3()
+    s3.create_bucket(Bucket="emptied")
+    s3.put_object(Bucket="emptied", Key="before", Body=LARGE)
+    assert cluster.stop() == 0
+    for directory in cluster.process("storage-2")["data"]:
+        shutil.rmtree(directory)
+        Path(directory).mkdir()
+    assert cluster.start().stop() == 0
+    pack(cluster, "emptied", {"directory": str(cluster.directory)})
+
+
+def copy_member(directory: Path, to: Path) -> Path:
+    to.mkdir(exist_ok=True)
+    run(["cp", "--archive", "--sparse=always", *(directory / folder for folder in MEMBER_FOLDERS), to])
+    return to
+
+
+def pack(store: Server | Cluster, name: str, kept: dict, *more: Path) -> None:
     ARCHIVES.mkdir(exist_ok=True)
     (ARCHIVES / f"{name}.json").write_text(json.dumps(kept, indent=1) + "\n")
     paths = [store.state] if store.kind == "cluster" else data_directories(store)
@@ -304,14 +358,18 @@ def pack(store: Server | Cluster, name: str, kept: dict) -> None:
         run(["fallocate", "--dig-holes", journal])
     # The pattern for the logs of processes must spare the folder `log` of each member.
     skipped = ["--exclude=LOG*", "--no-wildcards-match-slash", "--exclude=cluster/*/log"]
-    names = [path.relative_to(store.directory) for path in paths]
+    names = [path.relative_to(store.directory) for path in [*paths, *more]]
     options = ["--sparse", "--xz", *skipped, "--directory", store.directory]
     run(["tar", "--create", "--file", ARCHIVES / f"{name}.tar.xz", *options, *names])
     print(f"wrote {name} in {ARCHIVES}")
 
 
 def main() -> None:
-    for kind, write in ((Server, keep), (OldCluster, keep), (Server, keep_killed)):
+    writers = {"server": (Server, keep), "cluster": (OldCluster, keep), "emptied": (OldCluster, keep_emptied)}
+    writers |= {"killed": (Server, keep_killed), "copied": (Server, keep_copied), "recovered": (Server, keep_recovered)}
+    for name, (kind, write) in writers.items():
+        if (ARCHIVES / f"{name}.tar.xz").exists():
+            continue
         with tempfile.TemporaryDirectory() as directory:
             store = kind(Path(directory).resolve())
             try:
