@@ -18,6 +18,7 @@ from harness.files import pattern
 from harness.kept_data import FOLDER, restore
 from harness.raw_http import connect, read_response, send
 from harness.signing import now, plain
+from harness.waiting import wait_until
 from test_acl import PUBLIC_BLOCK
 from test_archives import END, EXTRACT, entry
 from test_object_lock import bucket_with_lock, in_days  # noqa: F401
@@ -387,24 +388,116 @@ def test_until_an_upgrade_is_finished_an_upload_and_a_rename_keep_what_they_have
         assert not {"ServerSideEncryption", "ObjectLockMode"} & set(found)
 
 
-@pytest.mark.parametrize(
-    ("condition", "settings"),
-    [
-        ({"StringNotEquals": {"s3:object-lock-mode": "GOVERNANCE"}}, {"ObjectLockMode": "GOVERNANCE"}),
-        ({"Null": {"s3:object-lock-remaining-retention-days": "true"}}, {"ObjectLockMode": "GOVERNANCE"}),
-        ({"StringNotEquals": {"s3:x-amz-storage-class": "STANDARD"}}, {"StorageClass": "STANDARD"}),
-        ({"StringEquals": {"s3:x-amz-server-side-encryption": "AES256"}}, {}),
-    ],
-    ids=["lock mode", "retention", "standard class", "default encryption"],
-)
-def test_a_policy_that_admits_a_put_admits_an_upload_with_the_same_headers(locked, condition, settings):
+SSE = "s3:x-amz-server-side-encryption"
+LOCK_MODE = "s3:object-lock-mode"
+REMAINING_DAYS = "s3:object-lock-remaining-retention-days"
+AES = {"ServerSideEncryption": "AES256"}
+GOVERNANCE = {"ObjectLockMode": "GOVERNANCE"}
+# The condition of a `Deny`, and the settings of a write that it admits in a bucket that has both defaults.
+ADMITTED_WRITES = {
+    "lock mode": ({"StringNotEquals": {LOCK_MODE: "GOVERNANCE"}}, GOVERNANCE),
+    "retention": ({"Null": {REMAINING_DAYS: "true"}}, GOVERNANCE),
+    "legal hold": ({"Null": {"s3:object-lock-legal-hold": "true"}}, {"ObjectLockLegalHoldStatus": "ON"}),
+    "encryption": ({"Null": {SSE: "true"}}, AES),
+    "default encryption": ({"StringEquals": {SSE: "AES256"}}, {}),
+    "default retention": ({"Null": {LOCK_MODE: "false"}}, {}),
+}
+
+
+def deny_writes(s3, bucket, *conditions):
+    set_policy(s3, bucket, *(statement(bucket, "Deny", "*", "s3:PutObject", Condition=it) for it in conditions))
+
+
+def begin_upload(s3, at, settings):
+    """Returns the function that uploads `BODY` as one part. That returns the function that completes the upload."""
+    upload = {**at, "UploadId": s3.create_multipart_upload(**at, **settings)["UploadId"]}
+
+    def send_part():
+        parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=BODY)["ETag"]}]
+        return lambda: s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+
+    return send_part
+
+
+def assert_uploads_pass_like_puts(s3, bucket):
+    at = {"Bucket": bucket, "Key": KEY}
+    encrypt_by_default(s3, bucket, SSEAlgorithm="AES256")
+    rule = {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}
+    s3.put_object_lock_configuration(
+        Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule}
+    )
+    cases = {name: ([condition], settings) for name, (condition, settings) in ADMITTED_WRITES.items()}
+    cases["both defaults"] = (cases["default encryption"][0] + cases["default retention"][0], {})
+    for name, (conditions, settings) in cases.items():
+        if "ObjectLockMode" in settings:
+            settings = {**settings, "ObjectLockRetainUntilDate": in_days(1)}
+        deny_writes(s3, bucket, *conditions)
+        s3.put_object(**at, Body=b"x", **settings)
+        finish = begin_upload(s3, at, settings)()
+        assert finish()["VersionId"] == finish()["VersionId"], name
+        assert s3.get_object(**at)["Body"].read() == BODY, name
+    # Only a setting that equals the default may be left out.
+    s3.delete_bucket_policy(Bucket=bucket)
+    send_part = begin_upload(s3, at, {"ServerSideEncryption": "aws:kms"})
+    deny_writes(s3, bucket, {"Null": {SSE: "false"}})
+    with refused(403, "AccessDenied"):
+        send_part()
+
+
+def test_a_policy_that_admits_a_put_admits_an_upload_with_the_same_headers_and_its_repeat(locked):
+    assert_uploads_pass_like_puts(locked.admin, locked.bucket)
+
+
+def test_a_policy_that_admits_a_put_admits_an_upload_until_the_upgrade_is_finished(own_server):
+    restore(own_server, FOLDER / "format-1")
+    s3 = own_server.start().s3()
+    s3.create_bucket(Bucket="uploads", ObjectLockEnabledForBucket=True)
+    assert_uploads_pass_like_puts(s3, "uploads")
+
+
+def test_a_policy_that_demands_the_standard_class_admits_an_upload_that_names_it(scene):
+    deny_writes(scene.admin, scene.bucket, {"StringNotEquals": {"s3:x-amz-storage-class": "STANDARD"}})
+    begin_upload(scene.admin, scene.at, {"StorageClass": "STANDARD"})()()
+    assert scene.admin.get_object(**scene.at)["Body"].read() == BODY
+
+
+def test_the_remaining_days_of_a_retention_do_not_shrink_during_an_upload(locked):
     s3 = locked.admin
-    if "ObjectLockMode" in settings:
-        settings = {**settings, "ObjectLockRetainUntilDate": in_days(1)}
-    encrypt_by_default(s3, locked.bucket, SSEAlgorithm="AES256")
-    set_policy(s3, locked.bucket, statement(locked.bucket, "Deny", "*", "s3:PutObject", Condition=condition))
-    s3.put_object(**locked.at, Body=b"x", **settings)
-    upload = {**locked.at, "UploadId": s3.create_multipart_upload(**locked.at, **settings)["UploadId"]}
-    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=BODY)["ETag"]}]
-    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
-    assert s3.get_object(**locked.at)["Body"].read() == BODY
+    until = now() + timedelta(days=29, seconds=5)
+    settings = {**GOVERNANCE, "ObjectLockRetainUntilDate": until}
+    send_part = begin_upload(s3, locked.at, settings)
+    deny_writes(s3, locked.bucket, {"NumericLessThan": {REMAINING_DAYS: "30"}})
+    wait_until(lambda: now() > until - timedelta(days=29), "fewer than 30 days remain")
+    with refused(403, "AccessDenied"):
+        s3.put_object(**locked.at, Body=b"x", **settings)
+    finish = send_part()
+    assert finish()["VersionId"] == finish()["VersionId"]
+
+
+@pytest.mark.parametrize(
+    ("condition", "admitted", "denied"),
+    [
+        ({"Null": {SSE: "true"}}, AES, {}),
+        ({"Null": {SSE: "false"}}, AES, {"ServerSideEncryption": "aws:kms"}),
+        ({"StringNotEquals": {"s3:RequestObjectTag/team": "blue"}}, {"Tagging": "team=blue"}, {"Tagging": "team=red"}),
+    ],
+    ids=["encryption", "default encryption", "tag"],
+)
+def test_a_rename_passes_if_the_policy_admits_a_put_of_the_same_object(scene, condition, admitted, denied):
+    s3, bucket = scene.admin, scene.bucket
+    s3.put_object(Bucket=bucket, Key="admitted", Body=BODY, **admitted)
+    s3.put_object(Bucket=bucket, Key="denied", Body=b"other", **denied)
+    encrypt_by_default(s3, bucket, SSEAlgorithm="AES256")
+    deny_writes(s3, bucket, condition)
+    s3.rename_object(**scene.at, RenameSource="admitted")
+    with refused(403, "AccessDenied"):
+        s3.rename_object(**scene.at, RenameSource="denied")
+    assert s3.get_object(**scene.at)["Body"].read() == BODY
+
+
+def test_a_rename_without_the_right_to_write_is_denied_also_if_its_source_is_missing(scene):
+    scene.admin.put_object(Bucket=scene.bucket, Key="source", Body=BODY)
+    set_policy(scene.admin, scene.bucket, statement(scene.bucket, "Deny", "*", "s3:PutObject"))
+    for source in ("source", "missing"):
+        with refused(403, "AccessDenied"):
+            scene.writer.rename_object(**scene.at, RenameSource=source)

@@ -51,9 +51,9 @@ pub(super) struct ConditionValues<'a> {
     pub(super) new_tags: OnceCell<Option<TagSet>>,
 }
 
-const LOCK_MODE_HEADER: &str = "x-amz-object-lock-mode";
-const RETAIN_UNTIL_HEADER: &str = "x-amz-object-lock-retain-until-date";
-const LEGAL_HOLD_HEADER: &str = "x-amz-object-lock-legal-hold";
+pub(super) const LOCK_MODE_HEADER: &str = "x-amz-object-lock-mode";
+pub(super) const RETAIN_UNTIL_HEADER: &str = "x-amz-object-lock-retain-until-date";
+pub(super) const LEGAL_HOLD_HEADER: &str = "x-amz-object-lock-legal-hold";
 
 /// Returns the settings that `request` names for a new object with `meta`, as conditions see them. Leaves out the tags.
 pub(crate) fn setting_headers(request: &RequestFacts, meta: &ObjectMeta) -> Vec<(String, String)> {
@@ -166,14 +166,10 @@ impl ConditionValues<'_> {
             let named = upload.headers.iter().filter(|(name, _)| *name == wanted);
             Values::Many(named.map(|(_, value)| value.as_str().into()).collect())
         };
-        let retain_until = || {
-            let (_, date) = upload.headers.iter().find(|(name, _)| name == RETAIN_UNTIL_HEADER)?;
-            parse_iso_date(date)
-        };
         match key.fact() {
             Fact::LockMode => header(LOCK_MODE_HEADER),
-            Fact::LockRetainUntil => Values::of(retain_until().map(Value::Time)),
-            Fact::LockRemainingDays => remaining_days(retain_until(), self.request.now),
+            Fact::LockRetainUntil => Values::of(upload.retain_until.map(Value::Time)),
+            Fact::LockRemainingDays => remaining_days(upload.retain_until, upload.began),
             Fact::LegalHold => header(LEGAL_HOLD_HEADER),
             Fact::RequestObjectTag => Values::of_tag(&upload.tags, key),
             Fact::RequestObjectTagKeys => tag_keys(&upload.tags),

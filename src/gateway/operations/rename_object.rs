@@ -27,10 +27,10 @@ impl Serve for RenameObject {
     const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
 
     fn access(&self) -> DecidedBeforeServing {
+        // The right to write depends on the settings of the source. `check_kept_attributes` decides it.
         let mut rights = vec![
             Right::on_object(Action::GetObject, &self.source, None),
             Right::on_object(Action::DeleteObject, &self.source, None),
-            Right::on_object(Action::PutObject, &self.key, None),
         ];
         rights.extend(Right::for_condition(&self.key, &self.destination_conditions.entity));
         DecidedBeforeServing {
@@ -117,7 +117,13 @@ async fn try_rename(
     request: &RenameRequest,
     copy: &mut Option<EncryptedCopy>,
 ) -> Result<VersionId, CallFailure> {
-    let found = bucket.latest_version(&request.source, BodyRange::Nothing).await?;
+    let found = match bucket.latest_version(&request.source, BodyRange::Nothing).await {
+        Ok(found) => found,
+        Err(error) => {
+            check_kept_attributes(bucket, &request.key, &ObjectMeta::default()).await?;
+            return Err(error.into());
+        }
+    };
     let source = found.version();
     if !bucket.checked_version(&request.source, None).covers(source.order) {
         // The source was replaced after the access check.
@@ -184,7 +190,7 @@ async fn check_kept_attributes(
         rights.push(Right::on_new_object(Action::PutObjectAcl, key));
     }
     headers.extend(storage_headers(meta));
-    bucket.check_as_if_sent(rights, &meta.tags, headers).await
+    bucket.check_as_if_sent(rights, meta, headers).await
 }
 
 fn source_conditions(wanted: ReadConditions) -> Result<HttpConditions, S3Error> {

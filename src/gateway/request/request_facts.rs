@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_catalog::rows::ObjectMeta;
 use cairn_policy::{Action, KeyGroup};
 use cairn_s3::RequestHead;
 use cairn_s3::auth::SignatureFacts;
@@ -43,11 +44,14 @@ pub(crate) struct OperationKeys {
 }
 
 /// The settings of a multipart upload, in the form in which a request would send them.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct UploadValues {
     /// A name appears twice if two values of the header lead to the stored setting.
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) tags: Vec<(String, String)>,
+    pub(crate) retain_until: Option<UnixMillis>,
+    /// The remaining days of the retention count from here, so that they are the same for every part.
+    pub(crate) began: UnixMillis,
 }
 
 /// A policy's conditions normally read the request's headers. The values in this struct take precedence over the
@@ -69,6 +73,9 @@ pub(crate) struct ConditionOverrides {
     pub(crate) stored_headers: Vec<(&'static str, String)>,
     /// The settings of the upload that the request continues. `None` until a decision needs them.
     pub(crate) upload: Option<Arc<UploadValues>>,
+    /// The stored object whose settings are in `stored_headers` or `upload`, if the headers that led to these settings
+    /// are unknown.
+    pub(crate) inferred_from: Option<Arc<ObjectMeta>>,
 }
 
 /// Says where a request carries the values for a policy's conditions, such as new tags.

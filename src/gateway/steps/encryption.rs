@@ -47,7 +47,7 @@ async fn try_new_encryption(
 }
 
 /// Chooses the encryption of a new object. The choice is valid only for the present configuration of `bucket`.
-pub(super) async fn choose_encryption(
+pub(crate) async fn choose_encryption(
     exchange: &Exchange,
     bucket: &AuthorisedBucket,
     requested: &RequestedEncryption,

@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use cairn_catalog::query::{BodyRange, LookupTarget};
+use cairn_catalog::rows::ObjectMeta;
 use cairn_objects::{ObjectError, OpenVersion, ReadRequest};
 use cairn_policy::{Action, BucketPolicy};
 use cairn_s3::lock::GovernanceBypass;
@@ -16,6 +17,7 @@ use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{ObjectKey, UploadId, VersionId, VersionOrder};
 
+use super::condition_values::ENCRYPTION_HEADER;
 use super::{AuthorisedBucket, ObjectCheck, Pin};
 use crate::access::right::{Right, RightTarget};
 use crate::access::ruling::{TargetState, decide_right};
@@ -37,12 +39,11 @@ impl BeforeServing {
 
 impl ObjectCheck for BeforeServing {
     async fn check_all_rights(bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
-        loop {
-            let undecided = bucket.check_bucket().await?;
-            match bucket.read_objects_and_check(undecided).await {
-                Err(CallFailure::BucketChanged(refusal)) => bucket.catch_up_with_shard(refusal).await?,
-                checked => return checked.map_err(S3Error::from),
+        match bucket.check_both_stages().await {
+            Err(denial) if denial.code == S3ErrorCode::AccessDenied => {
+                Box::pin(bucket.check_without_defaults(denial)).await
             }
+            checked => checked,
         }
     }
 
@@ -158,19 +159,21 @@ impl AuthorisedBucket<BeforeServing> {
         self.check_for_attempt(Self { rights: vec![right], ..self.clone() }).await
     }
 
-    /// Checks `rights` as if the request had sent `tags` and `headers`, and no other headers about encryption. Call it
-    /// inside the retry loop.
+    /// Checks `rights` as if the request had sent the tags of `meta`, its other settings as `headers`, and no other
+    /// headers about encryption. Call it inside the retry loop.
     ///
     /// # Errors
     /// `AccessDenied`
     pub(crate) async fn check_as_if_sent(
         &mut self,
         rights: Vec<Right>,
-        tags: &[(String, String)],
+        meta: &ObjectMeta,
         headers: Vec<(&'static str, String)>,
     ) -> Result<(), S3Error> {
-        let mut imagined = Self { rights, ..self.with_stored_tags(tags, vec!["x-amz-server-side-encryption"]) };
-        Arc::make_mut(&mut imagined.exchange.facts).overrides.stored_headers = headers;
+        let mut imagined = Self { rights, ..self.with_stored_tags(&meta.tags, vec![ENCRYPTION_HEADER]) };
+        let overrides = &mut Arc::make_mut(&mut imagined.exchange.facts).overrides;
+        overrides.stored_headers = headers;
+        overrides.inferred_from = Some(Arc::new(meta.clone()));
         self.check_for_attempt(imagined).await
     }
 
@@ -235,6 +238,16 @@ impl AuthorisedBucket<BeforeServing> {
         bucket.access.policy = Some(policy);
         let right = Right::on_bucket(Action::PutBucketPolicy);
         !decide_right(&self.exchange, &bucket, &right, &TargetState::Absent).is_allowed()
+    }
+
+    pub(super) async fn check_both_stages(&mut self) -> Result<(), S3Error> {
+        loop {
+            let undecided = self.check_bucket().await?;
+            match self.read_objects_and_check(undecided).await {
+                Err(CallFailure::BucketChanged(refusal)) => self.catch_up_with_shard(refusal).await?,
+                checked => return checked.map_err(S3Error::from),
+            }
+        }
     }
 
     /// Checks `rights` against the objects and uploads that they apply to. Reads each of those only once.

@@ -1,5 +1,5 @@
-//! Gives policy conditions the values that are not in a request's head: the settings of a multipart upload, and the
-//! ETag of one key in DeleteObjects.
+//! Gives policy conditions the values that are not in a request's head: the settings of a multipart upload or of a
+//! stored object, and the ETag of one key in DeleteObjects.
 
 use std::sync::Arc;
 
@@ -7,17 +7,24 @@ use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
 use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta, UploadOrigin};
 use cairn_objects::{ObjectError, ReadRequest};
 use cairn_policy::BucketAccess;
-use cairn_s3::S3Error;
 use cairn_s3::condition::ETagMatch;
+use cairn_s3::encryption::RequestedEncryption;
+use cairn_s3::header::parse_iso_date;
+use cairn_s3::lock::LegalHold;
 use cairn_s3::operation::DeleteTarget;
+use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::{CannedAcl, StorageClass};
-use cairn_types::{ObjectKey, UploadId};
+use cairn_types::{ObjectKey, UnixMillis, UploadId};
 
 use super::AuthorisedBucket;
-use crate::access::conditions::KMS_KEY_HEADER;
+use crate::access::conditions::{KMS_KEY_HEADER, LEGAL_HOLD_HEADER, LOCK_MODE_HEADER, RETAIN_UNTIL_HEADER};
 use crate::access::right::{Right, RightTarget};
-use crate::request::{CallFailure, UploadValues};
+use crate::request::{CallFailure, ConditionOverrides, UploadValues};
 use crate::steps::acl::acl_headers;
+use crate::steps::encryption::choose_encryption;
+
+/// The names of all other headers about encryption begin with this one.
+pub(super) const ENCRYPTION_HEADER: &str = "x-amz-server-side-encryption";
 
 impl AuthorisedBucket {
     /// Checks the rights for one key of DeleteObjects. Conditions see the key's ETag as `s3:if-match`. Returns a copy
@@ -49,37 +56,94 @@ impl AuthorisedBucket {
             _ => None,
         });
         let Some((key, upload)) = named else { return Ok(()) };
-        let values = match Box::pin(self.settings_of_upload(key, upload)).await {
-            Ok((meta, Some(origin))) => UploadValues { headers: origin.headers, tags: meta.tags },
-            Ok((meta, None)) => values_of(self.access(), meta)?,
-            Err(ObjectError::NoSuchUpload) => UploadValues::default(),
+        let (values, inferred_from) = match Box::pin(self.settings_of_upload(key, upload)).await {
+            Ok((meta, Some(origin), began)) => (sent_values(origin, meta, began), None),
+            Ok((meta, None, began)) => (inferred_values(self.access(), &meta, began)?, Some(Arc::new(meta))),
+            Err(ObjectError::NoSuchUpload) => (UploadValues::default(), None),
             Err(error) => return Err(error.into()),
         };
-        Arc::make_mut(&mut self.exchange.facts).overrides.upload = Some(Arc::new(values));
+        let overrides = &mut Arc::make_mut(&mut self.exchange.facts).overrides;
+        overrides.upload = Some(Arc::new(values));
+        overrides.inferred_from = inferred_from;
         Ok(())
     }
 
-    /// Returns the metadata of the upload's object, and the headers that began the upload if they are stored.
+    /// Returns the metadata of the upload's object, the headers that began the upload if they are stored, and the time.
     async fn settings_of_upload(
         &self,
         key: &ObjectKey,
         upload: UploadId,
-    ) -> Result<(ObjectMeta, Option<UploadOrigin>), ObjectError> {
+    ) -> Result<(ObjectMeta, Option<UploadOrigin>, UnixMillis), ObjectError> {
         match self.objects().upload(&self.view(), key, upload).await {
             // A client may repeat a CompleteMultipartUpload that has succeeded. The object then has the settings.
             Err(ObjectError::NoSuchUpload) => {
                 let target = LookupTarget::Part(Box::new(PartTarget { upload, number: 1, ..PartTarget::default() }));
                 let request = ReadRequest { key: key.clone(), target, body: BodyRange::Nothing };
-                Ok((self.objects().open(&self.view(), request).await?.version().meta.clone(), None))
+                let found = self.objects().open(&self.view(), request).await?;
+                let version = found.version();
+                Ok((version.meta.clone(), None, UnixMillis(version.reserved_id.unwrap_or(version.order).time)))
             }
-            open => open.map(|row| (row.meta, row.origin)),
+            open => open.map(|row| (row.meta, row.origin, row.initiated)),
         }
+    }
+
+    /// Decides again after `denial`, if the conditions saw stored settings that equal the bucket's defaults.
+    ///
+    /// A request without these headers stores the same object, and so needs no other right. Either may have been sent.
+    pub(super) async fn check_without_defaults(&mut self, denial: S3Error) -> Result<(), S3Error> {
+        let facts = Arc::clone(&self.exchange.facts);
+        let Some(meta) = &facts.overrides.inferred_from else { return Err(denial) };
+        let default = choose_encryption(&self.exchange, self, &RequestedEncryption::default()).await.ok().flatten();
+        let is_default_encryption = default.zip(meta.encryption.as_ref()).is_some_and(|(it, row)| it.is_method_of(row));
+        let rule = self.bucket.retention.as_ref().ok().copied().flatten();
+        let retention = meta.lock.as_ref().and_then(|lock| lock.retention);
+        let is_default_retention = rule.zip(retention).is_some_and(|(rule, retention)| rule.mode == retention.mode);
+        let variants: [(bool, &[Hide]); 3] = [
+            (is_default_encryption, &[hide_encryption]),
+            (is_default_retention, &[hide_retention]),
+            (is_default_encryption && is_default_retention, &[hide_encryption, hide_retention]),
+        ];
+        for (_, changes) in variants.into_iter().filter(|(is_possible, _)| *is_possible) {
+            for hide in changes {
+                hide(&mut Arc::make_mut(&mut self.exchange.facts).overrides);
+            }
+            let checked = self.check_both_stages().await;
+            self.exchange.facts = Arc::clone(&facts);
+            if !checked.as_ref().is_err_and(|error| error.code == S3ErrorCode::AccessDenied) {
+                return checked;
+            }
+        }
+        Err(denial)
     }
 }
 
+/// Takes one setting out of the stored values.
+type Hide = fn(&mut ConditionOverrides);
+
+fn hide_encryption(overrides: &mut ConditionOverrides) {
+    overrides.stored_headers.retain(|(name, _)| !name.starts_with(ENCRYPTION_HEADER));
+    if let Some(upload) = &mut overrides.upload {
+        Arc::make_mut(upload).headers.retain(|(name, _)| !name.starts_with(ENCRYPTION_HEADER));
+    }
+}
+
+fn hide_retention(overrides: &mut ConditionOverrides) {
+    if let Some(upload) = overrides.upload.as_mut().map(Arc::make_mut) {
+        upload.headers.retain(|(name, _)| name != LOCK_MODE_HEADER);
+        upload.retain_until = None;
+    }
+}
+
+/// Returns the values of the request that began an upload.
+fn sent_values(origin: UploadOrigin, meta: ObjectMeta, began: UnixMillis) -> UploadValues {
+    let date = origin.headers.iter().find(|(name, _)| name == RETAIN_UNTIL_HEADER);
+    let retain_until = date.and_then(|(_, date)| parse_iso_date(date));
+    UploadValues { headers: origin.headers, tags: meta.tags, retain_until, began }
+}
+
 /// Returns the values of a request that would give an object `meta`.
-fn values_of(bucket: &BucketAccess, meta: ObjectMeta) -> Result<UploadValues, S3Error> {
-    let mut headers = acl_headers(bucket, &meta)?;
+fn inferred_values(bucket: &BucketAccess, meta: &ObjectMeta, began: UnixMillis) -> Result<UploadValues, S3Error> {
+    let mut headers = acl_headers(bucket, meta)?;
     if meta.acl.is_some() && headers.is_empty() {
         // The requested ACL grants only the owner. If that is the bucket's owner, two canned ACLs give this result.
         headers.push(("x-amz-acl", CannedAcl::Private.as_str().to_owned()));
@@ -87,9 +151,14 @@ fn values_of(bucket: &BucketAccess, meta: ObjectMeta) -> Result<UploadValues, S3
             headers.push(("x-amz-acl", CannedAcl::BucketOwnerFullControl.as_str().to_owned()));
         }
     }
-    headers.extend(storage_headers(&meta));
+    headers.extend(storage_headers(meta));
+    let retention = meta.lock.as_ref().and_then(|lock| lock.retention);
+    headers.extend(retention.map(|retention| (LOCK_MODE_HEADER, retention.mode.as_str().to_owned())));
+    if meta.lock.as_ref().is_some_and(|lock| lock.legal_hold) {
+        headers.push((LEGAL_HOLD_HEADER, LegalHold::On.as_str().to_owned()));
+    }
     let headers = headers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    Ok(UploadValues { headers, tags: meta.tags })
+    Ok(UploadValues { headers, tags: meta.tags.clone(), retain_until: retention.map(|it| it.until), began })
 }
 
 /// Returns an object's storage class, redirect and encryption as the headers of an upload.
@@ -105,7 +174,7 @@ pub(crate) fn storage_headers(meta: &ObjectMeta) -> Vec<(&'static str, String)> 
 }
 
 fn encryption_headers(encryption: &Encryption) -> Vec<(&'static str, String)> {
-    let kind = |name: &str| ("x-amz-server-side-encryption", name.to_owned());
+    let kind = |name: &str| (ENCRYPTION_HEADER, name.to_owned());
     let key = || (KMS_KEY_HEADER, encryption.key_id.clone());
     match encryption.mode {
         EncryptionMode::Managed => vec![kind("AES256")],
