@@ -221,12 +221,44 @@ def test_old_copies_of_members_do_not_count_towards_the_majority(own_server):
     assert all(f"{copy} is an old copy" in said for copy in directories[1:]) and "copy it again" in said
 
 
+@pytest.mark.parametrize("archive", ["rerun", "copied"])
+def test_a_conversion_of_old_copies_does_not_displace_the_newer_members(own_server, archive):
+    unpack(own_server, archive)
+    disks, copies = own_server.disks(), [own_server.directory / name for name in ("copy2", "copy3")]
+    assert convert(copies, "--cluster-key-file", disks[0] / "cluster-key").returncode == 0
+    said = refusal([disks[0], copies[0], disks[2]])
+    assert f"{copies[0]} was converted without some commands that are in {disks[0]} and {disks[2]}" in said
+
+
+def test_an_old_copy_can_take_the_converted_metadata(own_server):
+    unpack(own_server, "rerun")
+    disk = own_server.disks()[1]
+    for folder in ("metadata", "rows"):
+        shutil.rmtree(disk / folder)
+        (own_server.directory / "copy2" / folder).rename(disk / folder)
+    done = convert(own_server.disks())
+    assert done.returncode == 0 and f"{disk} is an old copy".encode() in done.stderr, done
+    # A new copy could now overwrite the only converted member.
+    assert b"copy it again" not in done.stderr
+    assert own_server.start().s3().get_object(Bucket="rerun", Key="after the copies")["Body"].read() == SMALL
+
+
+def test_a_member_that_was_left_out_is_set_aside_by_the_next_conversion(own_server):
+    unpack(own_server, "rerun")
+    disks, copy = own_server.disks(), own_server.directory / "copy2"
+    assert convert([disks[0], disks[2]]).returncode == 0
+    done = convert([*disks, copy])
+    assert done.returncode == 0 and b"nothing to convert" in done.stdout, done
+    assert all((late / "metadata-format-0").exists() for late in (disks[1], copy))
+
+
 def test_a_member_that_a_recovery_gave_up_is_not_converted(own_server):
     unpack(own_server, "recovered")
     survivor, given_up = own_server.disks()[0], own_server.directory / "given-up"
     for directories in ([survivor, given_up], [*own_server.disks(), given_up]):
         said = refusal(directories)
-        assert UNCHANGED in said and "have different histories" in said and str(given_up) in said
+        assert UNCHANGED in said and "have different histories" in said
+        assert f"is the survivor, and that {given_up} was given up" in said
     assert own_server.start().s3().get_object(Bucket="recovered", Key="after the recovery")["Body"].read() == SMALL
 
 
@@ -244,6 +276,12 @@ def test_a_storage_node_that_was_emptied_keeps_its_name(own_cluster):
     upgrade_command(own_cluster, "finish")
     wait_until(lambda: own_cluster.admin.status()["degraded_blobs"] == 0, "the object is healed")
     assert s3.get_object(Bucket="emptied", Key="before")["Body"].read() == LARGE
+
+
+@pytest.mark.faults
+def test_a_storage_node_that_got_its_disk_back_keeps_its_name(own_cluster):
+    unpack(own_cluster, "returned")
+    assert own_cluster.start().s3().get_object(Bucket="returned", Key="before")["Body"].read() == LARGE
 
 
 @pytest.mark.faults

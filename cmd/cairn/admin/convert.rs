@@ -22,7 +22,7 @@ pub(super) fn command() -> Command {
 pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     let key = ClusterKeySource::of(matches)?.or_else(|| known_cluster_key(data));
     let key = key.context("the conversion needs the cluster key: name its file with --cluster-key-file")?;
-    let converted = roles::run_client(async |context| format0::convert(&context, data, &key).await)?;
+    let converted = roles::run_client(async |context| format0::convert(&context, data, &key, &[]).await)?;
     converted.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
     let directory = converted.directory.display();
     match converted.steps {

@@ -14,15 +14,18 @@ use super::cert_directory::{CertificateDirectory, OPERATOR};
 use super::file::{ClusterFile, ProcessEntry};
 use super::layout::{CERTIFICATES, cluster_key_file};
 use crate::cluster_key::ClusterKeySource;
-use crate::{credentials, format0, roles};
+use crate::{credentials, directories, format0, roles};
 
 /// Converts the metadata, and gives each process a certificate. All processes must be stopped.
 pub(super) fn convert(directory: &Path, file: &mut ClusterFile) -> Result<()> {
     let directory = &directory.canonicalize().with_context(|| format!("cannot find {}", directory.display()))?;
     let metadata = file.processes.iter().filter(|process| process.role == "metadata");
     let data: Vec<PathBuf> = metadata.flat_map(|process| process.data.clone()).filter(|path| path.exists()).collect();
+    let storage = file.processes.iter().filter(|process| process.role == "storage").flat_map(|process| &process.data);
+    // The storage node itself reports a directory that cannot be read.
+    let claims: Vec<_> = storage.filter_map(|path| directories::known_node_claim(path).ok().flatten()).collect();
     let key = ClusterKeySource::File(cluster_key_file(directory));
-    let converted = roles::run_client(async |context| format0::convert(&context, &data, &key).await)?;
+    let converted = roles::run_client(async |context| format0::convert(&context, &data, &key, &claims).await)?;
     converted.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
 
     let certificates = CertificateDirectory::create(&directory.join(CERTIFICATES))?;

@@ -81,6 +81,13 @@ pub(super) struct Source<'a> {
     membership: &'a StoredMembershipRecord,
 }
 
+/// The last applied entry of each shard.
+pub(super) type Positions = BTreeMap<ShardId, LogIdRecord>;
+
+pub(super) fn positions(sources: &[Source<'_>]) -> Positions {
+    sources.iter().map(|source| (source.shard, source.applied)).collect()
+}
+
 /// What the log of a member says.
 struct Testimony {
     /// The shards in which the log has a needed command that the shard's source has not applied.
@@ -147,7 +154,7 @@ pub(super) async fn choose_sources<'a>(
         sources.push(newest);
     }
 
-    let witnesses = trusted_logs(context, &old.usable, &sources, &mut troubles).await;
+    let witnesses = trusted_logs(context, &old.usable, &positions(&sources), &mut troubles).await;
     for Source { shard, membership, .. } in &sources {
         // One set, or two during a change of the members.
         let voters = &membership.membership.voters;
@@ -173,12 +180,12 @@ pub(super) async fn choose_sources<'a>(
 async fn trusted_logs(
     context: &Context,
     members: &[OldMember],
-    sources: &[Source<'_>],
+    copied: &Positions,
     troubles: &mut Vec<String>,
 ) -> BTreeMap<NodeId, Testimony> {
     let mut logs = BTreeMap::new();
     for member in members {
-        match member.testimony(context, members, sources).await {
+        match member.testimony(context, members, copied).await {
             Ok(testimony) => drop(logs.insert(member.identity.node, testimony)),
             Err(error) => troubles.push(format!("The log in {} is unusable: {error:#}", member.directory.display())),
         }
@@ -190,7 +197,7 @@ async fn trusted_logs(
     for member in members.iter().filter(is_old_copy).collect::<Vec<_>>() {
         logs.remove(&member.identity.node);
         let directory = member.directory.display();
-        troubles.push(format!("{directory} is an old copy, because its member has run since: copy it again"));
+        troubles.push(format!("{directory} is an old copy, because its member has run since"));
     }
     logs
 }
@@ -198,15 +205,23 @@ async fn trusted_logs(
 /// Fails unless the rows of `newest` can have grown from those of `other`.
 fn check_one_history(other: &Source<'_>, newest: &Source<'_>) -> Result<()> {
     let ids = [other, newest].map(|source| source.member.identity.node);
-    ensure!(
-        !have_parted((ids[0], other.applied, other.membership), (ids[1], newest.membership)),
-        "the members in {} and {} have different histories, because `cairn admin metadata recover` gave one of them \
-         up. Move the folders {METADATA} and {ROWS} of the given-up member out of its directory, and try again. If no \
-         member was ever given up: {START_OLD_RELEASE}",
-        other.member.directory.display(),
-        newest.member.directory.display()
-    );
-    Ok(())
+    if !have_parted((ids[0], other.applied, other.membership), (ids[1], newest.membership)) {
+        return Ok(());
+    }
+    // A member that was given up still counts the survivor among its voters, but not the other way round.
+    let counts = |one: &Source<'_>, node| one.membership.membership.voters.iter().any(|set| set.nodes.contains(node));
+    let [one, another] = [other, newest].map(|source| source.member.directory.display());
+    let finding = match (counts(other, &ids[1]), counts(newest, &ids[0])) {
+        (true, false) => format!("Their voters show that {another} is the survivor, and that {one} was given up"),
+        (false, true) => format!("Their voters show that {one} is the survivor, and that {another} was given up"),
+        _ => "Their voters do not show which one. The survivor is the one that the old release served last".to_owned(),
+    };
+    bail!(
+        "the members in {one} and {another} have different histories, because `cairn admin metadata recover` gave one \
+         of them up. {finding}. Move the folders {METADATA} and {ROWS} of the given-up member out of its directory, \
+         and try again. Without the survivor, every change since the recovery would be lost. If no member was ever \
+         given up: {START_OLD_RELEASE}"
+    )
 }
 
 /// Returns whether the voters that a member has applied cannot have led to those of the member `newest`.
@@ -236,8 +251,9 @@ impl OldMembers {
         let set_aside: Vec<_> = self.set_aside.iter().map(|directory| directory.display().to_string()).collect();
         let advice = if set_aside.is_empty() {
             format!(
-                "Mount or name the directories of all members. If a majority is lost for good, run `cairn admin \
-                 metadata recover` with the old release. {START_OLD_RELEASE}"
+                "Mount or name the directories of all members, and if one is an old copy, copy it again. If a \
+                 majority is lost for good, run `cairn admin metadata recover` with the old release. \
+                 {START_OLD_RELEASE}"
             )
         } else {
             format!(
@@ -268,17 +284,25 @@ impl OldMember {
         Ok(Self { directory: directory.to_owned(), identity, rows, log, applied })
     }
 
-    async fn testimony(&self, context: &Context, all: &[Self], sources: &[Source<'_>]) -> Result<Testimony> {
+    /// Returns whether the log has a needed command beyond `copied`. If the log is unusable, the rows decide.
+    pub(super) async fn is_ahead(&self, context: &Context, copied: &Positions) -> bool {
+        match self.testimony(context, &[], copied).await {
+            Ok(testimony) => !testimony.shards_ahead.is_empty(),
+            Err(_) => self.applied.iter().any(|(shard, row)| row.applied.as_ref() > copied.get(shard)),
+        }
+    }
+
+    async fn testimony(&self, context: &Context, all: &[Self], copied: &Positions) -> Result<Testimony> {
         let log = StoppedLog::open(context, Arc::clone(&self.log)).await?;
         let testimony = async {
             log.fault().map_or(Ok(()), |fault| Err(anyhow!(fault)))?;
             ensure!(log.generation(self.identity.node) >= self.identity.generation, "it has lost its newest records");
             let mut shards = BTreeSet::new();
-            for source in sources {
-                let entries = log.entries_after(source.shard, source.applied).await.context("cannot read the log")?;
+            for (&shard, &applied) in copied {
+                let entries = log.entries_after(shard, applied).await.context("cannot read the log")?;
                 let is_needed = entries.iter().any(|entry| is_needed(&entry.payload));
-                if is_needed || log.purged(source.shard) > Some(source.applied) {
-                    shards.insert(source.shard);
+                if is_needed || log.purged(shard) > Some(applied) {
+                    shards.insert(shard);
                 }
             }
             let starts = all.iter().map(|other| (other.identity.node, log.generation(other.identity.node))).collect();

@@ -18,6 +18,7 @@ mod members;
 mod object_rows;
 mod root_rows;
 mod steps;
+mod stragglers;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use bytes::Bytes;
 use cairn_catalog::format::{FIRST_FORMAT, first_release_of};
 use cairn_catalog::keys::{horizon_key, shard_key};
 use cairn_catalog::rows::{HorizonRow, ReleaseInfo, ShardRow};
@@ -63,10 +65,18 @@ pub(crate) struct Converted {
 }
 
 /// Converts the members in `directories`. If they were converted before, sets aside any old member that was missing
-/// then. Never fails after a conversion has taken effect.
-pub(crate) async fn convert(context: &Context, directories: &[PathBuf], key: &ClusterKeySource) -> Result<Converted> {
+/// then. Never fails after this call has made a conversion take effect.
+///
+/// `claims` are the claims of the storage nodes that will start, as far as the caller knows them.
+pub(crate) async fn convert(
+    context: &Context,
+    directories: &[PathBuf],
+    key: &ClusterKeySource,
+    claims: &[Bytes],
+) -> Result<Converted> {
     let _locks = folders::lock(directories)?;
     let mut converted = if let Some((directory, cluster)) = later_member(directories)? {
+        stragglers::check(context, directories, directory, cluster).await?;
         folders::tidy(directories, cluster)?;
         Converted {
             directory: directory.to_owned(),
@@ -77,7 +87,7 @@ pub(crate) async fn convert(context: &Context, directories: &[PathBuf], key: &Cl
     } else {
         let converted = async {
             folders::undo(directories)?;
-            let converted = convert_members(context, directories, key).await;
+            let converted = convert_members(context, directories, key, claims).await;
             if converted.is_err() {
                 folders::undo(directories)?;
             }
@@ -143,12 +153,17 @@ fn later_member(directories: &[PathBuf]) -> Result<Option<(&Path, ClusterId)>> {
 }
 
 /// Builds the new member, and puts it in the place of the old ones.
-async fn convert_members(context: &Context, directories: &[PathBuf], key: &ClusterKeySource) -> Result<Converted> {
+async fn convert_members(
+    context: &Context,
+    directories: &[PathBuf],
+    key: &ClusterKeySource,
+    claims: &[Bytes],
+) -> Result<Converted> {
     let budget = KvBudget::new(ENGINE_BYTES, ENGINE_BYTES);
     let old = members::open(directories, &budget).await?;
     let (sources, warnings) = members::choose_sources(context, &old).await?;
     let root = sources.iter().find(|source| source.shard == ShardId::ROOT).context("no member has the root shard")?;
-    let cluster = kv::read(&root.member.rows, OldCluster::read).await??;
+    let cluster = kv::read(&root.member.rows, OldCluster::read).await??.with_claims(claims);
     let target = choose_target(&old.usable, cluster.is_server())?;
     tracing::info!("converting the metadata of format 0 into {}", target.directory.display());
 
@@ -158,6 +173,7 @@ async fn convert_members(context: &Context, directories: &[PathBuf], key: &Clust
         (target.directory.join(CONVERTING), steps::describe(&target.directory, root_rows.named_nodes()));
     build(context, &staging, &sources, root_rows, &budget).await.map_err(with_remedy)?;
     steps::keep(&staging, &steps)?;
+    stragglers::keep(&staging, &members::positions(&sources))?;
     folders::swap(&old.directories, &target.directory)?;
     Ok(Converted { directory: target.directory.clone(), is_new: true, steps: Some(steps), warnings })
 }

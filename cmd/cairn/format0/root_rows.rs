@@ -61,6 +61,8 @@ pub(super) struct OldCluster {
     pub(super) root_number: AccountId,
     other_accounts: Vec<AccountId>,
     nodes: Vec<(NodeId, NodeRow)>,
+    /// The nodes whose directories are known to be in use.
+    in_use: BTreeSet<NodeId>,
 }
 
 /// A process of a converted cluster.
@@ -71,8 +73,8 @@ pub(super) struct NamedNode {
     pub(super) address: String,
     /// The node's id before the conversion.
     pub(super) id: NodeId,
-    /// Whether a later storage node has the same address. In format 0, a storage node with emptied directories
-    /// registered as a new node, and its earlier row stayed.
+    /// Whether another storage node now has the address: the one whose directories are in use, or else the newest. In
+    /// format 0, a storage node with empty directories registered as a new node, and its earlier row stayed.
     pub(super) is_replaced: bool,
 }
 
@@ -94,7 +96,13 @@ impl OldCluster {
         let other_accounts = accounts.iter().map(|(_, row)| row.account).filter(|one| *one != root.account).collect();
         let nodes = read_all(old, root_prefix(Table::Node))?;
         let nodes = nodes.into_iter().map(|(key, row)| Ok((NodeId(id_in(&key)?), row))).collect::<Result<_>>()?;
-        Ok(Self { row, root_number: root.account, other_accounts, nodes })
+        Ok(Self { row, root_number: root.account, other_accounts, nodes, in_use: BTreeSet::new() })
+    }
+
+    /// Notes that the nodes with these claims are in use.
+    pub(super) fn with_claims(self, claims: &[Bytes]) -> Self {
+        let in_use = self.nodes.iter().filter(|(_, row)| claims.contains(&row.claim)).map(|(id, _)| *id).collect();
+        Self { in_use, ..self }
     }
 
     /// Returns whether the cluster is a `cairn server`, whose metadata members have no address.
@@ -115,7 +123,8 @@ impl OldCluster {
         for (id, role, profile) in nodes() {
             let same_address =
                 nodes().filter(|(_, other_role, other)| (*other_role, &other.address) == (role, &profile.address));
-            let is_replaced = role == Role::Storage && same_address.map(|(other, ..)| other).max() > Some(id);
+            let holder = same_address.map(|(other, ..)| other).max_by_key(|one| (self.in_use.contains(one), *one));
+            let is_replaced = role == Role::Storage && holder != Some(id);
             let name = match role {
                 Role::Metadata => metadata_name(id),
                 _ if is_replaced => String::new(),

@@ -89,7 +89,7 @@ async fn convert_format_0(context: &Context, data: &[ExaminedDirectory], key: &C
     }
     let mut directories = readable(data);
     directories.retain(|directory| directory.exists());
-    let converted = format0::convert(context, &directories, key).await?;
+    let converted = format0::convert(context, &directories, key, &[]).await?;
     converted.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     if converted.is_new {
         tracing::info!(

@@ -308,6 +308,17 @@ def keep_copied(server: Server) -> None:
     pack(server, "copied", {}, *copies)
 
 
+def keep_rerun(server: Server) -> None:
+    """Writes the archive of a server that took a PUT and stopped cleanly after two members were copied to `copy2` and
+    `copy3`."""
+    shrink(server).start().s3().create_bucket(Bucket="rerun")
+    assert server.stop() == 0
+    copies = [copy_member(server.disks()[number - 1], server.directory / f"copy{number}") for number in (2, 3)]
+    server.start().s3().put_object(Bucket="rerun", Key="after the copies", Body=SMALL)
+    assert server.stop() == 0
+    pack(server, "rerun", {}, *copies)
+
+
 def keep_recovered(server: Server) -> None:
     """Writes the archive of a server that took a PUT after its first member was recovered alone. The directory
     `given-up` has the second member, which had reached a higher term."""
@@ -343,6 +354,22 @@ def keep_emptied(cluster: Cluster) -> None:
     pack(cluster, "emptied", {"directory": str(cluster.directory)})
 
 
+def keep_returned(cluster: Cluster) -> None:
+    """Writes the archive of a cluster whose node storage-2 started once without its disk, and then got it back."""
+    s3 = shrink(cluster).start().s3()
+    s3.create_bucket(Bucket="returned")
+    s3.put_object(Bucket="returned", Key="before", Body=LARGE)
+    assert cluster.stop() == 0
+    [disk] = map(Path, cluster.process("storage-2")["data"])
+    away = disk.rename(cluster.directory / "away")
+    disk.mkdir()
+    assert cluster.start().stop() == 0
+    shutil.rmtree(disk)
+    away.rename(disk)
+    assert cluster.start().stop() == 0
+    pack(cluster, "returned", {"directory": str(cluster.directory)})
+
+
 def copy_member(directory: Path, to: Path) -> Path:
     to.mkdir(exist_ok=True)
     run(["cp", "--archive", "--sparse=always", *(directory / folder for folder in MEMBER_FOLDERS), to])
@@ -367,6 +394,7 @@ def pack(store: Server | Cluster, name: str, kept: dict, *more: Path) -> None:
 def main() -> None:
     writers = {"server": (Server, keep), "cluster": (OldCluster, keep), "emptied": (OldCluster, keep_emptied)}
     writers |= {"killed": (Server, keep_killed), "copied": (Server, keep_copied), "recovered": (Server, keep_recovered)}
+    writers |= {"rerun": (Server, keep_rerun), "returned": (OldCluster, keep_returned)}
     for name, (kind, write) in writers.items():
         if (ARCHIVES / f"{name}.tar.xz").exists():
             continue
