@@ -112,7 +112,7 @@ async fn check(cluster: &SimCluster, s3: &S3Client, shared: &Shared) {
     for bucket in BUCKETS {
         let mut ends = Vec::new();
         for gateway in 0..s3.gateways() {
-            let end = list_bucket(s3, &shared.history, (READER, gateway), bucket).await;
+            let end = list_bucket(s3, shared, (READER, gateway), bucket).await;
             ends.push(end.expect("healthy clusters answer"));
             read_all(s3, shared, gateway, (bucket, &ends[gateway])).await;
         }

@@ -8,12 +8,17 @@ use cairn_runtime::sim::Random;
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
 
-/// An ETag without quotes. All bodies of a run are random, so an ETag names one body.
+/// An ETag without quotes. All bodies of a run are random, so an ETag names one body. An append gives a random ETag, so
+/// histories name its body by [`appended_name`] instead.
 pub(crate) type ETag = String;
 
 /// The bodies of a run. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct Bodies(Arc<Mutex<BTreeMap<ETag, Bytes>>>);
+pub(crate) struct Bodies {
+    all: Arc<Mutex<BTreeMap<ETag, Bytes>>>,
+    /// The ETag that the store has shown for each appended body.
+    shown: Arc<Mutex<BTreeMap<ETag, ETag>>>,
+}
 
 impl Bodies {
     /// Makes a new random body of `len` bytes.
@@ -33,26 +38,56 @@ impl Bodies {
         (self.keep(etag, parts.concat().into()), parts)
     }
 
-    /// Generates bytes to append to the body whose ETag is `before`. Returns the ETag expected after the append, and
-    /// the new bytes. That ETag is `MD5(old ETag + MD5(new bytes))`, followed by `-` and the number of pieces.
-    pub(crate) fn draw_more(&self, random: &mut Random, before: &str, len: usize) -> (ETag, Bytes) {
-        let more = self.draw(random, len).1;
+    /// Generates at least `len` bytes to append to the body `before`. Returns the result's name, and the new bytes.
+    pub(crate) fn draw_more(&self, random: &mut Random, before: &str, mut len: usize) -> (ETag, Bytes) {
         let body = self.get(before).expect("somebody sent it");
-        let pieces = before.split_once('-').map_or(1, |(_, count)| count.parse().expect("a number of pieces"));
-        let digest = Md5::new().chain_update(before).chain_update(Md5::digest(&more)).finalize();
-        let etag = format!("{}-{}", hex::encode(digest), pieces + 1);
-        (self.keep(etag, [body, more.clone()].concat().into()), more)
+        let name = |len| appended_name(body.len() + len, pieces_of(before) + 1);
+        while self.get(&name(len)).is_some() {
+            len += 1;
+        }
+        let more = self.draw(random, len).1;
+        (self.keep(name(len), [&body[..], &more].concat().into()), more)
+    }
+
+    /// Returns the name of the body that the store shows with this ETag and size.
+    ///
+    /// # Panics
+    /// If nobody sent such a body, or if the store has shown another ETag for it.
+    pub(crate) fn name_of(&self, etag: &str, size: usize) -> ETag {
+        if self.get(etag).is_some() {
+            return etag.to_owned();
+        }
+        let name = appended_name(size, pieces_of(etag));
+        assert!(self.get(&name).is_some(), "nobody sent {size} bytes with the ETag {etag}");
+        let first = self.shown.lock().entry(name.clone()).or_insert_with(|| etag.to_owned()).clone();
+        assert_eq!(first, etag, "the ETag of {name} has changed");
+        name
+    }
+
+    /// Returns the ETag of a body that a client has seen.
+    pub(crate) fn shown_etag(&self, name: &str) -> ETag {
+        self.shown.lock().get(name).map_or(name, String::as_str).to_owned()
     }
 
     /// Returns the body with this ETag.
     pub(crate) fn get(&self, etag: &str) -> Option<Bytes> {
-        self.0.lock().get(etag).cloned()
+        self.all.lock().get(etag).cloned()
     }
 
     fn keep(&self, etag: ETag, body: Bytes) -> ETag {
-        self.0.lock().insert(etag.clone(), body);
+        self.all.lock().insert(etag.clone(), body);
         etag
     }
+}
+
+/// Returns the name of the body that an append has made. No two such bodies have the same name, so a listing identifies
+/// a body even if the answer to its append was lost.
+fn appended_name(size: usize, pieces: u64) -> ETag {
+    format!("{size} appended bytes-{pieces}")
+}
+
+fn pieces_of(etag: &str) -> u64 {
+    etag.split_once('-').map_or(1, |(_, count)| count.parse().expect("a number of pieces"))
 }
 
 /// Returns the ETag of a body that is sent in one piece.

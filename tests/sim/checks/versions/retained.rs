@@ -35,7 +35,7 @@ pub(crate) async fn retained_versions_are_left_when_all_is_deleted(
 /// Tries to delete every version in a bucket; returns the versions that a lock protected.
 async fn delete_all(s3: &S3Client, shared: &Shared, bucket: &str) -> Names {
     let mut left = Names::new();
-    let listed = list_bucket(s3, &shared.history, (0, 0), bucket).await.expect("healthy clusters answer");
+    let listed = list_bucket(s3, shared, (0, 0), bucket).await.expect("healthy clusters answer");
     for entry in listed {
         let name = entry.seen.name().expect("it is a version").clone();
         if bucket == VERSIONED && matches!(entry.seen, Seen::Object(..)) {

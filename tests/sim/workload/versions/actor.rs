@@ -105,7 +105,7 @@ impl VersionActor {
                 self.s3.put_if(gateway, family.bucket, key, body, absent).await
             }
             Condition::Matches(expected) => {
-                let same = ("if-match", format!("\"{expected}\""));
+                let same = ("if-match", format!("\"{}\"", self.shared.bodies.shown_etag(expected)));
                 self.s3.put_if(gateway, family.bucket, key, body, same).await
             }
         };
@@ -119,7 +119,11 @@ impl VersionActor {
         let (etag, more) = self.shared.bodies.draw_more(&mut self.random, &before, len);
         let (family, key) = family_and_key(place);
         let began = self.shared.history.now();
-        let answer = self.s3.append(gateway, family.bucket, (key, &before, offset), more).await;
+        let (expected, size) = (self.shared.bodies.shown_etag(&before), offset + more.len());
+        let answer = self.s3.append(gateway, family.bucket, (key, &expected, offset), more).await;
+        if let Some(done) = success(&answer) {
+            assert_eq!(self.shared.bodies.name_of(&done.etag().expect("every object has a tag"), size), etag);
+        }
         self.note_write(place, (etag, Condition::Matches(before)), &answer, began);
     }
 
@@ -158,7 +162,9 @@ impl VersionActor {
         let (family, key) = family_and_key(place);
         let began = self.shared.history.now();
         let answer = match &condition {
-            Condition::Matches(etag) => self.s3.delete_if(gateway, family.bucket, (key, etag)).await,
+            Condition::Matches(etag) => {
+                self.s3.delete_if(gateway, family.bucket, (key, &self.shared.bodies.shown_etag(etag))).await
+            }
             Condition::Unconditional | Condition::Absent => self.s3.delete(gateway, family.bucket, key).await,
         };
         let marker = success(&answer).map(version_name);
@@ -211,7 +217,7 @@ impl VersionActor {
     }
 
     async fn list(&mut self, gateway: usize, bucket: &str) {
-        let listed = list_bucket(&self.s3, &self.shared.history, (self.id, gateway), bucket).await;
+        let listed = list_bucket(&self.s3, &self.shared, (self.id, gateway), bucket).await;
         for entry in listed.unwrap_or_default() {
             let places = FAMILIES.iter().enumerate().filter(|(_, family)| family.bucket == bucket);
             let place = places.filter_map(|(at, family)| Some((at, family.place(&entry.key)?))).next();
@@ -221,7 +227,7 @@ impl VersionActor {
 
     async fn list_pages(&mut self, gateway: usize, bucket: &str) {
         let max_keys = 1 + self.random.index(6);
-        let listed = list_by_pages(&self.s3, gateway, bucket, max_keys).await;
+        let listed = list_by_pages(&self.s3, &self.shared.bodies, gateway, bucket, max_keys).await;
         log(format!("client {} listed {:?} versions of {bucket} by pages", self.id, listed.map(|listed| listed.len())));
     }
 
@@ -368,8 +374,8 @@ pub(crate) async fn read_version(
 fn seen(answer: &Answer, shared: &Shared, key: &str) -> Option<Seen> {
     match answer.status() {
         200 => {
-            let etag = answer.etag().expect("every object has a tag");
-            let sent = shared.bodies.get(&etag).unwrap_or_else(|| panic!("{key:?} has {etag}, which nobody sent"));
+            let etag = shared.bodies.name_of(&answer.etag().expect("every object has a tag"), answer.body.len());
+            let sent = shared.bodies.get(&etag).expect("somebody sent it");
             assert!(sent == answer.body, "the bytes of {key:?} differ from those sent as {etag} (D1, D6)");
             Some(Seen::Object(etag, version_name(answer)))
         }

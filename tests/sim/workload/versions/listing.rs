@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use cairn_runtime::sim::log;
 
-use super::{FAMILIES, Seen, VersionAct, VersionHistory, VersionName, VersionOutcome};
+use super::super::Bodies;
+use super::{FAMILIES, Seen, Shared, VersionAct, VersionHistory, VersionName, VersionOutcome};
 use crate::client::{Answer, S3Client, unquoted};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,7 +26,7 @@ const PAGE_MAX: usize = 1_000;
 /// If the page is out of order, or if `IsLatest` is wrong. It must be true for exactly the first version of each key.
 pub(crate) async fn list_bucket(
     s3: &S3Client,
-    history: &VersionHistory,
+    Shared { bodies, history }: &Shared,
     (client, gateway): (usize, usize),
     bucket: &str,
 ) -> Option<Vec<ListedVersion>> {
@@ -34,7 +35,7 @@ pub(crate) async fn list_bucket(
         s3.list_versions(gateway, bucket, (PAGE_MAX, None)).await.ok().filter(|answer| !answer.is_unknown())?;
     assert_eq!(answer.status(), 200, "a listing of versions: {:?}", answer.code());
     assert_eq!(answer.text("IsTruncated").as_deref(), Some("false"), "a run makes few versions");
-    let listed = entries(&answer);
+    let listed = entries(&answer, bodies);
     log(format!("client {client} by gateway {gateway}: listed {} versions of {bucket}", listed.len()));
     assert_in_order(&listed);
     note(history, client, (bucket, &listed), began);
@@ -44,6 +45,7 @@ pub(crate) async fn list_bucket(
 /// Lists all versions of a bucket in pages of `max_keys`, and checks their size and order (invariant C2).
 pub(crate) async fn list_by_pages(
     s3: &S3Client,
+    bodies: &Bodies,
     gateway: usize,
     bucket: &str,
     max_keys: usize,
@@ -57,7 +59,7 @@ pub(crate) async fn list_by_pages(
             return None;
         }
         assert_eq!(answer.status(), 200, "a page of versions: {:?}", answer.code());
-        let page = entries(&answer);
+        let page = entries(&answer, bodies);
         assert!(page.len() <= max_keys, "a page of {} where {max_keys} were asked for (C2)", page.len());
         all.extend(page);
         if answer.text("IsTruncated").as_deref() != Some("true") {
@@ -89,16 +91,20 @@ fn assert_in_order(listed: &[ListedVersion]) {
     }
 }
 
-fn entries(answer: &Answer) -> Vec<ListedVersion> {
+fn entries(answer: &Answer, bodies: &Bodies) -> Vec<ListedVersion> {
     let elements = answer.elements(&["Version", "DeleteMarker"]);
-    elements.into_iter().map(|(element, entry)| entry_of(element, &entry)).collect()
+    elements.into_iter().map(|(element, entry)| entry_of(element, &entry, bodies)).collect()
 }
 
-fn entry_of(element: &str, entry: &Answer) -> ListedVersion {
+fn entry_of(element: &str, entry: &Answer, bodies: &Bodies) -> ListedVersion {
     let name = VersionName::of(&entry.text("VersionId").expect("every version has an id"));
     let seen = match element {
         "DeleteMarker" => Seen::Marker(name),
-        _ => Seen::Object(unquoted(&entry.text("ETag").expect("every object has a tag")), name),
+        _ => {
+            let etag = unquoted(&entry.text("ETag").expect("every object has a tag"));
+            let size = entry.text("Size").and_then(|size| size.parse().ok()).expect("every object has a size");
+            Seen::Object(bodies.name_of(&etag, size), name)
+        }
     };
     let key = entry.text("Key").expect("every version has a key");
     ListedVersion { key, seen, is_latest: entry.text("IsLatest").as_deref() == Some("true") }
