@@ -439,13 +439,27 @@ def assert_uploads_pass_like_puts(s3, bucket):
     # Only a setting that equals the default may be left out.
     s3.delete_bucket_policy(Bucket=bucket)
     send_part = begin_upload(s3, at, {"ServerSideEncryption": "aws:kms"})
+    send_locked_part = begin_upload(s3, at, {**GOVERNANCE, "ObjectLockRetainUntilDate": in_days(3650)})
     deny_writes(s3, bucket, {"Null": {SSE: "false"}})
     with refused(403, "AccessDenied"):
         send_part()
+    deny_writes(s3, bucket, {"NumericGreaterThan": {REMAINING_DAYS: "30"}})
+    with refused(403, "AccessDenied"):
+        send_locked_part()
 
 
 def test_a_policy_that_admits_a_put_admits_an_upload_with_the_same_headers_and_its_repeat(locked):
     assert_uploads_pass_like_puts(locked.admin, locked.bucket)
+
+
+def test_a_lock_that_is_set_later_does_not_refuse_the_repeat_of_a_completion(locked):
+    s3, hold = locked.admin, {"Status": "ON"}
+    finish = begin_upload(s3, locked.at, {})()
+    version = finish()["VersionId"]
+    s3.put_object_legal_hold(**locked.at, LegalHold=hold)
+    s3.put_object_retention(**locked.at, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": in_days(1)})
+    deny_writes(s3, locked.bucket, {"Null": {"s3:object-lock-legal-hold": "false"}}, {"Null": {LOCK_MODE: "false"}})
+    assert finish()["VersionId"] == version
 
 
 def test_a_policy_that_admits_a_put_admits_an_upload_until_the_upgrade_is_finished(own_server):
@@ -474,6 +488,15 @@ def test_the_remaining_days_of_a_retention_do_not_shrink_during_an_upload(locked
     assert finish()["VersionId"] == finish()["VersionId"]
 
 
+def test_an_upload_cannot_wait_out_the_retention_that_a_policy_demands(locked):
+    s3, until = locked.admin, now() + timedelta(seconds=5)
+    finish = begin_upload(s3, locked.at, {**GOVERNANCE, "ObjectLockRetainUntilDate": until})()
+    deny_writes(s3, locked.bucket, {"NumericLessThanIfExists": {REMAINING_DAYS: "1"}})
+    wait_until(lambda: now() > until, "the date has passed")
+    with refused(403, "AccessDenied"):
+        finish()
+
+
 @pytest.mark.parametrize(
     ("condition", "admitted", "denied"),
     [
@@ -493,6 +516,15 @@ def test_a_rename_passes_if_the_policy_admits_a_put_of_the_same_object(scene, co
     with refused(403, "AccessDenied"):
         s3.rename_object(**scene.at, RenameSource="denied")
     assert s3.get_object(**scene.at)["Body"].read() == BODY
+
+
+def test_the_token_of_a_rename_counts_only_for_its_caller(scene):
+    scene.admin.put_object(Bucket=scene.bucket, Key="source", Body=BODY)
+    scene.admin.rename_object(**scene.at, RenameSource="source", ClientToken="token")
+    guest, rights = new_account(scene.store), ["s3:GetObject", "s3:DeleteObject"]
+    set_policy(scene.admin, scene.bucket, statement(scene.bucket, "Allow", aws(guest), rights))
+    with refused(403, "AccessDenied"):
+        guest.client(scene.store).rename_object(**scene.at, RenameSource="source", ClientToken="token")
 
 
 def test_a_rename_without_the_right_to_write_is_denied_also_if_its_source_is_missing(scene):

@@ -14,7 +14,7 @@ use cairn_s3::tagging::TagSet;
 use cairn_types::{AccountId, UnixMillis, VersionId};
 
 use crate::kms::KeyId;
-use crate::request::RequestFacts;
+use crate::request::{RequestFacts, UploadValues};
 
 const DAY_MS: u64 = 86_400_000;
 pub(super) const KMS_KEY_HEADER: &str = "x-amz-server-side-encryption-aws-kms-key-id";
@@ -80,6 +80,19 @@ pub(crate) fn setting_headers(request: &RequestFacts, meta: &ObjectMeta) -> Vec<
 
 fn remaining_days(until: Option<UnixMillis>, now: UnixMillis) -> Values<'static> {
     Values::of(until.map(|until| Value::Number(until.0.saturating_sub(now.0).div_ceil(DAY_MS))))
+}
+
+/// Counts from the beginning of the upload, so that an upload which has just enough days is not refused halfway. But it
+/// gains at most one day, and none once its date has passed. Otherwise, a caller could wait out the retention.
+fn remaining_days_of_upload(upload: &UploadValues, now: UnixMillis) -> Values<'static> {
+    let from = if upload.is_completed {
+        upload.began
+    } else if upload.retain_until > Some(now) {
+        upload.began.max(UnixMillis(now.0.saturating_sub(DAY_MS)))
+    } else {
+        now
+    };
+    remaining_days(upload.retain_until, from)
 }
 
 impl RequestFacts {
@@ -169,7 +182,7 @@ impl ConditionValues<'_> {
         match key.fact() {
             Fact::LockMode => header(LOCK_MODE_HEADER),
             Fact::LockRetainUntil => Values::of(upload.retain_until.map(Value::Time)),
-            Fact::LockRemainingDays => remaining_days(upload.retain_until, upload.began),
+            Fact::LockRemainingDays => remaining_days_of_upload(upload, self.request.now),
             Fact::LegalHold => header(LEGAL_HOLD_HEADER),
             Fact::RequestObjectTag => Values::of_tag(&upload.tags, key),
             Fact::RequestObjectTagKeys => tag_keys(&upload.tags),

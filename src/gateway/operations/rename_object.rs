@@ -16,7 +16,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, storage_headers};
 use crate::buckets::Freshness;
 use crate::encryption::NewEncryption;
-use crate::renames::RenameKeys;
+use crate::renames::{RenameKeys, RenameToken};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::acl_headers;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
@@ -74,15 +74,16 @@ async fn rename_once(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
     request: RenameRequest,
-    token: String,
+    text: String,
 ) -> Result<VersionId, S3Error> {
     let renames = exchange.gateway.renames();
     let keys = RenameKeys { key: request.key.clone(), source: request.source.clone() };
-    if let Some(version) = renames.done(bucket.id(), &token, &keys)? {
+    let token = RenameToken { bucket: bucket.id(), caller: exchange.caller.principal().clone(), text };
+    if let Some(version) = renames.done(&token, &keys)? {
         return Ok(version);
     }
     let version = rename(exchange, bucket, &request).await?;
-    renames.keep(bucket.id(), token, keys, version);
+    renames.keep(token, keys, version);
     Ok(version)
 }
 

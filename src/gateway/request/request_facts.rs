@@ -50,8 +50,9 @@ pub(crate) struct UploadValues {
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) tags: Vec<(String, String)>,
     pub(crate) retain_until: Option<UnixMillis>,
-    /// The remaining days of the retention count from here, so that they are the same for every part.
     pub(crate) began: UnixMillis,
+    /// Whether the upload is completed, so that no request can store anything with it.
+    pub(crate) is_completed: bool,
 }
 
 /// A policy's conditions normally read the request's headers. The values in this struct take precedence over the

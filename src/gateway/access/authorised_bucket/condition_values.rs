@@ -13,7 +13,7 @@ use cairn_s3::header::parse_iso_date;
 use cairn_s3::lock::LegalHold;
 use cairn_s3::operation::DeleteTarget;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::s3::{CannedAcl, StorageClass};
+use cairn_types::s3::{CannedAcl, Retention, StorageClass};
 use cairn_types::{ObjectKey, UnixMillis, UploadId};
 
 use super::AuthorisedBucket;
@@ -25,6 +25,16 @@ use crate::steps::encryption::choose_encryption;
 
 /// The names of all other headers about encryption begin with this one.
 pub(super) const ENCRYPTION_HEADER: &str = "x-amz-server-side-encryption";
+
+/// A default retention counts from a moment shortly before its upload began. Dates that differ by less are the same.
+const SAME_DATE_MS: u64 = 60_000;
+
+/// How far an upload has come.
+#[derive(Clone, Copy)]
+struct Progress {
+    began: UnixMillis,
+    is_completed: bool,
+}
 
 impl AuthorisedBucket {
     /// Checks the rights for one key of DeleteObjects. Conditions see the key's ETag as `s3:if-match`. Returns a copy
@@ -57,8 +67,8 @@ impl AuthorisedBucket {
         });
         let Some((key, upload)) = named else { return Ok(()) };
         let (values, inferred_from) = match Box::pin(self.settings_of_upload(key, upload)).await {
-            Ok((meta, Some(origin), began)) => (sent_values(origin, meta, began), None),
-            Ok((meta, None, began)) => (inferred_values(self.access(), &meta, began)?, Some(Arc::new(meta))),
+            Ok((meta, Some(origin), state)) => (sent_values(origin, meta, state), None),
+            Ok((meta, None, state)) => (inferred_values(self.access(), &meta, state)?, Some(Arc::new(meta))),
             Err(ObjectError::NoSuchUpload) => (UploadValues::default(), None),
             Err(error) => return Err(error.into()),
         };
@@ -68,12 +78,12 @@ impl AuthorisedBucket {
         Ok(())
     }
 
-    /// Returns the metadata of the upload's object, the headers that began the upload if they are stored, and the time.
+    /// Returns the metadata of the upload's object, and the headers that began the upload if they are stored.
     async fn settings_of_upload(
         &self,
         key: &ObjectKey,
         upload: UploadId,
-    ) -> Result<(ObjectMeta, Option<UploadOrigin>, UnixMillis), ObjectError> {
+    ) -> Result<(ObjectMeta, Option<UploadOrigin>, Progress), ObjectError> {
         match self.objects().upload(&self.view(), key, upload).await {
             // A client may repeat a CompleteMultipartUpload that has succeeded. The object then has the settings.
             Err(ObjectError::NoSuchUpload) => {
@@ -81,30 +91,39 @@ impl AuthorisedBucket {
                 let request = ReadRequest { key: key.clone(), target, body: BodyRange::Nothing };
                 let found = self.objects().open(&self.view(), request).await?;
                 let version = found.version();
-                Ok((version.meta.clone(), None, UnixMillis(version.reserved_id.unwrap_or(version.order).time)))
+                let began = UnixMillis(version.reserved_id.unwrap_or(version.order).time);
+                Ok((version.meta.clone(), None, Progress { began, is_completed: true }))
             }
-            open => open.map(|row| (row.meta, row.origin, row.initiated)),
+            open => open.map(|row| (row.meta, row.origin, Progress { began: row.initiated, is_completed: false })),
         }
     }
 
     /// Decides again after `denial`, if the conditions saw stored settings that equal the bucket's defaults.
     ///
     /// A request without these headers stores the same object, and so needs no other right. Either may have been sent.
+    /// The lock of a completed upload is also left out, because it may have been set later.
     pub(super) async fn check_without_defaults(&mut self, denial: S3Error) -> Result<(), S3Error> {
         let facts = Arc::clone(&self.exchange.facts);
         let Some(meta) = &facts.overrides.inferred_from else { return Err(denial) };
         let default = choose_encryption(&self.exchange, self, &RequestedEncryption::default()).await.ok().flatten();
         let is_default_encryption = default.zip(meta.encryption.as_ref()).is_some_and(|(it, row)| it.is_method_of(row));
         let rule = self.bucket.retention.as_ref().ok().copied().flatten();
-        let retention = meta.lock.as_ref().and_then(|lock| lock.retention);
-        let is_default_retention = rule.zip(retention).is_some_and(|(rule, retention)| rule.mode == retention.mode);
-        let variants: [(bool, &[Hide]); 3] = [
-            (is_default_encryption, &[hide_encryption]),
-            (is_default_retention, &[hide_retention]),
-            (is_default_encryption && is_default_retention, &[hide_encryption, hide_retention]),
+        let (upload, lock) = (facts.overrides.upload.as_ref(), meta.lock.as_ref());
+        let is_completed = upload.is_some_and(|upload| upload.is_completed);
+        let default_retention = rule.zip(upload).map(|(rule, upload)| rule.starting_at(upload.began));
+        let hides_retention = lock.and_then(|lock| lock.retention).is_some_and(|own| {
+            let is_like = |it: Retention| it.mode == own.mode && it.until.0.abs_diff(own.until.0) < SAME_DATE_MS;
+            is_completed || default_retention.is_some_and(is_like)
+        });
+        let all: [(bool, Hide); 3] = [
+            (is_default_encryption, hide_encryption),
+            (hides_retention, hide_retention),
+            (is_completed && lock.is_some_and(|lock| lock.legal_hold), hide_legal_hold),
         ];
-        for (_, changes) in variants.into_iter().filter(|(is_possible, _)| *is_possible) {
-            for hide in changes {
+        let possible: Vec<Hide> =
+            all.into_iter().filter_map(|(is_possible, hide)| is_possible.then_some(hide)).collect();
+        for subset in 1..1_usize << possible.len() {
+            for (_, hide) in possible.iter().enumerate().filter(|(at, _)| subset >> at & 1 == 1) {
                 hide(&mut Arc::make_mut(&mut self.exchange.facts).overrides);
             }
             let checked = self.check_both_stages().await;
@@ -134,15 +153,25 @@ fn hide_retention(overrides: &mut ConditionOverrides) {
     }
 }
 
+fn hide_legal_hold(overrides: &mut ConditionOverrides) {
+    if let Some(upload) = &mut overrides.upload {
+        Arc::make_mut(upload).headers.retain(|(name, _)| name != LEGAL_HOLD_HEADER);
+    }
+}
+
 /// Returns the values of the request that began an upload.
-fn sent_values(origin: UploadOrigin, meta: ObjectMeta, began: UnixMillis) -> UploadValues {
+fn sent_values(origin: UploadOrigin, meta: ObjectMeta, Progress { began, is_completed }: Progress) -> UploadValues {
     let date = origin.headers.iter().find(|(name, _)| name == RETAIN_UNTIL_HEADER);
     let retain_until = date.and_then(|(_, date)| parse_iso_date(date));
-    UploadValues { headers: origin.headers, tags: meta.tags, retain_until, began }
+    UploadValues { headers: origin.headers, tags: meta.tags, retain_until, began, is_completed }
 }
 
 /// Returns the values of a request that would give an object `meta`.
-fn inferred_values(bucket: &BucketAccess, meta: &ObjectMeta, began: UnixMillis) -> Result<UploadValues, S3Error> {
+fn inferred_values(
+    bucket: &BucketAccess,
+    meta: &ObjectMeta,
+    Progress { began, is_completed }: Progress,
+) -> Result<UploadValues, S3Error> {
     let mut headers = acl_headers(bucket, meta)?;
     if meta.acl.is_some() && headers.is_empty() {
         // The requested ACL grants only the owner. If that is the bucket's owner, two canned ACLs give this result.
@@ -158,7 +187,13 @@ fn inferred_values(bucket: &BucketAccess, meta: &ObjectMeta, began: UnixMillis) 
         headers.push((LEGAL_HOLD_HEADER, LegalHold::On.as_str().to_owned()));
     }
     let headers = headers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    Ok(UploadValues { headers, tags: meta.tags.clone(), retain_until: retention.map(|it| it.until), began })
+    Ok(UploadValues {
+        headers,
+        tags: meta.tags.clone(),
+        retain_until: retention.map(|it| it.until),
+        began,
+        is_completed,
+    })
 }
 
 /// Returns an object's storage class, redirect and encryption as the headers of an upload.

@@ -12,10 +12,10 @@ use cairn_types::s3::{Retention, RetentionMode};
 use cairn_types::{AccountId, UnixMillis, VersionId};
 use http::Request;
 
-use super::ConditionValues;
+use super::{ConditionValues, DAY_MS, remaining_days_of_upload};
 use crate::access::condition_keys_of;
 use crate::entrance::Client;
-use crate::request::{ConditionOverrides, OperationKeys, RequestFacts};
+use crate::request::{ConditionOverrides, OperationKeys, RequestFacts, UploadValues};
 
 const NOW: UnixMillis = UnixMillis(1_795_132_800_000);
 
@@ -282,4 +282,13 @@ fn the_keys_of_tags_ignore_case() {
     ] {
         assert_eq!(asked(&request, key), wanted, "{key}");
     }
+}
+
+#[test]
+fn an_open_upload_gains_at_most_one_day_of_retention() {
+    let began = UnixMillis(NOW.0 - 20 * DAY_MS);
+    let open = UploadValues { retain_until: Some(UnixMillis(began.0 + 30 * DAY_MS)), began, ..UploadValues::default() };
+    let completed = UploadValues { is_completed: true, ..open.clone() };
+    assert_eq!(remaining_days_of_upload(&open, NOW), Values::of(Some(Value::Number(11))));
+    assert_eq!(remaining_days_of_upload(&completed, NOW), Values::of(Some(Value::Number(30))));
 }
