@@ -101,7 +101,10 @@ pub(super) fn tidy(directories: &[PathBuf], cluster: ClusterId) -> Result<()> {
             delete_old_folders(directory)?;
             // Here the identity file goes last, so that the next start finishes the work after a crash.
             renames_to_set_aside(directory).iter().rev().try_for_each(Rename::run)?;
-            tracing::info!("the member of format 0 in {} is out of date, and was set aside", directory.display());
+            tracing::info!(
+                "the member of format 0 in {} missed the conversion, and was set aside",
+                directory.display()
+            );
         }
         finish(directory)?;
     }

@@ -127,7 +127,7 @@ pub(crate) fn refuse(directory: &Path) -> Result<()> {
 }
 
 /// Sets aside a member of format 0 that was missing when `cluster` was converted. The converted metadata must be
-/// running.
+/// running, so it is too late to convert this member instead.
 pub(crate) fn set_straggler_aside(directory: &Path, cluster: ClusterId) -> Result<()> {
     folders::tidy(&[directory.to_owned()], cluster)
 }

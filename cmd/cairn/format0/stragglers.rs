@@ -64,10 +64,10 @@ pub(super) async fn check(
     let (converted, ahead) = (converted.display(), ahead.join(" and "));
     ensure!(
         ahead.is_empty(),
-        "the metadata in {converted} was converted without some commands that are in {ahead}, so it may have been \
-         made from old copies. Nothing was changed. If no later release has served this data, leave {converted} out \
-         or copy it again, and convert the newest members. To give up those commands instead, \
-         move the folders {METADATA} and {ROWS} out of {ahead}"
+        "the metadata in {converted} was converted without some commands that are in {ahead}. Nothing was changed. If \
+         a recovery gave those members up, or if a later release has served this data, move the folders {METADATA} \
+         and {ROWS} out of {ahead}. If {converted} was an old copy, leave it out or copy it again, and convert the \
+         newest members"
     );
     Ok(())
 }
