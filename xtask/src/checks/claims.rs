@@ -1,5 +1,5 @@
-//! Checks `docs/s3-compatibility.md`: every row of its tables must name a test that proves the claim, and every S3
-//! operation in `OPERATIONS` must have a row.
+//! Checks the S3 reference, `docs/reference/s3*.md`: every row of its tables must name a test that proves the claim,
+//! and every S3 operation in `OPERATIONS` must have a row.
 //!
 //! The last column of each table lists test files and test functions, each in backticks. A bare file name (`test_x.py`)
 //! refers to `tests/clients`; a path (`chaos/test_x.py`, `src/…/x.rs`) is relative to the checkout. Every row must name
@@ -13,11 +13,11 @@ use anyhow::{Context, Result};
 use super::verdict;
 use crate::places::Places;
 
-const DOCUMENT: &str = "docs/s3-compatibility.md";
+const FOLDER: &str = "docs/reference";
 const SUITES: &str = "tests/clients";
 const LAST_COLUMN: &str = "Shown by";
 
-/// The operations that the document must mention, because applications may rely on them.
+/// The operations that the pages must mention, because applications may rely on them.
 const OPERATIONS: &[&str] = &[
     "ListBuckets",
     "CreateBucket",
@@ -99,16 +99,39 @@ const OPERATIONS: &[&str] = &[
 ];
 
 pub(crate) fn check(places: &Places) -> Result<()> {
-    let text = fs::read_to_string(places.checkout.join(DOCUMENT)).with_context(|| format!("cannot read {DOCUMENT}"))?;
-    let mut faults = faults_in(&text, &places.checkout);
-    faults.extend(missing_operations(&text).map(|name| format!("{DOCUMENT}: no table has a line for {name}")));
-    verdict(&faults)
+    verdict(&faults_of_pages(&places.checkout)?)
 }
 
-fn faults_in(text: &str, checkout: &Path) -> Vec<String> {
+fn faults_of_pages(checkout: &Path) -> Result<Vec<String>> {
+    let mut faults = Vec::new();
+    let mut texts = Vec::new();
+    for page in pages(checkout)? {
+        let text = fs::read_to_string(checkout.join(&page)).with_context(|| format!("cannot read {page}"))?;
+        faults.extend(faults_in(&page, checkout, &text));
+        texts.push(text);
+    }
+    let whole = texts.join("\n\n");
+    faults.extend(missing_operations(&whole).map(|name| format!("{FOLDER}/s3*.md: no table has a line for {name}")));
+    Ok(faults)
+}
+
+/// Returns the sorted paths of the S3 pages, relative to the checkout.
+fn pages(checkout: &Path) -> Result<Vec<String>> {
+    let mut pages = Vec::new();
+    for entry in checkout.join(FOLDER).read_dir().with_context(|| format!("cannot list {FOLDER}"))? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if name.starts_with("s3") && name.ends_with(".md") {
+            pages.push(format!("{FOLDER}/{name}"));
+        }
+    }
+    pages.sort();
+    Ok(pages)
+}
+
+fn faults_in(page: &str, checkout: &Path, text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     for line in table_lines(text) {
-        let place = format!("{DOCUMENT}:{}", line.number);
+        let place = format!("{page}:{}", line.number);
         match line.claim() {
             Ok(claim) => faults.extend(claim.faults(checkout).into_iter().map(|fault| format!("{place}: {fault}"))),
             Err(fault) => faults.push(format!("{place}: {fault}")),
@@ -230,6 +253,7 @@ fn defines(sources: &str, name: &str) -> bool {
 mod tests {
     use super::*;
 
+    const PAGE: &str = "docs/reference/s3.md";
     const HEADER: &str = "| Operation | State | Shown by |\n|---|---|---|\n";
 
     /// Makes a checkout with one Python and one Rust test file.
@@ -243,7 +267,7 @@ mod tests {
     }
 
     fn faults_of(line: &str) -> Vec<String> {
-        faults_in(&format!("# Title\n\n{HEADER}{line}\n\nafter\n"), checkout().path())
+        faults_in(PAGE, checkout().path(), &format!("# Title\n\n{HEADER}{line}\n\nafter\n"))
     }
 
     #[test]
@@ -258,7 +282,7 @@ mod tests {
     fn a_line_that_names_no_test_is_a_fault() {
         for shown in ["", "by hand", "test_a.py", "`test_it_works`"] {
             let faults = faults_of(&format!("| GetObject | full | {shown} |"));
-            assert_eq!(faults, ["docs/s3-compatibility.md:5: the line names no test file"], "{shown}");
+            assert_eq!(faults, ["docs/reference/s3.md:5: the line names no test file"], "{shown}");
         }
     }
 
@@ -270,7 +294,7 @@ mod tests {
             ("`test_a.py` `test_it_work`", "test_a.py has no test_it_work"),
             ("`test_a.py` `it_holds`", "test_a.py has no it_holds"),
         ] {
-            assert_eq!(faults_of(&format!("| GetObject | full | {shown} |")), [format!("{DOCUMENT}:5: {fault}")]);
+            assert_eq!(faults_of(&format!("| GetObject | full | {shown} |")), [format!("{PAGE}:5: {fault}")]);
         }
     }
 
@@ -283,7 +307,7 @@ mod tests {
     #[test]
     fn every_row_fails_if_the_table_has_no_shown_by_column() {
         let text = "| Operation | State |\n|---|---|\n| GetObject | `test_a.py` |\n| PutObject | `test_a.py` |\n";
-        assert_eq!(faults_in(text, checkout().path()).len(), 2);
+        assert_eq!(faults_in(PAGE, checkout().path(), text).len(), 2);
     }
 
     #[test]
@@ -296,7 +320,19 @@ mod tests {
     }
 
     #[test]
-    fn the_document_of_the_checkout_passes() {
+    fn every_s3_page_is_checked_and_any_of_them_may_list_an_operation() {
+        let root = checkout();
+        let folder = root.path().join(FOLDER);
+        fs::create_dir_all(&folder).unwrap();
+        let (first, others) = OPERATIONS.split_first().unwrap();
+        fs::write(folder.join("s3.md"), format!("{HEADER}| {} | full | `test_a.py` |", others.join(", "))).unwrap();
+        fs::write(folder.join("s3-new.md"), format!("{HEADER}| {first} | full | |")).unwrap();
+        fs::write(folder.join("security.md"), format!("{HEADER}| no claim | | |")).unwrap();
+        assert_eq!(faults_of_pages(root.path()).unwrap(), ["docs/reference/s3-new.md:3: the line names no test file"]);
+    }
+
+    #[test]
+    fn the_pages_of_the_checkout_pass() {
         check(&Places::find().unwrap()).unwrap();
     }
 }
