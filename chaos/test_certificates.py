@@ -1,7 +1,7 @@
 """Processes identify each other by their certificates. Callers without a valid certificate must be refused, and
 certificates must be replaceable under load.
 
-The expected rights come from the tables in docs/security.md, so these tests also keep that page true."""
+The expected rights come from docs/reference/security-roles.md, so these tests also keep that page true."""
 
 import http.client
 import os
@@ -45,8 +45,8 @@ def source(path):
 
 
 def documented_rights(heading):
-    """Returns the allowed roles for each name in the table below a heading of docs/security.md."""
-    section = source("docs/security.md").split(f"### {heading}\n")[1].split("\n#")[0]
+    """Returns the allowed roles for each name in the table below a heading of docs/reference/security-roles.md."""
+    section = source("docs/reference/security-roles.md").split(f"## {heading}\n")[1].split("\n#")[0]
     rights = {}
     for row in re.findall(r"(?m)^\| `.*", section):
         names, *marks = row.split("|")[1:-1]

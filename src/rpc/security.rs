@@ -1,4 +1,5 @@
-//! Decides who is at the other end of a connection, and which methods that process may call (docs/security.md).
+//! Decides who is at the other end of a connection, and which methods that process may call
+//! (docs/reference/security.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};

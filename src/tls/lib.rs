@@ -1,4 +1,4 @@
-//! TLS for connections from clients, and for connections between Cairn's processes (docs/security.md).
+//! TLS for connections from clients, and for connections between Cairn's processes (docs/reference/security.md).
 //!
 //! An [`Authority`] issues certificates. Each certificate states an [`Identity`]: a name and a role. A process makes
 //! handshakes with its [`Credentials`]: its certificate, its private key and the trusted authorities.

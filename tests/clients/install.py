@@ -25,7 +25,7 @@ JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
 OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
 MINIO_DIRECTORY = CACHE / "minio"
-# docs/minio-differences.md lists the answers of this release.
+# docs/reference/minio-differences.md lists the answers of this release.
 MINIO_RELEASE = "2025.01.20.14.49.07"
 
 # Each of these tables maps a command to its Debian package.

@@ -15,7 +15,7 @@ from test_minio_tools import Mc
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
-PAGE = CHECKOUT / "docs/minio-differences.md"
+PAGE = CHECKOUT / "docs/reference/minio-differences.md"
 ROW = re.compile(r"^\| (.+?) \| (\d{3}) \| (\d{3}) \|", re.MULTILINE)
 
 

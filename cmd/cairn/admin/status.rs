@@ -45,7 +45,7 @@ fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
             "if `cairn cluster upgrade finish` was interrupted, run it again"
         };
         writeln!(to, "the upgrade to release {} is not finished: {state}", upgrade.release)?;
-        writeln!(to, "fixes that need the new format wait until then: docs/changed-answers.md lists them")?;
+        writeln!(to, "fixes that need the new format wait until then: docs/reference/changed-answers.md lists them")?;
     }
     page.nodes.iter().try_for_each(|line| node(line, to))?;
     page.disks.iter().try_for_each(|line| disk(line, to))?;

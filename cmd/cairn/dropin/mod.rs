@@ -1,6 +1,6 @@
 //! The commands `minio`, `mc` and `curl`, for compose files and scripts written for MinIO
-//! (`docs/decisions/1020-minio-commands.md`). One of Cairn's container images replaces the image of MinIO. In that
-//! image, these commands and the entry point are all links to the `cairn` binary.
+//! (`docs/internals/design/s3-protocol.md#minios-commands`). One of Cairn's container images replaces the image of
+//! MinIO. In that image, these commands and the entry point are all links to the `cairn` binary.
 
 mod curl;
 mod go_flags;

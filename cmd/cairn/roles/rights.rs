@@ -1,5 +1,5 @@
-//! The table of which roles may call which methods of metadata and storage nodes (docs/security.md). Calls to a method
-//! that is not in the table are refused. The rights for individual commands and queries are in
+//! The table of which roles may call which methods of metadata and storage nodes (docs/reference/security-roles.md).
+//! Calls to a method that is not in the table are refused. The rights for individual commands and queries are in
 //! `src/metadata/service/rights.rs`.
 
 use cairn_rpc::{Method, MethodRight};

@@ -1,5 +1,5 @@
 //! Decides whether `cairn server` may run with a root secret that is easy to guess
-//! (`docs/decisions/1021-well-known-secrets.md`).
+//! (`docs/internals/design/access.md#well-known-secrets`).
 
 use std::net::IpAddr;
 

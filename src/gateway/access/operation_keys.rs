@@ -4,7 +4,8 @@
 //! example, `?prefix=home/ann/` on a GET of Bob's object must not match `s3:prefix`. So a key that is not in the
 //! operation's row is absent. A row may list a key only if the operation obeys or refuses every value of that key.
 //!
-//! The rows follow AWS's Service Authorization Reference. `docs/conditions.md` shows them, and names the differences.
+//! The rows follow AWS's Service Authorization Reference. `docs/reference/conditions.md` shows them, and names the
+//! differences.
 
 use cairn_policy::{Action, KeyGroup};
 use cairn_s3::operation::Operation;

@@ -1,7 +1,7 @@
 //! The paths below `/minio/` that MinIO's tools call on the S3 port.
 //!
 //! The same paths also name objects in a bucket `minio`. A request goes to that bucket unless it is an unsigned health
-//! check or comes from MinIO's admin library (`docs/decisions/1030-paths-of-minio.md`).
+//! check or comes from MinIO's admin library (`docs/internals/design/s3-protocol.md#minios-paths`).
 
 use async_trait::async_trait;
 use bytes::Bytes;

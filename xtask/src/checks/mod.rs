@@ -1,5 +1,5 @@
 //! Checks rules that the compiler cannot enforce. They cover layers, licences, module names, documents, and the tests
-//! that `docs/s3-compatibility.md` names.
+//! that the S3 reference names.
 
 pub(crate) mod claims;
 pub(crate) mod documents;
