@@ -21,7 +21,7 @@ def computed(memory):
 
 
 def test_the_table_in_sizing_shows_the_real_defaults():
-    page = (Path(__file__).parents[2] / "docs" / "operations.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/deploy/sizing.md").read_text()
     table = page[page.index("| `memory` | 512MiB") :].partition("\n\n")[0]
     totals, *rows = re.findall(r"\| `(\S+)`[^|]*\| (\S+) \| (\S+) \| (\S+) \|", table)
     for column in (1, 2, 3):

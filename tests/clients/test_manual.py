@@ -1,7 +1,7 @@
 """Follows docs/operations.md on fresh machines (containers), as an operator would.
 
 `follow(heading, words)` runs the code block that is under that heading and contains those words. The tests use the
-same paths and addresses as that page. systemd runs the processes, with the units in deploy/systemd."""
+same paths and addresses as the manual. systemd runs the processes, with the units in deploy/systemd."""
 
 import re
 import shutil
@@ -103,7 +103,7 @@ def test_a_disk_is_added_to_the_running_service_and_becomes_full(server):
     complaint = re.search(r"is full: \D+", manual.block("Full disks", "needs attention", "text")).group()
     server.wait_for("cairn admin status", f"disk 7 on node 4 {complaint}")
     server.run(f"{WRITE_AND_READ_BACK}; {CURL} -X DELETE {BUCKET}/another.jpg")
-    assert "failures: 0" in server.follow("Background work", "collect")
+    assert "failures: 0" in server.follow("Space of deleted objects", "collect")
 
     server.run("mount -o remount,size=8G /mnt/disk7")
     server.wait_for("cairn admin status --check")
@@ -169,7 +169,7 @@ class ThreeMachines:
 
     def replace_the_authority(self):
         # A table in docs/operations.md lists the steps. Each row has a command, and a metric that shows its effect.
-        page = (manual.CHECKOUT / manual.OPERATIONS).read_text()
+        page = (manual.CHECKOUT / "docs/operate/certificates.md").read_text()
         steps = re.findall(r"^\| `(cairn cluster cert rotate \w+)` \|.*\| `(\w+)` [^|]+\|$", page, re.MULTILINE)
         assert len(steps) == 3
         for command, metric in steps:

@@ -14,7 +14,7 @@ import yaml
 
 from harness.deployment import configure
 from harness.errors import refused
-from harness.manual import CHECKOUT, OPERATIONS
+from harness.manual import CHECKOUT
 from harness.processes import Daemon, cairn_binary, free_port, run
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 from harness.waiting import DEADLINE_SECONDS, wait_until
@@ -22,6 +22,7 @@ from harness.waiting import DEADLINE_SECONDS, wait_until
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
 MONITORING = CHECKOUT / "deploy/monitoring"
+RUNBOOKS = "docs/operate/runbooks.md"
 RULES = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"][0]["rules"]
 REFERENCE = (CHECKOUT / "docs/metrics.md").read_text()
 # Three tables of docs/metrics.md. `LABELS` has the labels of each metric, and `LIMITS` has the values of the label
@@ -54,8 +55,8 @@ def test_every_alert_has_a_runbook_and_a_passing_test():
     fired = [case["alertname"] for test in tests for case in test["alert_rule_test"] if case["exp_alerts"]]
     assert sorted(fired) == sorted(rule["alert"] for rule in RULES)
     for rule in RULES:
-        assert rule["annotations"]["runbook_url"] == f"{OPERATIONS}#{rule['alert'].lower()}"
-        assert f"\n### {rule['alert']}\n" in (CHECKOUT / OPERATIONS).read_text()
+        assert rule["annotations"]["runbook_url"] == f"{RUNBOOKS}#{rule['alert'].lower()}"
+        assert f"\n## {rule['alert']}\n" in (CHECKOUT / RUNBOOKS).read_text()
     run(["promtool", "check", "config", "prometheus.yml"], cwd=MONITORING)
     run(["promtool", "test", "rules", *files], cwd=MONITORING)
 

@@ -8,15 +8,21 @@ from pathlib import Path
 from . import processes
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-OPERATIONS = "docs/operations.md"
+# The pages whose commands the tests run. A test names only the heading, so a section may move between these pages.
+PAGES = ["docs/start/*.md", "docs/deploy/*.md", "docs/operate/*.md", "docs/reference/admin-api.md"]
 BASH = ["bash", "-e", "-o", "pipefail", "-c"]
 HEADING_OR_BLOCK = re.compile(r"^(#+) ([^\n]+)$|^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 
-def blocks(heading, language="sh", page=OPERATIONS):
+def blocks(heading, language="sh"):
     """Returns the code blocks of a section, including those of its subsections."""
+    pages = sorted(page for pattern in PAGES for page in CHECKOUT.glob(pattern))
+    return [text for page in pages for text in blocks_of_page(page, heading, language)]
+
+
+def blocks_of_page(page, heading, language):
     found, open_headings = [], {}
-    for marks, title, kind, text in HEADING_OR_BLOCK.findall((CHECKOUT / page).read_text()):
+    for marks, title, kind, text in HEADING_OR_BLOCK.findall(page.read_text()):
         if marks:
             open_headings = {level: name for level, name in open_headings.items() if level < len(marks)}
             open_headings[len(marks)] = title
@@ -25,21 +31,21 @@ def blocks(heading, language="sh", page=OPERATIONS):
     return found
 
 
-def block(heading, words="", language="sh", page=OPERATIONS, replace=None):
+def block(heading, words="", language="sh", replace=None):
     """Returns the one block of a section that contains `words`. `replace` maps parts of the block, such as a path or a
     port, to the test's own values."""
-    found = [text for text in blocks(heading, language, page) if words in text]
-    assert len(found) == 1, f"{page} has {len(found)} {language} blocks with {words!r} under {heading!r}"
+    found = [text for text in blocks(heading, language) if words in text]
+    assert len(found) == 1, f"the manual has {len(found)} {language} blocks with {words!r} under {heading!r}"
     text = found[0]
     for old, new in (replace or {}).items():
         text = text.replace(old, str(new))
     return text
 
 
-def run(heading, words="", page=OPERATIONS, replace=None, environment=None, **options):
+def run(heading, words="", replace=None, environment=None, **options):
     """Runs a block with bash, where the command `cairn` is the tested binary. Returns the output. Fails if any command
     fails. The options are those of `processes.run`."""
-    script = block(heading, words, page=page, replace=replace)
+    script = block(heading, words, replace=replace)
     environment = environment or processes.clean_environment()
     with tempfile.TemporaryDirectory() as commands:
         Path(commands, "cairn").symlink_to(Path(processes.cairn_binary()).absolute())
