@@ -1,4 +1,4 @@
-"""Loses all metadata and restores it from a backup, with the commands in docs/operations.md."""
+"""Loses all metadata and restores it from a backup, with the commands in docs/operate/backup.md."""
 
 import json
 import os
@@ -32,7 +32,7 @@ BODY = body_of("any", 50_000)
 
 
 def runbook(store, heading, words="", replace=None):
-    """Finds the code block with `words` under `heading` in docs/operations.md. Runs it in the store's folder."""
+    """Finds the code block with `words` under `heading` in docs/operate/backup.md. Runs it in the store's folder."""
     environment = {**root_environment(), "CAIRN_ADMIN_ENDPOINT": store.admin.url}
     return manual.run(heading, words, replace=replace, environment=environment, cwd=store.directory)
 

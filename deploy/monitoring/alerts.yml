@@ -9,7 +9,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Prometheus cannot reach {{ $labels.instance }}."
-          runbook_url: docs/operations.md#cairnprocessdown
+          runbook_url: docs/operate/runbooks.md#cairnprocessdown
 
       - alert: CairnNoGateway
         expr: (count by (job) (cairn_problems) or 0 * count by (job) (up{job=~".*cairn.*"})) == 0
@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No gateway reports the state of the cluster."
-          runbook_url: docs/operations.md#cairnnogateway
+          runbook_url: docs/operate/runbooks.md#cairnnogateway
 
       - alert: CairnNodeDown
         expr: max by (job, name) (cairn_node_up) == 0
@@ -25,7 +25,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.name }} does not answer."
-          runbook_url: docs/operations.md#cairnnodedown
+          runbook_url: docs/operate/runbooks.md#cairnnodedown
 
       - alert: CairnStatusUnknown
         expr: max by (job) (cairn_problems{kind="unknown"}) > 0
@@ -33,7 +33,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A gateway cannot read the state of the cluster."
-          runbook_url: docs/operations.md#cairnstatusunknown
+          runbook_url: docs/operate/runbooks.md#cairnstatusunknown
 
       - alert: CairnShardWithoutLeader
         expr: sum by (job) (1 - max by (job, shard) (cairn_shard_has_leader)) > 0
@@ -41,7 +41,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "At least one shard has no leader, so requests fail."
-          runbook_url: docs/operations.md#cairnshardwithoutleader
+          runbook_url: docs/operate/runbooks.md#cairnshardwithoutleader
 
       - alert: CairnMetadataMemberFailed
         expr: max by (job) (cairn_problems{kind="metadata_member"}) > 0
@@ -49,7 +49,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A shard lacks a working metadata member."
-          runbook_url: docs/operations.md#cairnmetadatamemberfailed
+          runbook_url: docs/operate/runbooks.md#cairnmetadatamemberfailed
 
       - alert: CairnMetadataDeviceFull
         expr: max by (job, node) (cairn_metadata_device_full) > 0
@@ -57,7 +57,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The device of metadata node {{ $labels.node }} is full."
-          runbook_url: docs/operations.md#cairnmetadatadevicefull
+          runbook_url: docs/operate/runbooks.md#cairnmetadatadevicefull
 
       - alert: CairnRedundancyNotRestored
         expr: min by (job) (min_over_time(cairn_degraded_blobs[10m])) > 0
@@ -65,7 +65,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Objects have been below full redundancy for an hour."
-          runbook_url: docs/operations.md#cairnredundancynotrestored
+          runbook_url: docs/operate/runbooks.md#cairnredundancynotrestored
 
       - alert: CairnDiskMissing
         expr: max by (job) (cairn_problems{kind="disk_missing"}) > 0
@@ -73,7 +73,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A disk is missing or cannot be read."
-          runbook_url: docs/operations.md#cairndiskmissing
+          runbook_url: docs/operate/runbooks.md#cairndiskmissing
 
       - alert: CairnDiskFenced
         expr: max by (job) (cairn_problems{kind="disk_fenced"}) > 0
@@ -81,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A disk has failed to write and only serves reads."
-          runbook_url: docs/operations.md#cairndiskfenced
+          runbook_url: docs/operate/runbooks.md#cairndiskfenced
 
       - alert: CairnDiskNearlyFull
         expr: min by (job, disk) (cairn_disk_free_bytes / cairn_disk_capacity_bytes) < 0.15
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Less than 15 % of disk {{ $labels.disk }} is free."
-          runbook_url: docs/operations.md#cairndisknearlyfull
+          runbook_url: docs/operate/runbooks.md#cairndisknearlyfull
 
       - alert: CairnDiskDamage
         expr: increase(cairn_scrub_bad_fragments_total[6h]) + increase(cairn_scrub_damage_total[6h]) > 0
@@ -97,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The scrub has found damage on a disk of {{ $labels.instance }}."
-          runbook_url: docs/operations.md#cairndiskdamage
+          runbook_url: docs/operate/runbooks.md#cairndiskdamage
 
       - alert: CairnRequestsFail
         expr: |-
@@ -107,7 +107,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "More than 1 % of the requests fail."
-          runbook_url: docs/operations.md#cairnrequestsfail
+          runbook_url: docs/operate/runbooks.md#cairnrequestsfail
 
       # Downloads go on in smaller steps when their memory is used up. Caches, buffers, the metadata log and the list
       # of revoked certificates make room by themselves, so they may be full in normal use.
@@ -120,7 +120,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses more than 90 % of the limit {{ $labels.limit }}."
-          runbook_url: docs/operations.md#cairnlimitreached
+          runbook_url: docs/operate/runbooks.md#cairnlimitreached
 
       - alert: CairnCertificateExpires
         expr: (cairn_certificate_expiry_timestamp_seconds - time()) / 86400 < 30
@@ -128,7 +128,7 @@ groups:
         labels: {severity: warning, certificate: process}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within 30 days."
-          runbook_url: docs/operations.md#cairncertificateexpires
+          runbook_url: docs/operate/runbooks.md#cairncertificateexpires
 
       - alert: CairnCertificateExpires
         expr: (cairn_authority_expiry_timestamp_seconds - time()) / 86400 < 30
@@ -136,7 +136,7 @@ groups:
         labels: {severity: warning, certificate: authority}
         annotations:
           summary: "An authority that {{ $labels.instance }} trusts expires within 30 days."
-          runbook_url: docs/operations.md#cairncertificateexpires
+          runbook_url: docs/operate/runbooks.md#cairncertificateexpires
 
       - alert: CairnCertificateExpires
         expr: (cairn_https_certificate_expiry_timestamp_seconds - time()) / 86400 < 30
@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning, certificate: https}
         annotations:
           summary: "A certificate of the {{ $labels.port }} port of {{ $labels.instance }} expires within 30 days."
-          runbook_url: docs/operations.md#cairncertificateexpires
+          runbook_url: docs/operate/runbooks.md#cairncertificateexpires
 
       - alert: CairnUpgradeUnfinished
         expr: max by (job) (cairn_release_format) - min by (job) (cairn_cluster_format) > 0
@@ -152,7 +152,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An upgrade began two days ago and is not finished."
-          runbook_url: docs/operations.md#cairnupgradeunfinished
+          runbook_url: docs/operate/runbooks.md#cairnupgradeunfinished
 
       - alert: CairnRestoreUnfinished
         expr: max by (job) (cairn_problems{kind="restore_unfinished"}) > 0
@@ -160,7 +160,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A restore is not finished, so deleted objects keep their space."
-          runbook_url: docs/operations.md#cairnrestoreunfinished
+          runbook_url: docs/operate/runbooks.md#cairnrestoreunfinished
 
       - alert: CairnReplicationLate
         expr: max by (job, region) (cairn_replication_lag_seconds) > 60
@@ -168,7 +168,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A change has not reached the region {{ $labels.region }} within 60 s."
-          runbook_url: docs/operations.md#cairnreplicationlate
+          runbook_url: docs/operate/runbooks.md#cairnreplicationlate
 
       - alert: CairnClockDrifts
         expr: abs(cairn_clock_timestamp_seconds - timestamp(cairn_clock_timestamp_seconds)) > 5
@@ -176,7 +176,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by more than 5 s."
-          runbook_url: docs/operations.md#cairnclockdrifts
+          runbook_url: docs/operate/runbooks.md#cairnclockdrifts
 
       - alert: CairnAccessLogLosesLines
         expr: increase(cairn_access_log_lost_lines_total[15m]) > 0
@@ -184,7 +184,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The access log of {{ $labels.instance }} has lost lines."
-          runbook_url: docs/operations.md#cairnaccesslogloseslines
+          runbook_url: docs/operate/runbooks.md#cairnaccesslogloseslines
 
       - alert: CairnTaskPanicked
         expr: increase(cairn_task_panics_total[1h]) > 0
@@ -192,4 +192,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A task of {{ $labels.instance }} has ended because of a bug."
-          runbook_url: docs/operations.md#cairntaskpanicked
+          runbook_url: docs/operate/runbooks.md#cairntaskpanicked

@@ -15,7 +15,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a}
             exp_annotations:
               summary: Prometheus cannot reach a.
-              runbook_url: docs/operations.md#cairnprocessdown
+              runbook_url: docs/operate/runbooks.md#cairnprocessdown
 
   - interval: 1m
     input_series:
@@ -30,7 +30,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: critical}
             exp_annotations:
               summary: No gateway reports the state of the cluster.
-              runbook_url: docs/operations.md#cairnnogateway
+              runbook_url: docs/operate/runbooks.md#cairnnogateway
 
   - interval: 1m
     input_series:
@@ -46,7 +46,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, name: s1}
             exp_annotations:
               summary: Node s1 does not answer.
-              runbook_url: docs/operations.md#cairnnodedown
+              runbook_url: docs/operate/runbooks.md#cairnnodedown
 
   - interval: 1m
     input_series:
@@ -60,7 +60,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: critical}
             exp_annotations:
               summary: A gateway cannot read the state of the cluster.
-              runbook_url: docs/operations.md#cairnstatusunknown
+              runbook_url: docs/operate/runbooks.md#cairnstatusunknown
 
   - interval: 1m
     input_series:
@@ -76,7 +76,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: critical}
             exp_annotations:
               summary: At least one shard has no leader, so requests fail.
-              runbook_url: docs/operations.md#cairnshardwithoutleader
+              runbook_url: docs/operate/runbooks.md#cairnshardwithoutleader
 
   - interval: 1m
     input_series:
@@ -90,7 +90,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning}
             exp_annotations:
               summary: A shard lacks a working metadata member.
-              runbook_url: docs/operations.md#cairnmetadatamemberfailed
+              runbook_url: docs/operate/runbooks.md#cairnmetadatamemberfailed
 
   - interval: 1m
     input_series:
@@ -104,7 +104,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: critical, node: 2}
             exp_annotations:
               summary: The device of metadata node 2 is full.
-              runbook_url: docs/operations.md#cairnmetadatadevicefull
+              runbook_url: docs/operate/runbooks.md#cairnmetadatadevicefull
 
   - interval: 1m
     input_series:
@@ -118,7 +118,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: critical}
             exp_annotations:
               summary: Objects have been below full redundancy for an hour.
-              runbook_url: docs/operations.md#cairnredundancynotrestored
+              runbook_url: docs/operate/runbooks.md#cairnredundancynotrestored
 
   - interval: 1m
     input_series:
@@ -132,7 +132,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning}
             exp_annotations:
               summary: A disk is missing or cannot be read.
-              runbook_url: docs/operations.md#cairndiskmissing
+              runbook_url: docs/operate/runbooks.md#cairndiskmissing
 
   - interval: 1m
     input_series:
@@ -146,7 +146,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning}
             exp_annotations:
               summary: A disk has failed to write and only serves reads.
-              runbook_url: docs/operations.md#cairndiskfenced
+              runbook_url: docs/operate/runbooks.md#cairndiskfenced
 
   - interval: 1m
     input_series:
@@ -162,7 +162,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, disk: 3}
             exp_annotations:
               summary: Less than 15 % of disk 3 is free.
-              runbook_url: docs/operations.md#cairndisknearlyfull
+              runbook_url: docs/operate/runbooks.md#cairndisknearlyfull
 
   - interval: 1m
     input_series:
@@ -178,7 +178,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a}
             exp_annotations:
               summary: The scrub has found damage on a disk of a.
-              runbook_url: docs/operations.md#cairndiskdamage
+              runbook_url: docs/operate/runbooks.md#cairndiskdamage
 
   - interval: 1m
     input_series:
@@ -196,7 +196,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: critical}
             exp_annotations:
               summary: More than 1 % of the requests fail.
-              runbook_url: docs/operations.md#cairnrequestsfail
+              runbook_url: docs/operate/runbooks.md#cairnrequestsfail
 
   - interval: 1m
     input_series:
@@ -224,7 +224,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a, limit: open_files}
             exp_annotations:
               summary: a uses more than 90 % of the limit open_files.
-              runbook_url: docs/operations.md#cairnlimitreached
+              runbook_url: docs/operate/runbooks.md#cairnlimitreached
 
   - interval: 1m
     input_series:
@@ -238,7 +238,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a, certificate: process}
             exp_annotations:
               summary: The certificate of a expires within 30 days.
-              runbook_url: docs/operations.md#cairncertificateexpires
+              runbook_url: docs/operate/runbooks.md#cairncertificateexpires
 
   - interval: 1m
     input_series:
@@ -252,7 +252,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a, certificate: authority}
             exp_annotations:
               summary: An authority that a trusts expires within 30 days.
-              runbook_url: docs/operations.md#cairncertificateexpires
+              runbook_url: docs/operate/runbooks.md#cairncertificateexpires
 
   - interval: 1m
     input_series:
@@ -268,7 +268,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a, port: s3, certificate: https}
             exp_annotations:
               summary: A certificate of the s3 port of a expires within 30 days.
-              runbook_url: docs/operations.md#cairncertificateexpires
+              runbook_url: docs/operate/runbooks.md#cairncertificateexpires
 
   - interval: 1m
     input_series:
@@ -282,7 +282,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a}
             exp_annotations:
               summary: The clock of a differs from that of Prometheus by more than 5 s.
-              runbook_url: docs/operations.md#cairnclockdrifts
+              runbook_url: docs/operate/runbooks.md#cairnclockdrifts
 
   - interval: 1m
     input_series:
@@ -296,7 +296,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a}
             exp_annotations:
               summary: The access log of a has lost lines.
-              runbook_url: docs/operations.md#cairnaccesslogloseslines
+              runbook_url: docs/operate/runbooks.md#cairnaccesslogloseslines
 
   - interval: 1m
     input_series:
@@ -310,7 +310,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, instance: a}
             exp_annotations:
               summary: A task of a has ended because of a bug.
-              runbook_url: docs/operations.md#cairntaskpanicked
+              runbook_url: docs/operate/runbooks.md#cairntaskpanicked
 
   - interval: 1m
     input_series:
@@ -324,4 +324,4 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning, region: west}
             exp_annotations:
               summary: A change has not reached the region west within 60 s.
-              runbook_url: docs/operations.md#cairnreplicationlate
+              runbook_url: docs/operate/runbooks.md#cairnreplicationlate

@@ -16,7 +16,7 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning}
             exp_annotations:
               summary: An upgrade began two days ago and is not finished.
-              runbook_url: docs/operations.md#cairnupgradeunfinished
+              runbook_url: docs/operate/runbooks.md#cairnupgradeunfinished
 
   - interval: 1h
     input_series:
@@ -30,4 +30,4 @@ tests:
           - exp_labels: {job: cairn-bad, severity: warning}
             exp_annotations:
               summary: A restore is not finished, so deleted objects keep their space.
-              runbook_url: docs/operations.md#cairnrestoreunfinished
+              runbook_url: docs/operate/runbooks.md#cairnrestoreunfinished

@@ -1,5 +1,5 @@
 """Failover between the regions east and west, with the commands under "Fail over to another region" in
-docs/operations.md.
+docs/operate/failover.md.
 
 - A carried account exists in both regions. It can be changed only in one region: its home.
 - Paired buckets are a bucket and its copy. Only one of the two accepts writes from clients.
@@ -32,7 +32,7 @@ PUBLIC_READ = {
 
 
 def follow(store, heading, words=""):
-    """Finds the code block with `words` under `heading` in docs/operations.md. Runs it and returns the output."""
+    """Finds the code block with `words` under `heading` in docs/operate/failover.md. Runs it and returns the output."""
     return manual.run(heading, words, environment=admin_environment(store), seconds=DEADLINE_SECONDS)
 
 

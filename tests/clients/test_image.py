@@ -1,7 +1,7 @@
 """The container images. The tests build them from the tested binary, with the same code as `make image`.
 
 There are two images: `CAIRN`, and `CAIRN_MINIO`, the "drop-in" that can replace MinIO's image. "The manual" is
-docs/operations.md."""
+docs/deploy/container.md."""
 
 import filecmp
 import json

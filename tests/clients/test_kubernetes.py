@@ -1,6 +1,6 @@
 """Tests the Helm chart in a real Kubernetes, which runs on this machine (the fixture `lab`).
 
-`follow("words")` runs the code block of docs/operations.md that contains these words. Most tests share one installed
+`follow("words")` runs the code block of the manual that contains these words. Most tests share one installed
 cluster, and run in the order of this file. The pytest option `--full-form` adds the slow tests.
 """
 

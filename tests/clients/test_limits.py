@@ -1,4 +1,4 @@
-"""Configured limits take effect. The setting `memory` is divided into the parts that docs/operations.md lists."""
+"""Configured limits take effect. The setting `memory` is divided into the parts that docs/deploy/sizing.md lists."""
 
 import re
 import select

@@ -1,4 +1,4 @@
-"""Follows docs/operations.md on fresh machines (containers), as an operator would.
+"""Follows the manual on fresh machines (containers), as an operator would.
 
 `follow(heading, words)` runs the code block that is under that heading and contains those words. The tests use the
 same paths and addresses as the manual. systemd runs the processes, with the units in deploy/systemd."""
@@ -15,7 +15,7 @@ from harness.releases import NEW, OLD
 pytestmark = pytest.mark.faults
 
 CLUSTER = "A cluster of many processes"
-# In docs/operations.md, metadata nodes have the addresses 10.0.0.x, storage nodes 10.0.1.x, and gateways 10.0.2.x.
+# In the manual, metadata nodes have the addresses 10.0.0.x, storage nodes 10.0.1.x, and gateways 10.0.2.x.
 ROLES = ["metadata", "storage", "gateway"]
 CURL = (
     "curl --silent --show-error --fail-with-body --header x-amz-content-sha256:UNSIGNED-PAYLOAD "
@@ -155,7 +155,7 @@ class ThreeMachines:
         assert "storage-3" in operator.follow("The admin port", "--certificates")
 
     def start(self, role, number):
-        """Starts process `number` of a role. The example in docs/operations.md configures only the first process of
+        """Starts process `number` of a role. The example in the manual configures only the first process of
         each role, so this method adapts its names and addresses."""
         machine, name = self.machines[number], f"{role}-{number}"
         config = manual.block(CLUSTER, f"# {role}.toml", "toml", replace={"-1": f"-{number}"})
@@ -168,7 +168,7 @@ class ThreeMachines:
         self.change_certificates(manual.block("Renew certificates"), "cairn_certificate_expiry_timestamp_seconds")
 
     def replace_the_authority(self):
-        # A table in docs/operations.md lists the steps. Each row has a command, and a metric that shows its effect.
+        # A table in the manual lists the steps. Each row has a command, and a metric that shows its effect.
         page = (manual.CHECKOUT / "docs/operate/certificates.md").read_text()
         steps = re.findall(r"^\| `(cairn cluster cert rotate \w+)` \|.*\| `(\w+)` [^|]+\|$", page, re.MULTILINE)
         assert len(steps) == 3

@@ -107,7 +107,7 @@ def test_the_five_commands_of_the_manual_link_two_fresh_servers(own_regions):
     assert "in step" in manual.run(heading, "replication status photos", environment=admin_environment(east))
     assert "equal" in manual.run(heading, "replication verify photos\n", environment=admin_environment(east))
 
-    # West knows the other region under a generated name. The failover commands in docs/operations.md call that region
+    # West knows the other region under a generated name. The failover commands in the manual call that region
     # `east`, so they fail until it is renamed.
     assert b"is linked with us-east-1-2" in admin_cli(west).run("region", "takeover", "east").stderr
     manual.run(heading, "region set us-east-1-2", environment=admin_environment(west))

@@ -15,7 +15,7 @@ pytestmark = [
 ]
 
 RELEASES = sorted(path.stem for path in LISTS.glob("*.txt"))
-# The defaults of releases that this build does not have. "Settings of commit 13933da" in docs/operations.md and
+# The defaults of releases that this build does not have. docs/operate/upgrade-format-0.md and
 # docs/reference/changed-answers.md tell users about each of them.
 CHANGED_DEFAULTS = {
     "admin-listen=127.0.0.1:9001",

@@ -1,4 +1,4 @@
-# The section "Kubernetes" of docs/operations.md shows how to use this chart.
+# docs/deploy/kubernetes.md shows how to use this chart.
 
 # `cluster` runs metadata, storage, gateway and replicator pods on three or more machines. `server` runs one pod of
 # `cairn server`. The mode and the region cannot change after the installation.

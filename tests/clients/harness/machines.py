@@ -77,7 +77,7 @@ class Machine:
         return self._execute(script, user, check=True).stdout.decode()
 
     def follow(self, heading, words="", replace=None):
-        """Finds the code block with `words` under `heading` in docs/operations.md. Runs it and returns the output."""
+        """Finds the code block with `words` under `heading` in the manual. Runs it and returns the output."""
         return self.run(manual.block(heading, words, replace=replace))
 
     def wait_for(self, script, printing="", seconds=DEADLINE_SECONDS):

@@ -1,4 +1,4 @@
-"""Operates Cairn in the tests' own Kubernetes, with the commands of docs/operations.md."""
+"""Operates Cairn in the tests' own Kubernetes, with the commands of docs/deploy/kubernetes.md."""
 
 import json
 import shutil
@@ -29,7 +29,7 @@ class Installation(Deployment):
         return (done.stdout + done.stderr).decode()
 
     def follow(self, words, **options):
-        """Finds the code block with `words` in the section "Kubernetes" of docs/operations.md, and runs it."""
+        """Finds the code block with `words` in docs/deploy/kubernetes.md, and runs it."""
         return self.shell(manual.block("Kubernetes", words, **options))
 
     def connect(self):

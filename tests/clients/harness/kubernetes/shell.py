@@ -29,7 +29,7 @@ def main(nodes="3"):
     with tempfile.TemporaryDirectory(prefix="cairn-kubernetes-") as folder, running(Path(folder), int(nodes)) as lab:
         start_prometheus(lab)
         in_background(forward_connections, listener)
-        print('go on with "Install the chart" in docs/operations.md. `exit` deletes everything', flush=True)
+        print('go on with "Install the chart" in docs/deploy/kubernetes.md. `exit` deletes everything', flush=True)
         signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is meant for the shell
         environment = {**lab.environment, "PS1": r"(kubernetes) \w \$ "}
         subprocess.run(["bash", "--norc"], cwd=CHECKOUT, env=environment, check=False)
