@@ -358,7 +358,7 @@ fn an_acl_has_at_most_a_hundred_grants() {
 
 #[test]
 fn the_acl_format_page_documents_every_field() {
-    let page = include_str!("../../../docs/formats/acl.md");
+    let page = include_str!("../../../docs/internals/formats/acl.md");
     let source = concat!(include_str!("../acl.rs"), include_str!("../../types/s3/acl.rs"));
     let mut rows = 0;
     for line in source.lines().filter_map(|line| line.trim().strip_suffix(',')) {
