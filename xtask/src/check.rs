@@ -36,13 +36,12 @@ pub(crate) fn check(places: &Places) -> Result<()> {
 type Check = fn(&Places) -> Result<()>;
 
 /// Returns all checks, the quick ones first.
-fn checks() -> [(&'static str, Check); 11] {
+fn checks() -> [(&'static str, Check); 10] {
     [
         ("lock file", lock_file),
         ("layers", layers::check),
         ("module names", module_names::check),
-        ("links", documents::check_links),
-        ("widths of documents", documents::check_widths),
+        ("documents", documents::check),
         ("claims of S3 compatibility", claims::check),
         ("licences, bans, sources", dependencies),
         ("ruff", ruff),

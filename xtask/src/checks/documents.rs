@@ -1,64 +1,150 @@
-//! Checks the Markdown documents for broken links and overlong lines.
+//! Checks the Markdown documents: their links, widths and sizes, the index, and the pages that other files name.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use super::verdict;
 use crate::places::Places;
+use crate::tree;
 
-const FOLDERS: &[&str] = &["docs", "deploy", "tests", "chaos", "src", "cmd"];
+const FOLDERS: &[&str] = &["docs", "deploy", "tests", "chaos", "src", "cmd", "proto", "xtask", ".ci"];
+
+/// Folders that tools fill.
+const SKIPPED_FOLDERS: &[&str] = &["node_modules", "target", "__pycache__"];
+
+const INDEX: &str = "docs/README.md";
 
 /// Longest line of prose, in characters. Tables and code may be wider.
 const WIDTH_MAX: usize = 120;
 
-/// Follows every relative link of every Markdown file.
-pub(crate) fn check_links(places: &Places) -> Result<()> {
-    check(places, |document, text| {
-        let broken = links(text).into_iter().filter(|link| !leads_somewhere(document, link));
-        broken.map(|link| format!("there is no file for the link {link}")).collect()
-    })
+/// Largest page that is written by hand. A longer page has more than one topic.
+const PAGE_BYTES_MAX: usize = 15_000;
+
+/// Most links that a reader follows from the index to any page.
+const LINKS_FROM_INDEX_MAX: usize = 2;
+
+/// A generated page has these words in its first [`HEAD_LINES`] lines.
+const GENERATED: &str = "This page is generated";
+const HEAD_LINES: usize = 5;
+
+/// Runs all checks of the documents.
+pub(crate) fn check(places: &Places) -> Result<()> {
+    verdict(&faults_in(&places.checkout)?)
 }
 
-/// Looks for lines of prose that are too long.
-pub(crate) fn check_widths(places: &Places) -> Result<()> {
-    check(places, |_, text| wide_lines(text).map(|line| format!("line {line} is longer than {WIDTH_MAX}")).collect())
-}
-
-fn check(places: &Places, faults_of: impl Fn(&Path, &str) -> Vec<String>) -> Result<()> {
-    let mut documents = documents_in(&places.checkout, Depth::ThisFolder)?;
-    for folder in FOLDERS {
-        documents.extend(documents_in(&places.checkout.join(folder), Depth::All)?);
+fn faults_in(checkout: &Path) -> Result<Vec<String>> {
+    let indexed = pages_near(&checkout.join(INDEX))?;
+    let mut all = Vec::new();
+    for file in files_of(checkout)? {
+        let name = file.strip_prefix(checkout)?;
+        // The tests of the checks name pages that do not exist.
+        if name.starts_with("xtask/src/checks") {
+            continue;
+        }
+        let bytes = tree::read(&file)?;
+        let text = String::from_utf8_lossy(&bytes);
+        let mut faults: Vec<_> =
+            named_pages(&text).filter_map(|page| link_fault(&checkout.join("README.md"), page)).collect();
+        if is_page(&file) {
+            faults.extend(page_faults(&file, &text));
+            if name.starts_with("docs") && !indexed.contains(&file.canonicalize()?) {
+                faults.push(format!("the page is not within {LINKS_FROM_INDEX_MAX} links of {INDEX}"));
+            }
+        }
+        all.extend(faults.iter().map(|fault| format!("{}: {fault}", name.display())));
     }
-    let mut faults = Vec::new();
-    for document in &documents {
-        let text = fs::read_to_string(document)?;
-        faults.extend(faults_of(document, &text).iter().map(|fault| format!("{}: {fault}", document.display())));
-    }
-    verdict(&faults)
+    Ok(all)
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Depth {
-    ThisFolder,
-    All,
+fn page_faults(page: &Path, text: &str) -> Vec<String> {
+    let mut faults: Vec<_> = links(text).iter().filter_map(|link| link_fault(page, link)).collect();
+    faults.extend(wide_lines(text).map(|line| format!("line {line} is longer than {WIDTH_MAX}")));
+    let is_generated = text.lines().take(HEAD_LINES).any(|line| line.contains(GENERATED));
+    if text.len() > PAGE_BYTES_MAX && !is_generated {
+        faults.push(format!("the page has {} bytes, more than {PAGE_BYTES_MAX}: split it by topic", text.len()));
+    }
+    faults
 }
 
-fn documents_in(directory: &Path, depth: Depth) -> Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    if !directory.is_dir() {
-        return Ok(found);
+/// Returns why a link on `page` leads nowhere, or `None` for a good link.
+fn link_fault(page: &Path, link: &str) -> Option<String> {
+    let file = linked_file(page, link)?;
+    if !file.exists() {
+        return Some(format!("there is no file for {link}"));
     }
-    for entry in directory.read_dir()? {
-        let path = entry?.path();
-        if path.is_dir() && depth == Depth::All {
-            found.extend(documents_in(&path, depth)?);
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            found.push(path);
+    let (_, anchor) = link.split_once('#').filter(|_| is_page(&file))?;
+    let has_anchor = fs::read_to_string(&file).is_ok_and(|text| anchors(&text).contains(anchor));
+    (!has_anchor).then(|| format!("there is no heading for {link}"))
+}
+
+/// Returns the file that a link on `page` names, or `None` if the link leaves the repository.
+fn linked_file(page: &Path, link: &str) -> Option<PathBuf> {
+    if link.contains("://") || link.starts_with("mailto:") {
+        return None;
+    }
+    let path = link.split_once('#').map_or(link, |(path, _)| path);
+    Some(if path.is_empty() { page.to_owned() } else { page.with_file_name(path) })
+}
+
+/// Returns the canonical paths of the pages within [`LINKS_FROM_INDEX_MAX`] links of `index`.
+fn pages_near(index: &Path) -> Result<BTreeSet<PathBuf>> {
+    let mut reached = BTreeSet::from([index.canonicalize().with_context(|| format!("cannot find {INDEX}"))?]);
+    for _ in 0..LINKS_FROM_INDEX_MAX {
+        for page in reached.clone() {
+            let links = links(&fs::read_to_string(&page)?);
+            let files = links.iter().filter_map(|link| linked_file(&page, link)?.canonicalize().ok());
+            reached.extend(files.filter(|file| is_page(file)));
         }
     }
-    Ok(found)
+    Ok(reached)
+}
+
+/// Returns the files at the top of the checkout, and all files below [`FOLDERS`].
+fn files_of(checkout: &Path) -> Result<BTreeSet<PathBuf>> {
+    let has_name = |path: &Path, names: &[&str]| names.iter().any(|name| path.ends_with(name));
+    let mut waiting = tree::list(checkout)?;
+    waiting.retain(|path| path.is_file() || has_name(path, FOLDERS));
+    let mut files = BTreeSet::new();
+    while let Some(path) = waiting.pop() {
+        if path.is_file() {
+            files.insert(path);
+        } else if path.is_dir() && !has_name(&path, SKIPPED_FOLDERS) {
+            waiting.extend(tree::list(&path)?);
+        }
+    }
+    Ok(files)
+}
+
+fn is_page(file: &Path) -> bool {
+    file.extension().is_some_and(|extension| extension == "md")
+}
+
+/// Returns each path of the form `docs/….md` in a text, with its anchor. Skips the paths of other projects, which are
+/// part of a URL or are written as `project:docs/….md`.
+fn named_pages(text: &str) -> impl Iterator<Item = &str> {
+    let is_separator = |character: char| !character.is_ascii_alphanumeric() && !"/.-_#:".contains(character);
+    let words = text.lines().filter(|line| line.contains("docs/")).flat_map(move |line| line.split(is_separator));
+    let paths = words.filter_map(|word| word.split(':').next()).map(|path| path.trim_matches(['.', '/', '#']));
+    paths.filter(|path| path.starts_with("docs/") && path.contains(".md"))
+}
+
+/// Returns the anchors that GitHub gives to the headings of a page. The second heading "Limits" gets `limits-1`.
+fn anchors(text: &str) -> BTreeSet<String> {
+    let headings = lines_outside_code(text).filter_map(|(_, line)| line.strip_prefix('#'));
+    let mut anchors = BTreeSet::new();
+    for title in headings.filter_map(|heading| heading.trim_start_matches('#').strip_prefix(' ')) {
+        let mut plain = title.trim().to_lowercase().replace(' ', "-");
+        plain.retain(|character| character.is_alphanumeric() || matches!(character, '-' | '_'));
+        let (mut anchor, mut repeats) = (plain.clone(), 0);
+        while !anchors.insert(anchor) {
+            repeats += 1;
+            anchor = format!("{plain}-{repeats}");
+        }
+    }
+    anchors
 }
 
 /// Returns the lines outside code blocks, numbered from 1.
@@ -90,16 +176,20 @@ fn targets(prose: &str) -> impl Iterator<Item = String> {
     prose.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target.to_owned())
 }
 
-fn leads_somewhere(document: &Path, link: &str) -> bool {
-    let is_elsewhere = link.contains("://") || link.starts_with("mailto:") || link.starts_with('#');
-    let file = link.split('#').next().unwrap_or(link);
-    let folder = document.parent().unwrap_or_else(|| Path::new("."));
-    is_elsewhere || folder.join(file).exists()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Returns the faults of a checkout with these files. The index is empty unless it is among them.
+    fn faults_of(files: &[(&str, &str)]) -> Vec<String> {
+        let checkout = tempfile::tempdir().unwrap();
+        for (name, text) in [(INDEX, "")].iter().chain(files) {
+            let file = checkout.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, text).unwrap();
+        }
+        faults_in(checkout.path()).unwrap()
+    }
 
     #[test]
     fn links_are_found_outside_code_only() {
@@ -116,17 +206,104 @@ mod tests {
 
     #[test]
     fn a_link_to_a_missing_file_is_a_fault() {
-        let folder = tempfile::tempdir().unwrap();
-        let document = folder.path().join("page.md");
-        fs::write(folder.path().join("there.md"), "").unwrap();
-        assert!(leads_somewhere(&document, "there.md#part"));
-        assert!(leads_somewhere(&document, "https://example.org/"));
-        assert!(!leads_somewhere(&document, "missing.md"));
+        let page = "[a](there.md#part) [b](https://example.org/) [c](missing.md)";
+        let faults = faults_of(&[("page.md", page), ("there.md", "# Part")]);
+        assert_eq!(faults, ["page.md: there is no file for missing.md"]);
+    }
+
+    #[test]
+    fn a_link_to_a_missing_anchor_is_a_fault() {
+        let page = "# Top\n[a](#top) [b](#part) [c](there.md#top) [d](code.rs#L1)";
+        let faults = faults_of(&[("page.md", page), ("there.md", "# Part"), ("code.rs", "")]);
+        assert_eq!(faults, ["page.md: there is no heading for #part", "page.md: there is no heading for there.md#top"]);
+    }
+
+    #[test]
+    fn anchors_drop_punctuation_and_number_repeated_headings() {
+        let text = "# The `.tar.gz`, well-known\n## Limits\n```sh\n# comment\n```\n### Limits\n#1 is prose\n";
+        assert_eq!(Vec::from_iter(anchors(text)), ["limits", "limits-1", "the-targz-well-known"]);
+    }
+
+    #[test]
+    fn pages_are_recognised_in_sentences_and_paths_but_not_in_other_projects() {
+        let text = "See docs/a.md. (`docs/b/c.md#d-e`), \"../../docs/f.md\" docs/g.md:5: docs/*.md docs/h/ \
+                    https://example.org/docs/i.md garage:docs/j.md";
+        assert_eq!(named_pages(text).collect::<Vec<_>>(), ["docs/a.md", "docs/b/c.md#d-e", "docs/f.md", "docs/g.md"]);
+    }
+
+    #[test]
+    fn a_missing_page_or_anchor_in_code_is_a_fault() {
+        let faults = faults_of(&[
+            (INDEX, "# Top"),
+            ("deploy/alerts.yml", "url: docs/README.md#top\nurl: docs/README.md#gone"),
+            ("src/a/lib.rs", "//! See `docs/gone.md`."),
+            ("tests/node_modules/a.js", "// docs/theirs.md"),
+        ]);
+        assert_eq!(
+            faults,
+            [
+                "deploy/alerts.yml: there is no heading for docs/README.md#gone",
+                "src/a/lib.rs: there is no file for docs/gone.md"
+            ]
+        );
+    }
+
+    #[test]
+    fn only_a_page_that_begins_by_saying_it_is_generated_may_be_large() {
+        let full = "\n".repeat(PAGE_BYTES_MAX);
+        let count = |text: &str| faults_of(&[(INDEX, text)]).len();
+        assert_eq!(count(&full), 0);
+        assert_eq!(count(&format!("{full}x")), 1);
+        assert_eq!(count(&format!("# Title\n\n{GENERATED}.{full}")), 0);
+        assert_eq!(count(&format!("{full}{GENERATED}.")), 1);
+    }
+
+    #[test]
+    fn a_page_three_links_from_the_index_is_a_fault() {
+        let faults = faults_of(&[
+            (INDEX, "[1](a/one.md)"),
+            ("docs/a/one.md", "[2](../two.md#two)"),
+            ("docs/two.md", "# Two\n[3](three.md)"),
+            ("docs/three.md", ""),
+        ]);
+        assert_eq!(faults, ["docs/three.md: the page is not within 2 links of docs/README.md"]);
+    }
+
+    #[test]
+    fn the_links_in_released_alerts_lead_to_their_runbooks() {
+        // The anchors in `alerts.yml` of release 0.1.0, which stays installed in Prometheus after an upgrade.
+        let released = [
+            "cairnaccesslogloseslines",
+            "cairncertificateexpires",
+            "cairnclockdrifts",
+            "cairndiskdamage",
+            "cairndiskfenced",
+            "cairndiskmissing",
+            "cairndisknearlyfull",
+            "cairnlimitreached",
+            "cairnmetadatadevicefull",
+            "cairnmetadatamemberfailed",
+            "cairnnodedown",
+            "cairnnogateway",
+            "cairnprocessdown",
+            "cairnredundancynotrestored",
+            "cairnreplicationlate",
+            "cairnrequestsfail",
+            "cairnrestoreunfinished",
+            "cairnshardwithoutleader",
+            "cairnstatusunknown",
+            "cairntaskpanicked",
+            "cairnupgradeunfinished",
+        ];
+        let text = fs::read_to_string(Places::find().unwrap().checkout.join("docs/operations.md")).unwrap();
+        for anchor in released {
+            assert!(anchors(&text).contains(anchor), "{anchor}");
+            assert!(links(&text).contains(&format!("operate/runbooks.md#{anchor}")), "{anchor}");
+        }
     }
 
     #[test]
     fn the_documents_of_the_checkout_pass() {
-        check_links(&Places::find().unwrap()).unwrap();
-        check_widths(&Places::find().unwrap()).unwrap();
+        check(&Places::find().unwrap()).unwrap();
     }
 }
