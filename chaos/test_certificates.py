@@ -121,7 +121,7 @@ def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
     handled = {"disks/order"}
     for service, path in (("metadata", "src/metadata/service/handler.rs"), ("storage", "src/storage/handler.rs")):
         handled |= {f"{service}/{method}" for method in re.findall(r'"([a-z-]+)" =>', source(path))}
-    assert set(METHODS) == handled == set(re.findall(r'allow\("(.*?)"', source("cmd/cairn/roles/rights.rs")))
+    assert set(METHODS) == handled == set(re.findall(r'allow\("(.*?)"', source("src/node/rights.rs")))
     assert set(documented_rights("Commands")) == set(COMMAND_TAGS)
     assert set(documented_rights("Queries")) == set(QUERY_TAGS)
 

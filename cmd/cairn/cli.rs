@@ -1,28 +1,27 @@
 //! Parses the command line and calls the role or command that it names.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 use cairn_bench::BenchArguments;
+use cairn_config::{Role, keys_of};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
-use crate::config::{self, Role, keys_of};
 use crate::examples::with_examples;
-use crate::{admin, cluster, completions, kubernetes, roles, telemetry};
+use crate::{admin, completions};
 
 pub(crate) fn run() -> Result<()> {
     let matches = command().get_matches();
     match matches.subcommand().expect("clap requires a subcommand") {
         ("config", matches) => config_command(matches),
-        ("cluster", matches) => cluster::run(matches),
+        ("cluster", matches) => cairn_cluster::run(matches),
         ("admin", matches) => admin::run(matches),
         ("bench", matches) => cairn_bench::run(BenchArguments::from_arg_matches(matches)?),
-        ("kubernetes", matches) => kubernetes::run(matches),
+        ("kubernetes", matches) => cairn_kubernetes::run(matches),
         ("completions", matches) => completions::run(matches, command()),
         (role, matches) => {
             let role = role_named(role).expect("every other subcommand is a role");
-            roles::run(role, &resolve(role, matches)?)
+            cairn_process::run(role, &resolve(role, matches)?)
         }
     }
 }
@@ -36,9 +35,9 @@ pub(crate) fn command() -> Command {
         .arg_required_else_help(true)
         .subcommands(Role::ALL.map(role_command))
         .subcommand(config_subcommand())
-        .subcommand(cluster::command())
+        .subcommand(cairn_cluster::command())
         .subcommand(admin::command())
-        .subcommand(kubernetes::command())
+        .subcommand(cairn_kubernetes::command())
         .subcommand(BenchArguments::augment_args(Command::new("bench")))
         .subcommand(completions::command());
     with_examples(command, "cairn")
@@ -54,7 +53,7 @@ fn role_command(role: Role) -> Command {
     };
     let keys = keys_of(role).filter(|key| key.has_flag(role));
     Command::new(role.name()).about(about).arg(file_argument()).args(keys.map(|key| {
-        // The help names the environment variable, but clap does not read it. `config::resolve` reads it, and is thus
+        // The help names the environment variable, but clap does not read it. `cairn_config::resolve` reads it, and is thus
         // the only place that decides whether a flag, a variable or the file wins.
         let help = match key.default {
             Some(default) if !default.is_empty() => {
@@ -105,7 +104,7 @@ fn role_named(name: &str) -> Option<Role> {
 }
 
 /// Collects a role's settings from the flags, the environment and the configuration file.
-fn resolve(role: Role, matches: &ArgMatches) -> Result<config::Resolved> {
+fn resolve(role: Role, matches: &ArgMatches) -> Result<cairn_config::Resolved> {
     let flags = keys_of(role)
         .filter_map(|key| {
             // Use `try_get_many`, because `config check` and `config print` do not define these flags.
@@ -114,43 +113,52 @@ fn resolve(role: Role, matches: &ArgMatches) -> Result<config::Resolved> {
         })
         .collect();
     let file = matches.get_one::<PathBuf>("config");
-    Ok(config::resolve(role, flags, file.map(PathBuf::as_path))?)
+    Ok(cairn_config::resolve(role, flags, file.map(PathBuf::as_path))?)
 }
 
 fn config_command(matches: &ArgMatches) -> Result<()> {
     let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
     if verb == "metrics" {
-        print!("{}", telemetry::metrics::reference());
+        print!("{}", cairn_telemetry::metrics::reference());
         return Ok(());
     }
     if verb == "reference" {
-        print!("{}", config::reference());
+        print!("{}", cairn_config::reference());
         return Ok(());
     }
     let role = matches.get_one::<String>("role").and_then(|name| role_named(name));
     let Some(role) = role else { bail!("there is no role of this name") };
     let resolved = resolve(role, matches)?;
     if verb == "print" {
-        print!("{}", config::print(role, &resolved));
+        print!("{}", cairn_config::print(role, &resolved));
         return Ok(());
     }
-    for warning in config::warnings(role, &resolved) {
+    for warning in cairn_config::warnings(role, &resolved) {
         eprintln!("warning: {warning}");
     }
-    config::check(role, &resolved)?;
+    cairn_config::check(role, &resolved)?;
     println!("the configuration of {} is valid", role.name());
     Ok(())
 }
 
-/// Prints the error of a program, and returns its exit status.
-pub(crate) fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            if !error.is::<roles::AlreadyLogged>() {
-                eprintln!("{program}: {}", crate::output::printable_lines(&format!("{error:#}")));
-            }
-            ExitCode::FAILURE
+#[cfg(test)]
+mod tests {
+    use cairn_config::misspelt_variable;
+    use clap::Command;
+
+    #[test]
+    fn keys_and_the_variables_of_commands_and_of_kubernetes_get_no_warning() {
+        fn variables_of(command: &Command) -> Vec<String> {
+            let own = command.get_arguments().filter_map(|argument| Some(argument.get_env()?.to_str()?.to_owned()));
+            own.chain(command.get_subcommands().flat_map(variables_of)).collect()
+        }
+        let mut names = variables_of(&crate::cli::command());
+        for service in ["CAIRN", "CAIRN_METADATA", "CAIRN_ADMIN"] {
+            names.extend(["PORT", "SERVICE_HOST", "PORT_9000_TCP"].map(|suffix| format!("{service}_{suffix}")));
+        }
+        names.extend(["CAIRN_ACCESS_LOG", "CAIRN_ADMIN_SECRET_KEY", "CAIRN_HOME", "AIRN_DATA"].map(str::to_owned));
+        for name in names {
+            assert_eq!(misspelt_variable(&name), None);
         }
     }
 }

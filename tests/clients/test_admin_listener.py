@@ -75,6 +75,7 @@ def admin_of_each_role(cluster):
 def operations():
     """Returns the URL path of each admin operation, as found in the Rust sources."""
     files = [*REPOSITORY.glob("src/gateway/admin/**/*.rs"), *REPOSITORY.glob("cmd/cairn/**/*.rs")]
+    files += [*REPOSITORY.glob("src/admin_listener/**/*.rs"), *REPOSITORY.glob("src/node/**/*.rs")]
     return {path for file in files for path in re.findall(r'const PATH: .* = "(.*)"', file.read_text())}
 
 

@@ -5,11 +5,11 @@ use cairn_gateway::admin::{
     AccountCreated, AccountInfo, AccountList, AccountName, AccountReference, CreateAccount, DeleteAccount, Email,
     EnabledState, ListAccounts, NamespaceName, SetAccountState, ShowAccount,
 };
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command};
 
 use super::arguments::{api_command, name_argument, required};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
 
 const ACCOUNT_HELP: &str = "name, e-mail address, 12-digit id or canonical id";
 

@@ -4,12 +4,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};
+use cairn_cluster::{certificates_argument, metadata_argument};
 use cairn_gateway::admin::{AccountReference, InvalidName, UserName};
+use cairn_text::output::OutputFormat;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-
-use crate::cluster::{certificates_argument, metadata_argument};
-use crate::config;
-use crate::output::OutputFormat;
 
 pub(super) fn endpoint_argument() -> Arg {
     let help = "URL of the admin listener of a gateway or `cairn server`. With --certificates, `status` \
@@ -87,7 +85,7 @@ pub(super) fn user(matches: &ArgMatches) -> Result<Option<UserName>> {
 /// Returns the directories in the argument `--data`.
 pub(super) fn data(matches: &ArgMatches) -> Result<Vec<PathBuf>> {
     let given: Vec<String> = matches.get_many("data").into_iter().flatten().cloned().collect();
-    let data = config::directories(&given)?;
+    let data = cairn_config::directories(&given)?;
     refuse_root(&data)?;
     Ok(data)
 }

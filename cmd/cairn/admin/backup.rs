@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use cairn_node::backup_jobs::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
-use crate::roles::backup_jobs::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 
 pub(super) fn commands() -> [Command; 3] {
     [
@@ -58,7 +58,7 @@ fn save(client: &SignedClient, path: &Path) -> Result<usize> {
         "the path exists, and is a link, folder or device: choose another file name"
     );
     let mut partial = path.clone().into_os_string();
-    partial.push(format!(".{:x}.partial", crate::roles::entropy().u64()));
+    partial.push(format!(".{:x}.partial", cairn_runtime::production::system_entropy().u64()));
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial)?;
     let saved = download(client, &mut file).and_then(|bytes| {
         file.sync_all()?;

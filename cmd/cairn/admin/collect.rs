@@ -2,11 +2,11 @@
 
 use anyhow::Result;
 use cairn_gateway::admin::AdminOperation;
+use cairn_text::output::OutputFormat;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::signed_client::SignedClient;
-use crate::output::OutputFormat;
 
 /// Runs one pass of the garbage collector. The answer has a count for each kind of work, such as `fragments_deleted`.
 #[derive(Serialize, Deserialize)]

@@ -1,15 +1,15 @@
 //! The commands of `cairn admin disk`.
 
 use anyhow::Result;
+use cairn_admin_listener::DiskSummary;
 use cairn_gateway::admin::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+use cairn_text::output::{OutputFormat, gib, table};
 use cairn_types::size_text;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument, narrower_argument, required};
 use super::heal;
 use super::signed_client::SignedClient;
-use crate::admin_listener::DiskSummary;
-use crate::output::{OutputFormat, gib, table};
 
 pub(super) fn command() -> Command {
     let disk = || {

@@ -7,11 +7,11 @@ use cairn_gateway::admin::{
     AccountReference, CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes,
     StrandedLine, StrandedList, TakeOver, TookOver, Undelivered,
 };
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, required};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn commands() -> [Command; 5] {
     let region = Arg::new("region").value_name("REGION").required(true).help("name of the other region");
@@ -163,7 +163,7 @@ fn handed_over(done: &HandedOver) -> String {
         + &done
             .accepted_versions
             .iter()
-            .map(|version| format!("Accepted: {}\n", crate::output::printable(version)))
+            .map(|version| format!("Accepted: {}\n", cairn_text::output::printable(version)))
             .collect::<String>()
         + &format!("{}. Send the clients to {region}.\n", outcome(done))
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use anyhow::{Result, ensure};
+use cairn_admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine, Verify};
+use cairn_text::output::OutputFormat;
 use cairn_types::{MIB, part_text, size_text};
 use clap::{Arg, ArgAction, Command};
 
 use super::arguments::api_command;
 use super::signed_client::SignedClient;
-use crate::admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine, Verify};
-use crate::output::OutputFormat;
 
 pub(super) fn command() -> Command {
     let about = "Shows how much data is at risk, and the progress of rebuilding it";
@@ -166,6 +166,7 @@ fn numbers(unreadable: u64, can_lose: &BTreeMap<u8, u64>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use cairn_admin_listener::HealPage;
     use cairn_metadata::{
         DiskHealth, DomainNeeded, EndangeredBlobs, Health, NodeHealth, Notice, RebuildProgress, Redundancy,
         SilentShards, StuckBlob, TooManyMissing, VoterNeeded, Wait, WaitReason,
@@ -174,7 +175,6 @@ mod tests {
     use cairn_types::{DiskId, GIB, Geometry, NodeId, ObjectKey, ShardId, UnixMillis};
 
     use super::{MIB, text};
-    use crate::admin_listener::HealPage;
 
     #[test]
     fn a_missing_disk_and_the_time_left_are_shown() {

@@ -6,11 +6,11 @@ use cairn_gateway::admin::{
     ShownSecret,
 };
 use cairn_s3::auth::SecretKey;
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{ArgMatches, Command};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required, user, user_argument};
 use super::signed_client::{GivenPair, SignedClient, pair_from_environment};
-use crate::output::{OutputFormat, fields, table};
 
 const CREATE_HELP: &str = "\
 Makes an access key. A generated secret key is shown only now.

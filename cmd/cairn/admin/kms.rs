@@ -5,11 +5,11 @@ use cairn_gateway::admin::{
     AccountReference, CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, EnabledState, KmsKeyDeletion, KmsKeyInfo,
     KmsKeyList, KmsKeyName, ListKmsKeys, RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
 };
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let description = Arg::new("description")

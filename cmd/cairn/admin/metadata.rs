@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use cairn_admin_listener::NodeLine;
 use cairn_gateway::admin::AdminOperation;
+use cairn_text::output::{OutputFormat, table};
 use clap::ArgMatches;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::required;
 use super::signed_client::SignedClient;
 use super::status::status_page;
-use crate::admin_listener::NodeLine;
-use crate::output::{OutputFormat, table};
 
 /// Adds the metadata node at an address to the cluster.
 #[derive(Serialize, Deserialize)]

@@ -24,13 +24,12 @@ mod status;
 mod user;
 
 use anyhow::Result;
+use cairn_text::output::OutputFormat;
 use cairn_types::NodeId;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use self::arguments::{api_command, data, output};
 use self::signed_client::SignedClient;
-use crate::output::OutputFormat;
-use crate::roles;
 
 const KEY_HELP: &str = "\
 Commands with --endpoint need an operator's certificate (--certificates) or an administrator's access key. Set
@@ -167,7 +166,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
 /// Runs a command whose requests need an administrator's key or an operator's certificate.
 fn signed(matches: &ArgMatches, command: impl FnOnce(&SignedClient, OutputFormat) -> Result<()>) -> Result<()> {
     let output = output(matches);
-    roles::run_client(async |context| command(&SignedClient::of(matches, &context).await?, output))
+    cairn_process::run_client(async |context| command(&SignedClient::of(matches, &context).await?, output))
 }
 
 #[cfg(test)]

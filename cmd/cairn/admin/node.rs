@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use cairn_admin_listener::NodeSummary;
+use cairn_config::duration;
 use cairn_gateway::admin::{AdmitNode, DrainNode, HoldNode, RemoveNode};
+use cairn_text::output::{OutputFormat, table};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument, narrower_argument, required};
 use super::heal;
 use super::signed_client::SignedClient;
-use crate::admin_listener::NodeSummary;
-use crate::config::duration;
-use crate::output::{OutputFormat, table};
 
 pub(super) fn command() -> Command {
     let node = || {

@@ -8,11 +8,11 @@ use cairn_gateway::admin::{
     PolicyName, ShowPolicy, UserName,
 };
 use cairn_policy::dialect_warnings;
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required, user_argument};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let document = Arg::new("document")
@@ -85,8 +85,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 
 fn read(file: &std::path::Path) -> Result<String> {
     match file.to_str() {
-        Some("-") => crate::text_file::read_standard_input(),
-        _ => crate::text_file::read(file),
+        Some("-") => cairn_text::text_file::read_standard_input(),
+        _ => cairn_text::text_file::read(file),
     }
 }
 

@@ -12,16 +12,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use cairn_directories as directories;
+use cairn_directories::release::{self, WrongRelease};
 use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards};
+use cairn_node::format0;
 use cairn_runtime::Context;
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError, RocksKv};
+use cairn_text::output::OutputFormat;
 use cairn_types::{ClusterId, NodeId, ShardId, UnixMillis};
 use serde::Serialize;
-
-use crate::output::OutputFormat;
-use crate::release::{self, WrongRelease};
-use crate::{directories, format0, roles};
 
 /// The last lines of a recovery's output.
 const CHECK_ADVICE: &str = "Cairn deletes no data until you have run `cairn admin metadata check-restore` and \
@@ -80,7 +80,7 @@ impl ShardLine {
 
 /// Finds the metadata member that can continue alone, recovers its directory, and prints which changes are lost.
 pub(crate) fn recover(data: &[PathBuf], output: OutputFormat) -> Result<()> {
-    roles::run_client(async |context| {
+    cairn_process::run_client(async |context| {
         let members = members(&context, data).await?;
         if let Some(survivors) = partial_survivors(&members)? {
             return recover_each_shard(&context, &survivors, output).await;
@@ -153,7 +153,7 @@ fn describe_shard(shard: &RecoveredShard) -> String {
 /// Marks `member` as given up in the directories of all other members. They reject it from now on, and the server
 /// replaces it at the next start.
 pub(crate) fn remove(data: &[PathBuf], member: NodeId, output: OutputFormat) -> Result<()> {
-    roles::run_client(async |context| {
+    cairn_process::run_client(async |context| {
         let members = members(&context, data).await?;
         for other in remaining_members(&members, member)? {
             let disk = directories::open(&other.data_directory, directories::METADATA)?;

@@ -7,12 +7,11 @@ use cairn_gateway::admin::{
     AccountReference, Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined,
     RegionList, RemoveRegion, SetRegion,
 };
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, required};
 use super::signed_client::SignedClient;
-use crate::config;
-use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let name = |help| Arg::new("name").long("name").value_name("NAME").help(help);
@@ -37,7 +36,7 @@ pub(super) fn command() -> Command {
     let bandwidth = Arg::new("bandwidth")
         .long("bandwidth")
         .value_name("SIZE")
-        .value_parser(|text: &str| config::size(text, 0, u64::MAX))
+        .value_parser(|text: &str| cairn_config::size(text, 0, u64::MAX))
         .help("bytes per second that all replicators together may send, such as 50MiB; 0 for no limit");
     let requests = Arg::new("requests")
         .long("requests")
@@ -139,7 +138,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 fn endpoints(matches: &ArgMatches) -> Result<Option<Endpoints>> {
     let Some(urls) = matches.get_many::<String>("link-endpoint") else { return Ok(None) };
     let read = |path: &PathBuf| {
-        let pem = crate::text_file::read(path)?;
+        let pem = cairn_text::text_file::read(path)?;
         ensure!(!pem.contains("PRIVATE KEY"), "{} holds a private key: pass only the CA's certificate", path.display());
         Ok(pem)
     };
@@ -179,7 +178,7 @@ fn list(regions: &[RegionInfo]) -> String {
             region.name.clone(),
             region.state.clone(),
             or_dash(region.round_trip_ms.map(|millis| format!("{millis} ms"))),
-            or_dash(region.bytes_per_second.map(|bytes| format!("{}/s", config::size_text(bytes)))),
+            or_dash(region.bytes_per_second.map(|bytes| format!("{}/s", cairn_config::size_text(bytes)))),
             or_dash(region.requests_per_second.map(|requests| format!("{requests}/s"))),
             region.endpoints.join(", "),
         ]

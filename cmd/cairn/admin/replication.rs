@@ -14,13 +14,13 @@ use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally}
 use cairn_replication::coverage::{
     FETCH_BACK_REMEDY, SKIPPED_REPLICAS_REMEDY, SkippedReplicas, explain_different_bodies,
 };
+use cairn_text::output::{OutputFormat, fields, printable, table};
 use cairn_types::{MIB, UnixMillis};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde::Serialize;
 
 use super::arguments::{api_command, required};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, printable, table};
 
 pub(super) fn command() -> Command {
     let to = || Arg::new("region").long("to").value_name("REGION");

@@ -11,7 +11,11 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use cairn_admin_listener::backup_file::BackupReader;
+use cairn_directories::cluster_key::{ClusterKeySource, cluster_key_argument, known_cluster_key};
+use cairn_directories::{self as directories, METADATA, RESTORING, ROWS};
 use cairn_metadata::{BackupHeader, Restore, RestoredMember, read_identity};
+use cairn_node::register;
 use cairn_runtime::Context;
 use cairn_runtime::production::OpenDiskError;
 use cairn_tls::{Identity, Role};
@@ -20,11 +24,6 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::backup::{file, file_argument};
 use super::recover::{open_files, with_added_directories};
-use crate::backup_file::BackupReader;
-use crate::cluster_key::{ClusterKeySource, cluster_key_argument, known_cluster_key};
-use crate::directories::{self, METADATA, RESTORING, ROWS};
-use crate::register;
-use crate::roles;
 
 pub(super) fn command() -> Command {
     Command::new("restore")
@@ -49,10 +48,10 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
         }
         None => Box::new(std::io::stdin().lock()),
     };
-    let backup = BackupReader::open(input, &source.read(&roles::entropy())?)?;
+    let backup = BackupReader::open(input, &source.read(&cairn_runtime::production::system_entropy())?)?;
     let header = backup.header.clone();
     let process = if header.is_server { "the server" } else { "this node" };
-    let node = roles::run_client(async |context| {
+    let node = cairn_process::run_client(async |context| {
         let (target, member) = choose_target(&context, &header, data, matches.get_one("name")).await?;
         std::fs::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
         let folder = File::open(&target)?;
@@ -100,7 +99,7 @@ async fn choose_target(
     data: &[PathBuf],
     name: Option<&String>,
 ) -> Result<(PathBuf, RestoredMember)> {
-    let examined = roles::examine(data).await?;
+    let examined = cairn_node::examine(data).await?;
     for one in &examined {
         if let Some(other) = one.cluster().filter(|other| *other != header.cluster) {
             bail!("the backup is of cluster {}, but {} is a disk of cluster {other}", header.cluster, one.path());
@@ -123,7 +122,7 @@ async fn choose_target(
     // A claim is the random bytes that identify a disk or a node. The member's claim must begin with the claim of its
     // directory, because the server uses this prefix to find the disk that the member lives on.
     let claim = [&directories::claim(&directory, &context.entropy)?[..], &random].concat().into();
-    Ok((directory.clone(), RestoredMember { profile: roles::member_profile(&directory), claim }))
+    Ok((directory.clone(), RestoredMember { profile: cairn_node::member_profile(&directory), claim }))
 }
 
 /// Returns the directories that hold a metadata member. Fails if a process is using one of them, or if one of them

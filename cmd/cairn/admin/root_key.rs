@@ -6,16 +6,17 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use cairn_directories::cluster_key::{ClusterKeySource, check_cluster_key, cluster_key_argument, known_cluster_key};
+use cairn_directories::credentials;
 use cairn_gateway::ClusterKey;
 use cairn_metadata::MetadataClient;
+use cairn_node::{register, root_key};
 use cairn_runtime::Context;
+use cairn_text::output::{OutputFormat, fields};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::arguments::{data, json_argument};
-use crate::cluster_key::{ClusterKeySource, check_cluster_key, cluster_key_argument, known_cluster_key};
-use crate::output::{OutputFormat, fields};
-use crate::{cluster, credentials, register, roles, root_key};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -28,8 +29,8 @@ pub(super) fn command() -> Command {
     Command::new("root-key")
         .about("Makes a new key pair for the root account and shows it. Needs the cluster key")
         .arg(data)
-        .arg(cluster::metadata_argument().required(false))
-        .arg(cluster::certificates_argument().required(false))
+        .arg(cairn_cluster::metadata_argument().required(false))
+        .arg(cairn_cluster::certificates_argument().required(false))
         .arg(cluster_key_argument())
         .arg(json_argument())
 }
@@ -39,21 +40,21 @@ pub(super) fn command() -> Command {
 pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     let is_offline = is_offline(matches)?;
     let source = ClusterKeySource::of(matches)?;
-    let pair = credentials::generate(&roles::entropy());
-    let retired = roles::run_client(async |context| {
+    let pair = credentials::generate(&cairn_runtime::production::system_entropy());
+    let retired = cairn_process::run_client(async |context| {
         if !is_offline {
             let key = source
                 .context("the cluster key is missing: name its file with --cluster-key-file")?
                 .read(&context.entropy)?;
-            let client = cluster::Contacts::of(matches)?.client(&context).await?;
+            let client = cairn_cluster::Contacts::of(matches)?.client(&context).await?;
             return give(&context, &client, &key, &pair).await;
         }
         let data = data(matches)?;
         let source = source.or_else(|| known_cluster_key(&data));
         let key = source.context("no directory contains the file cluster-key: name a copy with --cluster-key-file")?;
         let key = key.read(&context.entropy)?;
-        let nodes = roles::RunningMembers::default();
-        let result = match roles::open_metadata(&context, &data, &nodes).await {
+        let nodes = cairn_node::RunningMembers::default();
+        let result = match cairn_node::open_metadata(&context, &data, &nodes).await {
             Ok(client) => give(&context, &client, &key, &pair).await,
             Err(error) => Err(error),
         };

@@ -4,19 +4,19 @@ use std::env;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
+use cairn_cluster::Contacts;
 use cairn_gateway::admin::{AdminFailure, AdminOperation, PATH_PREFIX, SERVICE};
 use cairn_runtime::{Clock, Context};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::payload::PayloadMode;
+use cairn_s3_client::http_client::{Endpoint, Request, exchange};
 use clap::ArgMatches;
 use http::{HeaderMap, HeaderValue, Method};
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use super::arguments::required;
-use crate::cluster::Contacts;
-use crate::http_client::{Endpoint, Request, exchange};
 
 /// Region used to sign requests. Every admin listener accepts it, regardless of the cluster's real region.
 const REGION: &str = "us-east-1";
@@ -126,7 +126,7 @@ fn variable(name: &str) -> Result<Option<String>> {
     match (env::var_os(name), env::var_os(&file_name)) {
         (Some(_), Some(_)) => bail!("{name} and {file_name} are both set: remove one of them"),
         (Some(plain), None) => Ok(Some(plain.to_string_lossy().into_owned())),
-        (None, Some(file)) => crate::text_file::read_value(&PathBuf::from(file)).map(Some),
+        (None, Some(file)) => cairn_text::text_file::read_value(&PathBuf::from(file)).map(Some),
         (None, None) => Ok(None),
     }
 }

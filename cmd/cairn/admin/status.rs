@@ -3,10 +3,10 @@
 use std::fmt::{self, Write as _};
 
 use anyhow::{Result, bail};
+use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, problems};
+use cairn_text::output::{OutputFormat, gib};
 
 use super::signed_client::SignedClient;
-use crate::admin_listener::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, problems};
-use crate::output::{OutputFormat, gib};
 
 /// Prints the status of the cluster, and returns it.
 pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<StatusPage> {
@@ -106,10 +106,10 @@ fn unknown() -> String {
 
 #[cfg(test)]
 mod tests {
+    use cairn_admin_listener::GroupCounts;
     use cairn_types::GIB;
 
     use super::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, text};
-    use crate::admin_listener::GroupCounts;
 
     fn disk(disk: u64, state: &str) -> DiskLine {
         DiskLine {

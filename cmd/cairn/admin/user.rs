@@ -2,11 +2,11 @@
 
 use anyhow::Result;
 use cairn_gateway::admin::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList, UserName, UserPath};
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command};
 
 use super::arguments::{account, account_argument, api_command, name_argument, required};
 use super::signed_client::SignedClient;
-use crate::output::{OutputFormat, fields, table};
 
 pub(super) fn command() -> Command {
     let path = Arg::new("path")

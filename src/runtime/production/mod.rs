@@ -9,4 +9,4 @@ mod runtime;
 pub use disk::{OpenDiskError, RealDisk};
 pub use kv::{KvBudget, KvProfile, OpenKvError, RocksKv};
 pub use network::TcpNetwork;
-pub use runtime::{ProductionRuntime, RuntimeError, stop_requested};
+pub use runtime::{ProductionRuntime, RuntimeError, stop_requested, system_entropy};

@@ -36,6 +36,11 @@ impl HasKind for RuntimeError {
     }
 }
 
+/// Returns a source of random bytes from the operating system, for commands that run no role.
+pub fn system_entropy() -> Entropy {
+    Entropy::new(Arc::new(SystemEntropy))
+}
+
 /// The threads of a process and the owner of its tasks.
 pub struct ProductionRuntime {
     runtime: Runtime,
@@ -57,7 +62,7 @@ impl ProductionRuntime {
         let runtime = builder.thread_name("cairn").enable_all().build().map_err(RuntimeError::Start)?;
         let parts = NodeParts {
             clock: Clock::new(Arc::new(SystemWall)),
-            entropy: Entropy::new(Arc::new(SystemEntropy)),
+            entropy: system_entropy(),
             net: Arc::new(TcpNetwork::with_listeners(listeners)),
         };
         let owner = Owner::root(parts, runtime.handle().clone(), Arc::new(LoggingHook));

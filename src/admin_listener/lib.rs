@@ -1,0 +1,20 @@
+//! The HTTP server on the admin port of every process, and the pages (JSON documents and metrics) that it serves. The
+//! commands in `admin` read these pages.
+
+pub mod backup_file;
+mod exposition;
+mod heal_page;
+mod health;
+mod listener;
+mod problems;
+mod status;
+mod verify_job;
+
+pub use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
+pub use health::{HealthCheck, Readiness};
+pub use listener::{AdminListener, Job};
+pub use problems::problems;
+pub use status::{
+    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
+};
+pub use verify_job::Verify;

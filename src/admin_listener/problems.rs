@@ -1,0 +1,330 @@
+//! Lists everything on the status page that an operator must act on.
+//!
+//! `cairn admin status` prints this list, `cairn admin status --check` fails if the list is not empty, and the metric
+//! `cairn_problems` counts its entries. So when that metric triggers an alert, the command shows the cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cairn_text::output::gib;
+
+use super::status::{DiskLine, NodeLine, ShardLine, StatusPage};
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Problem {
+    pub(crate) kind: ProblemKind,
+    /// A message that says which component is affected, what is wrong, and what to do.
+    pub text: String,
+}
+
+/// Kinds of problems. Their metric labels must not change, because operators' alert rules depend on them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProblemKind {
+    NodeDown,
+    DiskDown,
+    /// The disk is not there, or it cannot be read.
+    DiskMissing,
+    /// The disk has failed a write or a sync, and now only serves reads.
+    DiskFenced,
+    DiskFull,
+    ShardWithoutLeader,
+    MetadataMember,
+    BelowFullRedundancy,
+    /// Places cannot leave their disks, for example in a drain.
+    MovesBlocked,
+    /// The syncs of a disk or of a metadata member take seconds.
+    DiskSlow,
+    RestoreUnfinished,
+    Unknown,
+}
+
+impl ProblemKind {
+    pub(crate) const ALL: [Self; 12] = [
+        Self::NodeDown,
+        Self::DiskDown,
+        Self::DiskMissing,
+        Self::DiskFenced,
+        Self::DiskFull,
+        Self::ShardWithoutLeader,
+        Self::MetadataMember,
+        Self::BelowFullRedundancy,
+        Self::MovesBlocked,
+        Self::DiskSlow,
+        Self::RestoreUnfinished,
+        Self::Unknown,
+    ];
+
+    /// Returns the value of the label `kind` in `cairn_problems`.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::NodeDown => "node_down",
+            Self::DiskDown => "disk_down",
+            Self::DiskMissing => "disk_missing",
+            Self::DiskFenced => "disk_fenced",
+            Self::DiskFull => "disk_full",
+            Self::ShardWithoutLeader => "shard_without_leader",
+            Self::MetadataMember => "metadata_member",
+            Self::BelowFullRedundancy => "below_full_redundancy",
+            Self::MovesBlocked => "moves_blocked",
+            Self::DiskSlow => "disk_slow",
+            Self::RestoreUnfinished => "restore_unfinished",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// Lists the problems of a page, the most basic ones first.
+pub fn problems(page: &StatusPage) -> Vec<Problem> {
+    let nodes = page.nodes.iter().filter_map(of_node);
+    let disks = page.disks.iter().filter_map(of_disk);
+    let shards = page.shards.iter().filter_map(of_shard).chain(page.diverged_shards.iter().copied().map(of_divergence));
+    nodes
+        .chain(disks)
+        .chain(shards)
+        .chain(of_members(page))
+        .chain(of_catching_up(page))
+        .chain(of_two_members(page))
+        .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
+        .chain(of_slow_devices(page))
+        .chain(of_restore(page))
+        .chain(unknowns(page))
+        .collect()
+}
+
+fn problem(kind: ProblemKind, text: String) -> Problem {
+    Problem { kind, text }
+}
+
+fn of_node(line: &NodeLine) -> Option<Problem> {
+    let text = || {
+        format!(
+            "node {} ({}) does not answer: start it, or check its network and its certificate",
+            line.node, line.name
+        )
+    };
+    (!line.up).then(|| problem(ProblemKind::NodeDown, text()))
+}
+
+fn of_disk(line: &DiskLine) -> Option<Problem> {
+    let name = format!("disk {} on node {}", line.disk, line.node);
+    if line.missing_bytes > 0 && !matches!(line.state.as_str(), "fenced" | "failed") {
+        let missing = gib(line.missing_bytes);
+        let text = format!("{name} is full: it takes no new data until {missing} GiB more are free");
+        return Some(problem(ProblemKind::DiskFull, text));
+    }
+    match line.state.as_str() {
+        "down" => {
+            Some(problem(ProblemKind::DiskDown, format!("{name} cannot be reached, because its node does not answer")))
+        }
+        "missing" => {
+            let text = format!(
+                "{name} is missing at {}: mount it, and it is used again. If it is lost for good, mount an empty disk \
+                 there and run `cairn admin disk replace {}`",
+                line.directory, line.disk
+            );
+            Some(problem(ProblemKind::DiskMissing, text))
+        }
+        "failed" => {
+            let text = format!(
+                "{name} cannot be read: mount an empty disk in its place, and run `cairn admin disk replace {}`",
+                line.disk
+            );
+            Some(problem(ProblemKind::DiskMissing, text))
+        }
+        "fenced" => {
+            let text = format!(
+                "{name} has failed to write or sync data and now only serves reads: replace it, or fix the \
+                 cause and run `cairn admin disk admit {}`",
+                line.disk
+            );
+            Some(problem(ProblemKind::DiskFenced, text))
+        }
+        _ => None,
+    }
+}
+
+fn of_shard(line: &ShardLine) -> Option<Problem> {
+    let text = || {
+        format!("shard {} has no leader: start the missing metadata nodes, more than half of them must run", line.shard)
+    };
+    line.leader.is_none().then(|| problem(ProblemKind::ShardWithoutLeader, text()))
+}
+
+fn of_divergence(shard: u32) -> Problem {
+    let text =
+        format!("the members of shard {shard} have different rows: see \"Members differ\" in docs/operations.md");
+    problem(ProblemKind::MetadataMember, text)
+}
+
+/// Reports failed metadata members, once per node and reason instead of once per shard. Skips members on nodes that are
+/// down, because `of_node` already reports those nodes.
+fn of_members(page: &StatusPage) -> Vec<Problem> {
+    let mut failed: BTreeMap<(u64, &str), usize> = BTreeMap::new();
+    for member in page.shards.iter().flat_map(|shard| &shard.members) {
+        if let Some(failure) = &member.failure
+            && !page.nodes.iter().any(|node| node.node == member.node && !node.up)
+        {
+            *failed.entry((member.node, failure)).or_default() += 1;
+        }
+    }
+    let text = |((node, failure), shards): ((u64, &str), usize)| {
+        let all = page.shards.len();
+        format!(
+            "metadata member {node} takes no part in {shards} of {all} shards: {failure}. Mount its disk, or start \
+             its node again. If that does not help, replace the member"
+        )
+    };
+    failed.into_iter().map(|failed| problem(ProblemKind::MetadataMember, text(failed))).collect()
+}
+
+fn of_catching_up(page: &StatusPage) -> Vec<Problem> {
+    let members = page.shards.iter().flat_map(|shard| &shard.members);
+    let nodes: BTreeSet<u64> = members.filter(|member| member.is_catching_up).map(|member| member.node).collect();
+    let text = |node| format!("metadata member {node} is catching up: wait before you stop another node");
+    nodes.into_iter().map(|node| problem(ProblemKind::MetadataMember, text(node))).collect()
+}
+
+/// Reports shards whose majority needs both members. A single member is a usual setup, but two are no safer than one.
+fn of_two_members(page: &StatusPage) -> Option<Problem> {
+    let (shards, all) = (page.shards.iter().filter(|shard| shard.members.len() == 2).count(), page.shards.len());
+    let text = format!(
+        "{shards} of {all} shards have only two members, and stop if either one fails: add a metadata node, or give \
+         `cairn server` another disk"
+    );
+    (shards > 0).then(|| problem(ProblemKind::MetadataMember, text))
+}
+
+fn of_redundancy(page: &StatusPage) -> Option<Problem> {
+    let endangered = match (page.degraded_blobs, page.degraded_versions) {
+        (Some(blobs @ 1..), _) => format!("{blobs} blobs"),
+        (_, Some(versions @ 1..)) => format!("{versions} object versions or parts"),
+        _ => return None,
+    };
+    let text = format!("{endangered} are below full redundancy: `cairn admin heal status` says what they need");
+    Some(problem(ProblemKind::BelowFullRedundancy, text))
+}
+
+/// Reports moves that are blocked although no blob is in danger. Otherwise `of_redundancy` points to the same advice.
+fn of_obstacles(page: &StatusPage) -> Option<Problem> {
+    let obstacle = page.obstacles.first()?;
+    Some(problem(ProblemKind::MovesBlocked, format!("data cannot move to other disks, because {obstacle}")))
+}
+
+fn of_slow_devices(page: &StatusPage) -> Vec<Problem> {
+    let disks = page.disks.iter().filter(|line| line.is_slow && line.state != "failed");
+    let disks = disks.map(|line| format!("disk {} on node {} ({})", line.disk, line.node, line.directory));
+    let members = page.shards.iter().flat_map(|shard| &shard.members);
+    let nodes: BTreeSet<u64> = members.filter(|member| member.is_slow).map(|member| member.node).collect();
+    let members = nodes.into_iter().map(|node| format!("metadata member {node}"));
+    let text = |name| format!("{name} is slow: its syncs take seconds. Check the device, and any limit on its I/O");
+    disks.chain(members).map(|name| problem(ProblemKind::DiskSlow, text(name))).collect()
+}
+
+fn of_restore(page: &StatusPage) -> Option<Problem> {
+    let taken = page.unfinished_restore.as_ref()?;
+    let text = format!(
+        "the metadata was restored or recovered, and may lack the changes after {taken}: no space is freed until you \
+         run `cairn admin metadata finish-restore`"
+    );
+    Some(problem(ProblemKind::RestoreUnfinished, text))
+}
+
+/// Reports values that are missing from the page, because a missing value could hide a problem.
+fn unknowns(page: &StatusPage) -> Vec<Problem> {
+    let mut unknown = Vec::new();
+    if page.cluster.is_none() || page.shards.is_empty() {
+        unknown.push(
+            "the metadata does not answer: more than half of its members must run. Start their nodes or mount their \
+             disks. If they are lost for good, see `cairn admin metadata recover --help`",
+        );
+    }
+    if page.degraded_versions.is_none() {
+        unknown.push("the number of versions below full redundancy is unknown: a shard does not answer");
+    } else if page.degraded_blobs.is_none() {
+        unknown.push("the number of blobs below full redundancy is unknown: see `cairn admin heal status`");
+    }
+    unknown.into_iter().map(|text| problem(ProblemKind::Unknown, text.to_owned())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::GIB;
+
+    use super::{ProblemKind, problems};
+    use crate::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage};
+
+    fn disk(disk: u64, state: &str, missing_bytes: u64) -> DiskLine {
+        DiskLine { disk, node: 1, state: state.to_owned(), missing_bytes, ..DiskLine::default() }
+    }
+
+    fn well() -> StatusPage {
+        StatusPage {
+            cluster: Some("c".to_owned()),
+            nodes: vec![NodeLine { node: 1, up: true, ..NodeLine::default() }],
+            disks: vec![disk(1, "active", 0), disk(2, "draining", 0)],
+            shards: vec![ShardLine { shard: 0, leader: Some(1), members: Vec::new() }],
+            degraded_versions: Some(0),
+            degraded_blobs: Some(0),
+            ..StatusPage::default()
+        }
+    }
+
+    #[test]
+    fn a_healthy_cluster_has_no_problems() {
+        assert_eq!(problems(&well()), []);
+    }
+
+    #[test]
+    fn every_problem_on_the_page_is_reported() {
+        let mut page = well();
+        page.nodes.push(NodeLine { node: 7, name: "storage-3".to_owned(), ..NodeLine::default() });
+        page.disks = vec![disk(3, "down", 0), disk(6, "missing", 0), disk(4, "fenced", 0), disk(5, "active", 2 * GIB)];
+        let failed = |node| MemberLine { node, failure: Some("it is quarantined".to_owned()), ..MemberLine::default() };
+        let members = vec![failed(1), failed(7), MemberLine { node: 8, ..MemberLine::default() }];
+        page.shards.push(ShardLine { shard: 4, leader: None, members });
+        page.degraded_versions = Some(12);
+        let found = problems(&page);
+        let kinds: Vec<ProblemKind> = found.iter().map(|problem| problem.kind).collect();
+        assert_eq!(kinds, ProblemKind::ALL[..8]);
+        assert_eq!(
+            found[0].text,
+            "node 7 (storage-3) does not answer: start it, or check its network and its certificate"
+        );
+        assert_eq!(found[4].text, "disk 5 on node 1 is full: it takes no new data until 2.0 GiB more are free");
+    }
+
+    #[test]
+    fn blobs_of_a_removed_disk_are_a_problem_until_they_are_rebuilt() {
+        let found = problems(&StatusPage { degraded_blobs: Some(12), ..well() });
+        assert_eq!(found.iter().map(|problem| problem.kind).collect::<Vec<_>>(), [ProblemKind::BelowFullRedundancy]);
+    }
+
+    #[test]
+    fn an_unknown_number_of_endangered_blobs_and_a_blocked_drain_are_problems() {
+        let kinds = |page| problems(&page).iter().map(|problem| problem.kind).collect::<Vec<_>>();
+        assert_eq!(kinds(StatusPage { degraded_blobs: None, ..well() }), [ProblemKind::Unknown]);
+        assert_eq!(kinds(StatusPage { obstacles: vec!["no room".to_owned()], ..well() }), [ProblemKind::MovesBlocked]);
+    }
+
+    #[test]
+    fn a_member_that_catches_up_is_a_problem() {
+        let mut page = well();
+        page.shards[0].members.push(MemberLine { node: 1, is_catching_up: true, ..MemberLine::default() });
+        assert_eq!(problems(&page)[0].text, "metadata member 1 is catching up: wait before you stop another node");
+    }
+
+    #[test]
+    fn slow_disks_and_members_are_named() {
+        let mut page = well();
+        (page.disks[1].is_slow, page.disks[1].directory) = (true, "/d2".to_owned());
+        page.shards[0].members.push(MemberLine { node: 3, is_slow: true, ..MemberLine::default() });
+        let found = problems(&page);
+        let names: Vec<_> = found.iter().filter_map(|problem| Some(problem.text.split_once(" is slow")?.0)).collect();
+        assert_eq!(names, ["disk 2 on node 1 (/d2)", "metadata member 3"]);
+    }
+
+    #[test]
+    fn missing_answers_are_a_problem() {
+        let kinds: Vec<ProblemKind> = problems(&StatusPage::default()).iter().map(|problem| problem.kind).collect();
+        assert_eq!(kinds, [ProblemKind::Unknown, ProblemKind::Unknown]);
+    }
+}

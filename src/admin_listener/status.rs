@@ -1,0 +1,185 @@
+//! The status page of a cluster: the JSON document that `cairn admin status` fetches and prints.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cairn_metadata::MetadataError;
+use cairn_runtime::{Context, Instant, OnExit};
+use cairn_types::NodeId;
+use serde::{Deserialize, Serialize};
+use tokio::sync::Mutex;
+
+use super::heal_page::HealPage;
+
+#[async_trait]
+pub trait StatusSource: Send + Sync + 'static {
+    /// Collects the status of all nodes. A node that does not answer in time is reported as down.
+    async fn status(&self) -> StatusPage;
+
+    /// Returns the healer's summary.
+    async fn heal(&self) -> Result<HealPage, MetadataError>;
+
+    /// Surveys all nodes to find out whether the cluster accepts writes. If `leaving` is set, also checks whether it is
+    /// safe to stop that node now.
+    async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict;
+}
+
+/// The answer to a health check. The strings are reasons for operators.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ClusterVerdict {
+    Fine,
+    Unavailable(String),
+    /// The cluster accepts writes, but the node that was asked about must not stop now.
+    NodeNeeded(String),
+}
+
+/// The status of a cluster. A count is `None` if it is unknown because a shard did not answer.
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub struct StatusPage {
+    /// The id of the cluster. `None` before the cluster is created.
+    pub cluster: Option<String>,
+    pub region: Option<String>,
+    pub nodes: Vec<NodeLine>,
+    pub disks: Vec<DiskLine>,
+    pub shards: Vec<ShardLine>,
+    /// How many placement groups exist, and how many are impaired. `None` while the cluster map cannot be read.
+    pub groups: Option<GroupCounts>,
+    /// The exact number of versions and parts whose rows list a fragment as missing.
+    pub degraded_versions: Option<u64>,
+    /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
+    /// the healer's summary.
+    pub degraded_blobs: Option<u64>,
+    /// Reasons why places cannot leave their disks, with advice for the operator.
+    #[serde(default)]
+    pub obstacles: Vec<String>,
+    /// Deleted objects and parts whose space is still to be freed.
+    pub garbage_rows: Option<u64>,
+    /// While a restore is unfinished: the time at which its backup was taken.
+    pub unfinished_restore: Option<String>,
+    /// Shards whose members have written different rows for the same commands.
+    #[serde(default)]
+    pub diverged_shards: Vec<u32>,
+    /// The upgrade to a new release that is under way. `None` if there is none.
+    pub upgrade: Option<UpgradeLine>,
+}
+
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub struct NodeLine {
+    pub node: u64,
+    pub name: String,
+    /// The roles, separated by spaces.
+    pub role: String,
+    /// The node's network address. Empty for a metadata member inside `cairn server`, which has none.
+    pub address: String,
+    pub up: bool,
+}
+
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub struct DiskLine {
+    pub disk: u64,
+    pub node: u64,
+    /// `active`, `fenced` (only serves reads) or `draining`; `failed` if the disk cannot be read; `missing` if its node
+    /// has started without it; `down` if its node does not answer.
+    pub state: String,
+    /// The directory where the disk was most recently mounted.
+    pub directory: String,
+    /// Size of the device.
+    pub capacity_bytes: u64,
+    /// Free space of the device; 0 if the disk is full.
+    #[serde(default)]
+    pub free_bytes: u64,
+    /// Bytes occupied by fragments, including deleted fragments whose space is not yet reclaimed.
+    pub used_bytes: u64,
+    /// Payload bytes of the fragments that are not deleted.
+    pub live_bytes: u64,
+    pub fragments: u64,
+    /// Bytes that must become free before a full disk takes new data; 0 if the disk is not full.
+    #[serde(default)]
+    pub missing_bytes: u64,
+    /// Whether writes have recently waited for the device for seconds.
+    #[serde(default)]
+    pub is_slow: bool,
+}
+
+#[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]
+pub struct GroupCounts {
+    pub all: u64,
+    /// Number of groups with a disk that is down or gone. Their objects have less redundancy.
+    pub impaired: u64,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub struct ShardLine {
+    /// The id of the shard; 0 is the root shard.
+    pub shard: u32,
+    pub leader: Option<u64>,
+    pub members: Vec<MemberLine>,
+}
+
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub struct MemberLine {
+    pub node: u64,
+    /// Number of log entries by which the member lags behind the leader. `None` if the shard has no leader.
+    pub lag_entries: Option<u64>,
+    /// Why the member has failed; `None` if it is healthy. A failed member still counts as a member. So if one of three
+    /// members has failed, the other two are both needed for a majority.
+    #[serde(default)]
+    pub failure: Option<String>,
+    /// Whether the member is still starting, or lags many log entries behind its leader. If so, its node fails the
+    /// health check `ready`.
+    #[serde(default)]
+    pub is_catching_up: bool,
+    /// Whether the syncs of the member's log have recently taken seconds.
+    #[serde(default)]
+    pub is_slow: bool,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub struct UpgradeLine {
+    /// The new release.
+    pub release: String,
+    /// Whether the cluster can still return to the old release. False once `cairn cluster upgrade finish` has begun.
+    pub can_roll_back: bool,
+}
+
+/// Lets callers share the result of one survey, which asks every node for its state. A survey is expensive, and anybody
+/// can trigger one by requesting a health check or the metrics.
+///
+/// Holds the last result and its time. The lock is held during a survey, so concurrent callers share that survey.
+pub(super) struct SurveyCache<T>(Arc<Mutex<Option<(Instant, T)>>>);
+
+impl<T> Default for SurveyCache<T> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<T: Clone + Send + 'static> SurveyCache<T> {
+    /// Returns the last result if it is younger than `age_max`, and otherwise runs `survey`. Returns `None` if the
+    /// process stops.
+    ///
+    /// # Cancel safety
+    /// The survey runs in its own task, so it goes on if the caller is dropped. Otherwise a client could start any
+    /// number of surveys by hanging up after each request.
+    pub(super) async fn get(
+        &self,
+        context: &Context,
+        age_max: Duration,
+        survey: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let clock = context.clock.clone();
+        let mut last = Arc::clone(&self.0).lock_owned().await;
+        if let Some((made, result)) = &*last
+            && clock.now() < *made + age_max
+        {
+            return Some(result.clone());
+        }
+        let task = context.tasks.spawn("cluster survey", OnExit::Ignore, async move {
+            let result = survey.await;
+            *last = Some((clock.now(), result.clone()));
+            result
+        });
+        task.await.ok()
+    }
+}

@@ -1,0 +1,91 @@
+//! The request and the answer of `cairn admin heal verify`.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, Result};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use cairn_gateway::admin::AdminOperation;
+use cairn_repair::{CheckPosition, Collector};
+use cairn_runtime::Instant;
+use serde::{Deserialize, Serialize};
+
+/// Compares all blobs with the fragments on the disks.
+#[derive(Serialize, Deserialize, Default)]
+#[serde(default)]
+pub struct Verify {
+    /// Whether the disks read all data. Each request then does one step, from the position below.
+    pub read: bool,
+    pub shards_done: usize,
+    /// Position within the next shard, in Base64.
+    pub after: String,
+}
+
+/// The redundancy of blobs, computed from the fragments that the disks really hold.
+#[derive(Serialize, Deserialize)]
+pub struct Verified {
+    pub blobs: u64,
+    pub unreadable: u64,
+    pub can_lose: BTreeMap<u8, u64>,
+    pub disks_down: u64,
+    /// Number of lost fragments that could not be recorded in the metadata.
+    #[serde(default)]
+    pub unrecorded: u64,
+    /// Whether the data was read. Release 0.1.0 ignores the request to do so.
+    #[serde(default)]
+    pub read: bool,
+    /// The request for the next step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<Verify>,
+}
+
+impl AdminOperation for Verify {
+    const PATH: &'static str = "heal/verify";
+    type Answer = Verified;
+}
+
+impl Verify {
+    /// Parses the body of a request. An empty body asks for the defaults.
+    pub fn parse(body: &[u8]) -> Result<Self> {
+        if body.is_empty() {
+            Ok(Self::default())
+        } else {
+            serde_json::from_slice(body).context("the request is not valid")
+        }
+    }
+
+    pub async fn perform(self, collector: &Collector, deadline: Instant) -> Result<Verified> {
+        let (found, next) = if self.read {
+            let after = BASE64_STANDARD.decode(self.after).context("the position is not valid")?.into();
+            collector.verify_data(CheckPosition { shards_done: self.shards_done, after }, deadline).await?
+        } else {
+            (collector.verify_redundancy(deadline).await?, None)
+        };
+        Ok(Verified {
+            blobs: found.blobs,
+            unreadable: found.unreadable,
+            can_lose: found.can_lose,
+            disks_down: found.disks_down.len() as u64,
+            unrecorded: found.unrecorded,
+            read: self.read,
+            next: next.map(|at| Self {
+                read: true,
+                shards_done: at.shards_done,
+                after: BASE64_STANDARD.encode(at.after),
+            }),
+        })
+    }
+}
+
+impl Verified {
+    /// Adds the answer of the next step. `disks_down` becomes the highest number of any step.
+    pub fn add(&mut self, step: Self) {
+        self.blobs += step.blobs;
+        self.unreadable += step.unreadable;
+        step.can_lose.into_iter().for_each(|(spare, blobs)| *self.can_lose.entry(spare).or_default() += blobs);
+        self.disks_down = self.disks_down.max(step.disks_down);
+        self.unrecorded += step.unrecorded;
+        self.read &= step.read;
+        self.next = step.next;
+    }
+}

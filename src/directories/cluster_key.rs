@@ -1,0 +1,93 @@
+//! Finds, reads and creates the cluster key, which encrypts the secrets in the metadata.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail};
+use cairn_catalog::rows::ClusterRow;
+use cairn_gateway::ClusterKey;
+use cairn_runtime::Entropy;
+use clap::{Arg, ArgMatches, value_parser};
+use zeroize::Zeroizing;
+
+use crate::credentials::{self, Secret};
+use crate::{CLUSTER_KEY_FILE, hex};
+
+/// Where the cluster key comes from.
+pub enum ClusterKeySource {
+    File(PathBuf),
+    /// The key itself, from the environment or the configuration file. Cairn never writes it to disk.
+    Value(Secret),
+}
+
+/// Returns the first file `cluster-key` that exists in these data directories.
+pub fn known_cluster_key(data: &[PathBuf]) -> Option<ClusterKeySource> {
+    let copy = data.iter().map(|directory| directory.join(CLUSTER_KEY_FILE)).find(|copy| copy.exists());
+    copy.map(ClusterKeySource::File)
+}
+
+/// The argument `--cluster-key-file` of commands.
+pub fn cluster_key_argument() -> Arg {
+    Arg::new("cluster-key-file")
+        .long("cluster-key-file")
+        .env("CAIRN_CLUSTER_KEY_FILE")
+        .value_parser(value_parser!(PathBuf))
+        .help("file of the cluster key. CAIRN_CLUSTER_KEY may contain the key itself instead")
+}
+
+impl ClusterKeySource {
+    /// Returns the source given in the arguments or the environment, or `None` if there is none.
+    pub fn of(matches: &ArgMatches) -> Result<Option<Self>> {
+        match (matches.get_one::<PathBuf>("cluster-key-file"), std::env::var("CAIRN_CLUSTER_KEY").ok()) {
+            (Some(_), Some(_)) => bail!(
+                "--cluster-key-file (or CAIRN_CLUSTER_KEY_FILE) and CAIRN_CLUSTER_KEY are both set: remove one of them"
+            ),
+            (Some(file), None) => Ok(Some(Self::File(file.clone()))),
+            (None, Some(key)) => Ok(Some(Self::Value(Secret(key)))),
+            (None, None) => Ok(None),
+        }
+    }
+
+    pub fn read(&self, entropy: &Entropy) -> Result<ClusterKey> {
+        match self {
+            Self::File(path) => {
+                let text = cairn_text::text_file::read(path)?;
+                ClusterKey::parse(&text, entropy.clone()).with_context(|| format!("cannot read {}", path.display()))
+            }
+            Self::Value(Secret(text)) => ClusterKey::parse(text, entropy.clone()).context("cannot read cluster-key"),
+        }
+    }
+
+    /// Returns the digits of the key.
+    pub fn text(&self) -> Result<Zeroizing<String>> {
+        Ok(Zeroizing::new(match self {
+            Self::File(path) => cairn_text::text_file::read(path)?,
+            Self::Value(Secret(text)) => text.clone(),
+        }))
+    }
+
+    /// Writes a new key to the file if the file does not exist.
+    pub fn ensure(&self, entropy: &Entropy) -> Result<()> {
+        match self {
+            Self::File(path) => ensure_cluster_key(path, entropy),
+            Self::Value(_) => Ok(()),
+        }
+    }
+}
+
+/// Writes a new cluster key to `path` if there is no file yet.
+pub fn ensure_cluster_key(path: &Path, entropy: &Entropy) -> Result<()> {
+    if path.exists() { Ok(()) } else { credentials::write_private(path, &ClusterKey::generate(entropy)) }
+}
+
+/// Returns an error if `key` is not the key that the cluster was created with. A wrong key could not decrypt any
+/// secret, and new objects encrypted with it would be unreadable for all other gateways.
+pub fn check_cluster_key(cluster: &ClusterRow, key: &ClusterKey) -> Result<()> {
+    if cluster.cluster_key_id != key.id() {
+        bail!(
+            "the cluster key is that of another cluster: cluster {} was made with key {}, not with key {key}",
+            cluster.cluster,
+            hex(&cluster.cluster_key_id)
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,162 @@
+//! Opens a data directory as a disk of the cluster.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use cairn_config::DiskLimits;
+use cairn_directories as directories;
+use cairn_directories::CLUSTER_KEY_FILE;
+use cairn_directories::{credentials, release};
+use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenStoreError, StoreOptions, StoreRecovered};
+use cairn_metadata::MetadataClient;
+use cairn_runtime::disk::{Disk, is_shortage};
+use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
+use cairn_runtime::{Context, Instant};
+use cairn_storage::MountedDisk;
+use cairn_types::{ClusterId, DiskId, NodeId, ShardId};
+
+use super::directory_use::ExaminedDirectory;
+use super::examine::{in_directory, make_space};
+use crate::register;
+
+pub(crate) struct MountOptions {
+    pub context: Context,
+    /// Memory that all key-value engines of the process share.
+    pub budget: KvBudget,
+    pub client: MetadataClient,
+    pub cluster: ClusterId,
+    pub node: NodeId,
+    pub node_claim: Bytes,
+    /// The text of the cluster key file. If it is set, each disk keeps a copy of that file.
+    pub cluster_key: Option<String>,
+    /// `None` if the size of each device decides.
+    pub segment_bytes: Option<u64>,
+    pub limits: DiskLimits,
+}
+
+/// A directory that this process has locked.
+pub(super) struct PreparedDirectory {
+    pub(super) claim: Bytes,
+    /// The device number that `stat` gives for the folder of the fragments.
+    pub(super) device_number: u64,
+    fragments: Arc<dyn Disk>,
+}
+
+/// Locks a directory, and writes the files that the next start needs: the claims (random bytes that identify the
+/// directory and the node), the list of added directories, and the cluster key (if `options` has one). Every disk gets
+/// these files, because it might be the only disk that is left at the next start.
+pub(super) async fn prepare_directory(
+    options: &MountOptions,
+    examined: &ExaminedDirectory,
+    added: Vec<PathBuf>,
+) -> Result<PreparedDirectory> {
+    let (entropy, node_claim) = (options.context.entropy.clone(), options.node_claim.clone());
+    let (cluster_key, expected) = (options.cluster_key.clone(), examined.claim.clone());
+    let pool_bytes = options.limits.pool_bytes();
+    let prepare = move |directory: &Path| {
+        ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "the disk was unmounted");
+        make_space(directory);
+        std::fs::create_dir_all(directory).context("cannot create the directory")?;
+        let claim = directories::claim(directory, &entropy)?;
+        let fragments = directories::open_with_pool(directory, directories::FRAGMENTS, pool_bytes)?;
+        directories::keep_node_claim(directory, &node_claim)?;
+        directories::keep_added_directories(directory, &added)?;
+        let key_file = directory.join(CLUSTER_KEY_FILE);
+        if let Some(text) = cluster_key.filter(|_| !key_file.exists()) {
+            credentials::write_private(&key_file, &text)?;
+        }
+        let device_number = directory.join(directories::FRAGMENTS).metadata()?.dev();
+        Ok(PreparedDirectory { claim, device_number, fragments })
+    };
+    in_directory(&examined.directory, prepare).await
+}
+
+/// Registers the disk in a directory, and recovers its fragments. A new disk gets its id and an identity file.
+pub(super) async fn open_disk(
+    options: &MountOptions,
+    examined: &ExaminedDirectory,
+    prepared: PreparedDirectory,
+    on_fence: OnFence,
+    deadline: Instant,
+) -> Result<MountedDisk> {
+    let MountOptions { cluster, node, segment_bytes, .. } = *options;
+    let PreparedDirectory { claim, fragments, .. } = prepared;
+    let known = DiskIdentity::read(fragments.as_ref()).await?;
+    ensure!(known.as_ref().map(|known| known.cluster) == examined.cluster(), "the directory changed while opening");
+    let new = register::NewDisk {
+        cluster,
+        claim,
+        known: known.as_ref().map_or_else(DiskId::default, |known| known.disk),
+        node,
+        capacity: fragments.space().await.context("cannot read the size of the device")?.total_bytes,
+        device: fragments.device(),
+        directory: examined.path(),
+        is_mount_point: examined.is_mount_point,
+    };
+    let id = register::disk(&options.client, new, deadline).await?;
+    if known.is_none() {
+        DiskIdentity { cluster, node, disk: id, ..DiskIdentity::default() }.write(fragments.as_ref()).await?;
+    }
+    let required = release::required_by(&options.client.format(ShardId::ROOT, deadline).await?);
+    release::check_knows(&release::own().info(), &required)?;
+    // Only warn if the file `format` cannot be written: a full or read-only disk must still serve reads.
+    if let Err(error) = in_directory(&examined.directory, move |path| release::mark_directory(path, &required)).await {
+        tracing::warn!(disk = %id, "cannot mark the disk with the format of the cluster: {error:#}");
+    }
+    let lead_cache_bytes = options.limits.lead_cache_bytes();
+    let fitting =
+        StoreOptions::fitting(id, fragments.as_ref()).await.context("cannot read the sizes of the segments")?;
+    let segment_bytes = segment_bytes.unwrap_or(fitting.segment_bytes);
+    let settings = StoreOptions { segment_bytes, lead_cache_bytes, on_fence, ..fitting };
+    let store = open_store(options, &examined.directory, settings, Arc::clone(&fragments)).await?;
+    Ok(MountedDisk { id, store: Arc::new(store), directory: fragments })
+}
+
+/// Opens the fragment store of a disk. A damaged index is deleted, and is then rebuilt from the segments.
+async fn open_store(
+    options: &MountOptions,
+    directory: &Path,
+    settings: StoreOptions,
+    disk: Arc<dyn Disk>,
+) -> Result<FragmentStore> {
+    let (id, index) = (settings.disk, directories::engine(directory, directories::INDEX));
+    let opened = match open_with_index(options, &index, settings.clone(), Arc::clone(&disk)).await? {
+        Err(OpenStoreError::Index(error)) if !is_shortage(&error) => {
+            tracing::warn!(disk = %id, %error, "the index of the disk is damaged: it is rebuilt from the segments");
+            in_directory(&index, |index| Ok(RocksKv::destroy(index)?)).await?;
+            open_with_index(options, &index, settings, disk).await?
+        }
+        opened => opened,
+    };
+    let (store, recovered) = opened.context("cannot open the fragment store of the disk")?;
+    if !recovered.damage.is_empty() {
+        tracing::error!(disk = %id, damage = ?recovered.damage, "some data of the disk is damaged");
+    }
+    if recovered.is_fenced {
+        tracing::error!(
+            "disk {0} only serves reads, because it failed to write or sync data earlier: replace it, or fix the cause \
+             and run `cairn admin disk admit {0}`",
+            id.0
+        );
+    }
+    if recovered.index_was_rebuilt {
+        tracing::warn!(disk = %id, records = recovered.replayed_records, "the index of the disk was rebuilt");
+    }
+    Ok(store)
+}
+
+/// Opens the index, and then the fragment store. The inner result holds the store's own error, so that the caller can
+/// recognise a damaged index.
+async fn open_with_index(
+    options: &MountOptions,
+    index: &Path,
+    settings: StoreOptions,
+    disk: Arc<dyn Disk>,
+) -> Result<Result<(FragmentStore, StoreRecovered), OpenStoreError>> {
+    let (context, budget) = (&options.context, options.budget.clone());
+    let index = in_directory(index, move |index| Ok(RocksKv::open(index, KvProfile::Index, &budget)?)).await?;
+    Ok(FragmentStore::open(disk, Arc::new(index), context.entropy.clone(), &context.tasks, settings).await)
+}

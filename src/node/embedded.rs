@@ -1,0 +1,358 @@
+//! The role `server`: metadata, storage, gateway and replicator in one process, with the same code as in a cluster of
+//! many processes.
+//!
+//! The parts call each other directly, without sockets or encoding. With three or more directories the metadata has
+//! three members, each on a directory of its own.
+//!
+//! # Crash
+//! If the server crashes during its first start, the next start finishes the work. This is possible because disks are
+//! created only after the cluster is complete. As long as no directory holds a disk, every start counts as the first
+//! one. Later starts wait for a majority of the metadata members. Missing disks and members are used again when they
+//! return. Lost members are replaced in the background, while the server already answers S3 requests.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use cairn_admin_listener::AdminListener;
+use cairn_catalog::rows::ClusterRow;
+use cairn_config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
+use cairn_directories::CLUSTER_KEY_FILE;
+use cairn_directories::cluster_key::{ClusterKeySource, check_cluster_key, known_cluster_key};
+use cairn_directories::credentials::{self, ROOT_PAIR_FILE, RootPair};
+use cairn_gateway::ClusterKey;
+use cairn_metadata::MetadataClient;
+use cairn_metadata::limits::REPLACE_AFTER;
+use cairn_repair::{Healer, HealerSettings, grow_map};
+use cairn_runtime::{Context, Instant, OnExit};
+
+use super::directory_use::{Content, ExaminedDirectory};
+use super::disks::MountOptions;
+use super::examine::examine;
+use super::local_disks::LocalDisks;
+use super::members::{Members, RunningMembers};
+use super::open_member::MemberOpener;
+use super::process::{Process, Stop};
+use super::registered_node::register_node;
+use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
+use super::upgrade::{self, Participant};
+use super::{marker, member_changes, metadata_nodes, weak_secrets};
+use crate::founding::{self, Founding};
+use crate::{format0, register, root_key};
+
+/// How long to wait for the members to elect a leader.
+const START_WAIT_MAX: Duration = Duration::from_secs(15);
+
+/// Starts all components. If the directories are empty, creates the cluster first.
+pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop> {
+    let context = process.context.clone();
+    // Check the ports and the directories before anything is written to a directory.
+    let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
+    let mut data = examine(&config.data).await?;
+    let is_first = is_first_start(&data)?;
+    if is_first {
+        marker::check_may_create(&config)?;
+    }
+    let root = credentials::configured_even_if_weak(&config.root);
+
+    let (members, cluster, key_source) = if is_first {
+        first_start(&context, &config, root?, &process.metadata).await?
+    } else {
+        let key_source = cluster_key_source(&config, &data)?;
+        let key = key_source.read(&context.entropy)?;
+        let convert = Box::pin(convert_format_0(&context, &data, &key_source));
+        AdminListener::refuse_during(&context, &listeners.admin, "the server converts its metadata\n", convert).await?;
+        let opener = MemberOpener::new(&context, config.members);
+        let open = Box::pin(Members::open(opener, &data, &process.metadata));
+        let reason = "the server waits for a majority of its metadata members: its log names the missing \
+                      directories. If all members are lost for good, use a backup: `cairn admin metadata restore`\n";
+        let (members, cluster) = AdminListener::refuse_during(&context, &listeners.admin, reason, open).await?;
+        check_cluster_key(&cluster, &key)?;
+        if data.iter().any(|one| one.cluster().is_none()) {
+            // Examine the directories again. During the wait for the metadata, a disk may have been mounted, or a slow
+            // disk may have answered.
+            data = examine(&config.data).await?;
+        }
+        let given = root.as_ref().ok().and_then(Option::as_ref);
+        settle_root_pairs(&context, &members.client, &config, &cluster, &key, given).await?;
+        warn_of_ignored(&members.client, &config, &cluster, &key, root, deadline(&context)).await;
+        (members, cluster, key_source)
+    };
+    serve(process, config, OpenedCluster { listeners, data, members, cluster, key_source }).await
+}
+
+/// Converts the metadata if it has format 0.
+async fn convert_format_0(context: &Context, data: &[ExaminedDirectory], key: &ClusterKeySource) -> Result<()> {
+    if !data.iter().any(|one| one.needs_conversion) {
+        return Ok(());
+    }
+    let mut directories = readable(data);
+    directories.retain(|directory| directory.exists());
+    let converted = format0::convert(context, &directories, key, &[]).await?;
+    converted.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    if converted.is_new {
+        tracing::info!(
+            "the metadata is converted from format 0, and the old release cannot start any more. The folders \
+             metadata-format-0 and rows-format-0 hold the old metadata, and may be deleted"
+        );
+    }
+    Ok(())
+}
+
+/// A cluster whose metadata service is running. Its disks are not mounted yet.
+struct OpenedCluster {
+    listeners: Listeners,
+    data: Vec<ExaminedDirectory>,
+    members: Arc<Members>,
+    cluster: ClusterRow,
+    key_source: ClusterKeySource,
+}
+
+async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> Result<Stop> {
+    let context = process.context.clone();
+    let OpenedCluster { listeners, data, members, cluster, key_source } = parts;
+    let profile = register::profile("server", config.s3.listen.to_string(), &["storage", "gateway"], "");
+    let registered =
+        register_node(&context, &members.client, cluster.cluster, &data, profile, deadline(&context)).await?;
+    let options = MountOptions {
+        context: context.clone(),
+        budget: members.opener.budget.clone(),
+        client: members.client.clone(),
+        cluster: cluster.cluster,
+        node: registered.node,
+        node_claim: registered.claim,
+        cluster_key: key_to_copy(&config, &key_source)?,
+        segment_bytes: config.segment_bytes,
+        limits: config.disk_limits,
+    };
+    let readable = readable(&data);
+    let open = Box::pin(LocalDisks::open(options, data));
+    let disks = AdminListener::refuse_during(&context, &listeners.admin, "the server opens its disks\n", open).await?;
+    // A first start that crashes before it has made a disk must be repeatable, so the marker comes after the disks.
+    marker::write(&config, cluster.cluster).await;
+    let running = process.metadata.clone();
+    process.readiness.wait_for(move || running.obstacle());
+    grow_map(&members.client, deadline(&context)).await?;
+    let (nodes, settings) = (process.metadata.clone(), HealerSettings { rebuild_after: config.rebuild_after });
+    let leading_board = Box::new(move || nodes.leading_board());
+    Healer::new(context.clone(), members.client.clone(), leading_board, settings).start();
+
+    let edge = Edge {
+        client: members.client.clone(),
+        cluster: cluster.cluster,
+        node: registered.node,
+        region: cluster.region_name.clone(),
+        cluster_key: key_source.read(&context.entropy)?,
+        local: Some(Arc::clone(&disks)),
+        settings: config.s3.clone(),
+        jobs: metadata_nodes::jobs_of_server(&context, &members.client),
+    };
+    let local = (registered.node, disks.storage() as _);
+    let services = fragment_services(&process, Some(local), cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
+    disks.start(Arc::clone(&services));
+    let stop_edge = start_edge(&process, edge, services, listeners).await?;
+    let finish_after = config.finish_upgrade_after;
+    let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after };
+    upgrade::watch(&context, &members.client, server);
+    announce(&config, &cluster, &readable);
+    let completing = context.tasks.child();
+    completing.spawn("metadata members", OnExit::Ignore, member_changes::run(members, Arc::clone(&disks)));
+    Ok(Box::pin(async move {
+        stop_edge.await;
+        completing.shutdown(config.common.stop_timeout).await;
+        process.metadata.stop().await;
+        disks.stop().await;
+    }))
+}
+
+fn deadline(context: &Context) -> Instant {
+    context.clock.now() + START_WAIT_MAX
+}
+
+/// Returns whether the cluster still has to be set up, which is the case if no directory holds a disk yet. In that case
+/// an unreadable directory is an error, because it might hold a disk of an existing cluster.
+fn is_first_start(data: &[ExaminedDirectory]) -> Result<bool> {
+    if data.iter().any(|one| matches!(one.content, Content::Disk(_))) {
+        return Ok(false);
+    }
+    for one in data {
+        if let Content::Unreadable(reason) = &one.content {
+            bail!("cannot read {}, which may be a disk of an existing cluster: {reason}", one.directory.display());
+        }
+    }
+    Ok(true)
+}
+
+async fn first_start(
+    context: &Context,
+    config: &ServerConfig,
+    given: Option<RootPair>,
+    nodes: &RunningMembers,
+) -> Result<(Arc<Members>, ClusterRow, ClusterKeySource)> {
+    if let Some(pair) = &given {
+        weak_secrets::check(pair, config)?;
+    }
+    for directory in &config.data {
+        std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+    }
+    let key_source = match config.s3.data_path.cluster_key_source()? {
+        Some(source) => source,
+        None => known_cluster_key(&config.data)
+            .unwrap_or_else(|| ClusterKeySource::File(config.data[0].join(CLUSTER_KEY_FILE))),
+    };
+    key_source.ensure(&context.entropy)?;
+    let key = key_source.read(&context.entropy)?;
+    let root = match given {
+        Some(pair) => pair,
+        None => find_or_generate_root_pair(config, context)?,
+    };
+    let opener = MemberOpener::new(context, config.members);
+    let (members, founders) = Members::open_first(opener, &config.data, nodes).await?;
+    let cluster = members.cluster;
+    let founding = Founding { cluster, region: config.region.clone(), founders, root: &root, key: &key };
+    let cluster = founding::found_cluster(context, &members.client, founding, deadline(context)).await?;
+    tracing::info!("made the new cluster {} with {} disks", cluster.cluster, config.data.len());
+    Ok((members, cluster, key_source))
+}
+
+/// Returns the root key pair in the directories, or generates one and writes it to the first directory. The file is
+/// written before the pair is stored in the cluster, so that a crash cannot lose the pair.
+fn find_or_generate_root_pair(config: &ServerConfig, context: &Context) -> Result<RootPair> {
+    for directory in &config.data {
+        if let Some(pair) = credentials::read(directory)? {
+            return Ok(pair);
+        }
+    }
+    let pair = credentials::generate(&context.entropy);
+    credentials::write(&config.data[0], &pair)?;
+    Ok(pair)
+}
+
+/// Opens the metadata of a stopped server for an admin command, and returns a client.
+pub async fn open_metadata(context: &Context, data: &[PathBuf], nodes: &RunningMembers) -> Result<MetadataClient> {
+    let settings =
+        MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER, feed_space: None };
+    let data = examine(data).await?;
+    data.iter().filter(|one| one.needs_conversion).try_for_each(|one| format0::refuse(&one.directory))?;
+    let open = Members::open(MemberOpener::new(context, settings), &data, nodes);
+    let opened = context.clock.within(2 * START_WAIT_MAX, open).await;
+    let (members, _) = opened.context("a majority of the metadata members is missing: mount their disks first")??;
+    Ok(members.client.clone())
+}
+
+/// Returns the directories that could be read. Access to any other directory might hang.
+fn readable(data: &[ExaminedDirectory]) -> Vec<PathBuf> {
+    let readable = data.iter().filter(|one| !matches!(one.content, Content::Unreadable(_)));
+    readable.map(|one| one.directory.clone()).collect()
+}
+
+/// Finds the cluster key of an existing cluster: at the configured place, or in one of the directories.
+fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Result<ClusterKeySource> {
+    match config.s3.data_path.cluster_key_source()? {
+        Some(source) => Ok(source),
+        None => known_cluster_key(&readable(data)).with_context(|| {
+            format!(
+                "no directory contains the file {CLUSTER_KEY_FILE}. Restore it from a copy, or name a copy with \
+                 --cluster-key-file"
+            )
+        }),
+    }
+}
+
+/// Returns the text of the cluster key file, so that each disk can keep a copy. Returns `None` if the operator has set
+/// `cluster-key` or `cluster-key-file`: the key is then not copied to the disks.
+fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Option<String>> {
+    let (ClusterKeySource::File(file), None) = (source, config.s3.data_path.cluster_key_source()?) else {
+        return Ok(None);
+    };
+    std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
+}
+
+/// Checks the secret keys of the root account of an existing cluster. Whether a weak secret is accepted depends on the
+/// addresses that the server listens on. These might have changed, so the check runs at each start. When Cairn runs as
+/// `minio server`, a newly configured key pair (`given`) also replaces the stored pairs. In that mode, the function
+/// fails if `given` is a stored pair that was disabled.
+async fn settle_root_pairs(
+    context: &Context,
+    client: &MetadataClient,
+    config: &ServerConfig,
+    cluster: &ClusterRow,
+    key: &ClusterKey,
+    given: Option<&RootPair>,
+) -> Result<()> {
+    let stored = root_key::stored_pairs(client, key, &cluster.root_account, deadline(context)).await?;
+    let has_other_weak_pair = stored.active.iter().any(|other| Some(other) != given && other.weakness().is_some());
+    match (config.root_pair_use, given) {
+        // The message does not name the access key, which might equal the secret. Secrets must never be logged
+        // (invariant X5 in `docs/architecture.md`).
+        (RootPairUse::EveryStart, Some(pair)) if stored.disabled.contains(pair) => bail!(
+            "the configured root key pair was disabled, and a start never enables it again. Set MINIO_ROOT_USER and \
+             MINIO_ROOT_PASSWORD to an active key pair of the root account, or choose a new password"
+        ),
+        (RootPairUse::EveryStart, Some(pair)) if !stored.active.contains(pair) || has_other_weak_pair => {
+            weak_secrets::check(pair, config)?;
+            root_key::replace(context, client, key, pair, deadline(context)).await?;
+            tracing::info!("the root key pair has changed: the earlier keys of the root account no longer work");
+            Ok(())
+        }
+        _ => stored.active.iter().try_for_each(|pair| weak_secrets::check(pair, config)),
+    }
+}
+
+/// Warns if the configured region or root key pair differs from the cluster's. These settings take effect only when a
+/// cluster is created.
+async fn warn_of_ignored(
+    client: &MetadataClient,
+    config: &ServerConfig,
+    cluster: &ClusterRow,
+    key: &ClusterKey,
+    root: Result<Option<RootPair>>,
+    deadline: Instant,
+) {
+    if config.region_is_given && config.region != cluster.region_name {
+        tracing::warn!(
+            "region {:?} is ignored: the region of this cluster is {:?} and cannot change",
+            config.region,
+            cluster.region_name
+        );
+    }
+    let is_valid = match root {
+        Ok(None) => true,
+        Ok(Some(pair)) => root_key::is_valid(client, key, &pair, deadline).await.unwrap_or(true),
+        Err(_) => false,
+    };
+    if !is_valid {
+        tracing::warn!(
+            "root-access-key and root-secret-key are ignored: they are used only when a cluster is made, and this \
+             cluster has another root key pair. If that pair is lost, stop the server and run `cairn admin root-key`"
+        );
+    }
+}
+
+/// Prints how to use the server.
+fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf]) {
+    let scheme = |certificates: &[_]| if certificates.is_empty() { "http" } else { "https" };
+    let endpoint = format!("{}://{}", scheme(&config.s3.certificates), config.s3.listen);
+    let admin = format!("{}://{}", scheme(&config.common.admin_certificates), config.common.admin_listen);
+    println!("S3 is served at {endpoint}, the admin API at {admin}");
+    let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| file.exists());
+    match file {
+        Some(file) => {
+            println!("the root key pair is in {}", file.display());
+            println!("to upload a first object, run:");
+            println!(
+                "  (. {file} && export AWS_ACCESS_KEY_ID=$CAIRN_ROOT_ACCESS_KEY \
+                 AWS_SECRET_ACCESS_KEY=$CAIRN_ROOT_SECRET_KEY AWS_DEFAULT_REGION={region} && aws --endpoint-url \
+                 {endpoint} s3 mb s3://first && aws --endpoint-url {endpoint} s3 cp /etc/hostname s3://first/hello)",
+                file = file.display(),
+                region = cluster.region_name,
+            );
+        }
+        None if config.root.access_key.is_some() => {}
+        None => println!(
+            "the root key pair is not on these disks: use your copy, or make a new pair with `cairn admin root-key`"
+        ),
+    }
+    println!("press Ctrl-C to stop the server");
+}

@@ -1,0 +1,176 @@
+//! Serves the health checks and the cluster's status on the S3 port, in the form that MinIO's tools expect.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_admin_listener::{DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
+use cairn_catalog::query::{BucketUsage, GetMembers, ListAccounts, ListBuckets, Members};
+use cairn_gateway::admin::AdminAnswer;
+use cairn_gateway::{MinioPage, MinioPages};
+use cairn_metadata::{MetadataClient, Route};
+use cairn_runtime::{Clock, Instant};
+use cairn_types::{BucketId, NodeId};
+use http::{Response, StatusCode};
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use super::status::ClusterStatus;
+
+/// Longest time for the queries of `mc admin info`. To count the objects, the command needs one query for each bucket.
+const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum number of accounts or buckets that one query returns.
+const PAGE_ENTRIES: u32 = 1_000;
+
+pub(super) struct ProcessPages {
+    pub(super) clock: Clock,
+    pub(super) client: MetadataClient,
+    pub(super) readiness: Readiness,
+    /// The source of the cluster's status. The lock lets only one `mc admin info` run at a time, because each one scans
+    /// the cluster.
+    pub(super) status: Mutex<Arc<ClusterStatus>>,
+    pub(super) node: NodeId,
+    pub(super) started: Instant,
+}
+
+#[derive(Default)]
+struct Totals {
+    buckets: u64,
+    objects: u64,
+    versions: u64,
+    markers: u64,
+    bytes: u64,
+}
+
+#[async_trait]
+impl MinioPages for ProcessPages {
+    async fn page(&self, page: MinioPage) -> Response<Bytes> {
+        let check = match page {
+            MinioPage::Live => HealthCheck::Live,
+            MinioPage::Ready => HealthCheck::Ready,
+            MinioPage::Cluster => HealthCheck::Cluster,
+            MinioPage::Maintenance => HealthCheck::Maintenance,
+            MinioPage::Info => return self.info_answer().await,
+        };
+        // Drop the body. After a failed check, the body names nodes and disks. This port might be public, so it should
+        // not show these names.
+        self.readiness.answer(check).await.map(|_| Bytes::new())
+    }
+}
+
+impl ProcessPages {
+    async fn info_answer(&self) -> Response<Bytes> {
+        let (status, document) = match self.info().await {
+            Ok(info) => (StatusCode::OK, info),
+            Err(error) => {
+                let message = format!("{error:#}: see `cairn admin status`");
+                (StatusCode::SERVICE_UNAVAILABLE, json!({ "Code": "ServiceUnavailable", "Message": message }))
+            }
+        };
+        AdminAnswer { status, body: document.to_string().into_bytes() }.into()
+    }
+
+    async fn info(&self) -> Result<Value> {
+        let source = self.status.lock().await;
+        let status = source.status().await;
+        let deadline = self.clock.now() + INFO_WAIT_MAX;
+        let members = self.client.query(Route::ROOT, GetMembers, deadline).await?;
+        let (_, map) = self.client.cluster_map(deadline).await?.context("the cluster has no disks yet")?;
+        // The metadata members inside `cairn server` have no address, and are not processes of their own.
+        let processes = status.nodes.iter().filter(|node| !node.address.is_empty());
+        let online = status.disks.iter().filter(|disk| is_online(disk)).count();
+        // If the totals cannot be counted because a shard is down, still show the nodes and disks.
+        let (totals, error) = match self.totals(deadline).await {
+            Ok(totals) => (totals, String::new()),
+            Err(error) => (Totals::default(), format!("{error:#}")),
+        };
+        Ok(json!({
+            "mode": "online",
+            "region": status.region,
+            "deploymentID": status.cluster,
+            "servers": processes.map(|node| self.server(node, &status.disks, &members)).collect::<Vec<_>>(),
+            "backend": {
+                "backendType": "Erasure",
+                "onlineDisks": online,
+                "offlineDisks": status.disks.len() - online,
+                "standardSCParity": map.target.geometry.parity(),
+            },
+            "buckets": { "count": totals.buckets, "error": error },
+            "objects": { "count": totals.objects, "error": error },
+            "versions": { "count": totals.versions, "error": error },
+            "deletemarkers": { "count": totals.markers, "error": error },
+            "usage": { "size": totals.bytes, "error": error },
+        }))
+    }
+
+    fn server(&self, node: &NodeLine, disks: &[DiskLine], members: &Members) -> Value {
+        let member = members.nodes.iter().find(|member| member.node.0 == node.node);
+        json!({
+            "endpoint": node.address,
+            "state": if node.up { "online" } else { "offline" },
+            "version": member.map(|member| format!("Cairn {}", member.row.profile.release.name)),
+            "uptime": (node.node == self.node.0).then(|| (self.clock.now() - self.started).as_secs()),
+            "drives": disks.iter().filter(|disk| disk.node == node.node).map(drive).collect::<Vec<_>>(),
+        })
+    }
+
+    async fn totals(&self, deadline: Instant) -> Result<Totals> {
+        let mut totals = Totals::default();
+        for namespace in self.namespaces(deadline).await? {
+            let mut next = Some(String::new());
+            while let Some(after) = next {
+                let list =
+                    ListBuckets { namespace: namespace.clone(), after, max: PAGE_ENTRIES, ..ListBuckets::default() };
+                let page = self.client.query(Route::ROOT, list, deadline).await?;
+                for entry in page.entries {
+                    self.add_bucket(entry.bucket, &mut totals, deadline).await?;
+                }
+                next = page.next;
+            }
+        }
+        Ok(totals)
+    }
+
+    async fn namespaces(&self, deadline: Instant) -> Result<BTreeSet<String>> {
+        let (mut namespaces, mut next) = (BTreeSet::new(), Some(String::new()));
+        while let Some(after) = next {
+            let list = ListAccounts { after, max: PAGE_ENTRIES, ..ListAccounts::default() };
+            let page = self.client.query(Route::ROOT, list, deadline).await?;
+            next = page.entries.last().filter(|_| page.more).map(|account| account.row.name.clone());
+            namespaces.extend(page.entries.into_iter().map(|account| account.row.namespace));
+        }
+        Ok(namespaces)
+    }
+
+    async fn add_bucket(&self, bucket: BucketId, totals: &mut Totals, deadline: Instant) -> Result<()> {
+        totals.buckets += 1;
+        let shards: Vec<_> = self.client.shard_map(deadline).await?.shards_of(bucket).map(|shard| shard.id).collect();
+        for shard in shards {
+            let query = BucketUsage { bucket };
+            let found = self.client.query(Route::Shard(shard), query, deadline).await?;
+            let usage = found.share.unwrap_or_default().usage;
+            totals.objects += usage.objects;
+            totals.versions += usage.versions;
+            totals.markers += usage.markers;
+            totals.bytes += usage.bytes.values().sum::<u64>();
+        }
+        Ok(())
+    }
+}
+
+fn is_online(disk: &DiskLine) -> bool {
+    matches!(disk.state.as_str(), "active" | "draining")
+}
+
+fn drive(disk: &DiskLine) -> Value {
+    json!({
+        "path": disk.directory,
+        "state": if is_online(disk) { "ok" } else { "offline" },
+        "totalspace": disk.capacity_bytes,
+        "usedspace": disk.used_bytes,
+    })
+}

@@ -1,0 +1,56 @@
+//! The parts that a process gives to its role, and gets back from it.
+
+use std::path::Path;
+use std::pin::Pin;
+
+use anyhow::Result;
+use cairn_admin_listener::Readiness;
+use cairn_rpc::Security;
+use cairn_runtime::Context;
+use cairn_tls::{Credentials, Role};
+
+use super::members::RunningMembers;
+use super::trust::Trust;
+
+/// The parts of a process that every role gets when it starts.
+pub struct Process {
+    pub context: Context,
+    pub readiness: Readiness,
+    /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
+    pub metadata: RunningMembers,
+    /// `None` in `cairn server`, which has no connections to other processes.
+    trust: Option<Trust>,
+    /// The key `name` of an earlier release.
+    name: Option<String>,
+}
+
+impl Process {
+    pub fn new(context: Context, name: Option<String>) -> Self {
+        Self { context, readiness: Readiness::default(), metadata: RunningMembers::default(), trust: None, name }
+    }
+
+    /// Reads the certificate of this process. Every role except `cairn server` does this first.
+    pub(super) fn open_trust(&mut self, certificates: &Path, role: Role) -> Result<Trust> {
+        let trust = Trust::open(&self.context, certificates, role)?;
+        // Other processes grant rights by the name in the certificate, so a setting cannot replace that name.
+        match (self.name.as_deref(), trust.name()) {
+            (Some(name), certified) if name == certified => tracing::info!(name, "the name of this process"),
+            (Some(name), certified) => {
+                tracing::warn!(name, "listings show this process as {certified}, the name in its certificate");
+            }
+            (None, _) => {}
+        }
+        Ok(self.trust.insert(trust).clone())
+    }
+
+    pub(super) fn credentials(&self) -> Option<Credentials> {
+        self.trust.as_ref().map(|trust| trust.credentials.clone())
+    }
+
+    pub(super) fn security(&self) -> Security {
+        self.trust.as_ref().map_or(Security::NONE, |trust| trust.security.clone())
+    }
+}
+
+/// Stops a role gracefully: takes no more requests, finishes the accepted ones, flushes the disks.
+pub type Stop = Pin<Box<dyn Future<Output = ()> + Send>>;

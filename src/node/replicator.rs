@@ -1,0 +1,53 @@
+//! The role `replicator`: copies new versions to other buckets and regions. `cairn server` runs the same task.
+//!
+//! A replicator reads and writes objects, with the same code and encryption keys as a gateway. So it builds a
+//! `Gateway`, but opens no S3 port.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::Result;
+use cairn_admin_listener::AdminListener;
+use cairn_config::ReplicatorConfig;
+use cairn_directories::release;
+use cairn_gateway::{Components, Gateway, GatewaySettings};
+use cairn_metadata::SessionOwner;
+use cairn_tls::Role;
+
+use super::gateway::{Joined, Joining};
+use super::process::{Process, Stop};
+use super::s3_edge::{close_session, fragment_services, open_data_path, start_replicator};
+use super::status::ClusterStatus;
+
+pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Stop> {
+    let context = process.context.clone();
+    let trust = process.open_trust(&config.certificates, Role::Gateway)?;
+    let admin_port = AdminListener::bind(&context, &config.common, process.credentials()).await?;
+    let joining = Joining {
+        trust: &trust,
+        contacts: config.metadata,
+        data_path: &config.data_path,
+        address: config.common.admin_listen,
+        admin: &admin_port,
+        reason: "the replicator waits for the metadata\n",
+    };
+    let Joined { client, cluster, node, region, cluster_key } = joining.join(&context).await?;
+
+    let owner = SessionOwner { node, purpose: "replicator".to_owned(), release: release::own() };
+    let services = fragment_services(&process, None, config.disk_calls_max);
+    let objects = open_data_path(&context, client.clone(), owner, services, &config.data_path).await?;
+    let session = objects.session().clone();
+    let settings = GatewaySettings::new(&region)?.with_encrypt_all(config.data_path.encrypt_all);
+    let gateway = Gateway::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings);
+    let stop_replicator = start_replicator(&context, &gateway);
+
+    process.readiness.set_node(node);
+    process.readiness.depend_on(client.clone());
+    let status = Arc::new(ClusterStatus::new(&process, client, None));
+    AdminListener { readiness: process.readiness, status, jobs: BTreeMap::new(), api: None }
+        .start(&context, admin_port);
+    Ok(Box::pin(async move {
+        stop_replicator.await;
+        close_session(&context, &session).await;
+    }))
+}

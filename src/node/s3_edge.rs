@@ -1,0 +1,350 @@
+//! Builds the *edge*, the components that serve S3: the data path (`Objects`, which stores and reads objects), the
+//! garbage collector, the gateway and the admin listener. The roles `gateway` and `server` share them.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use cairn_admin_listener::backup_file::BackupEncoder;
+use cairn_admin_listener::{AdminListener, Job, Verify};
+use cairn_config::{Common, DataPathSettings, S3Settings};
+use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
+use cairn_gateway::admin::{AdminApi, AdminPort};
+use cairn_gateway::{ClusterKey, Components, Entrance, Gateway, GatewaySettings};
+use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
+use cairn_objects::{Objects, Settings};
+use cairn_repair::{CollectError, CollectionReport, Collector};
+use cairn_rpc::{HttpTransport, Transport};
+use cairn_runtime::net::Listener;
+use cairn_runtime::{Context, OnExit};
+use cairn_s3::address::AddressStyles;
+use cairn_s3::auth::{Regions, SigV2};
+use cairn_s3::cors::DefaultOrigins;
+use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
+use cairn_telemetry::access_log::BufferedLog;
+use cairn_tls::HttpsAcceptor;
+use cairn_types::{ClusterId, NodeId};
+
+use super::backup_jobs::BackupJobs;
+use super::disk_orders::OrderSender;
+use super::local_disks::LocalDisks;
+use super::minio_pages::ProcessPages;
+use super::process::{Process, Stop};
+use super::status::ClusterStatus;
+use super::weak_secrets::addresses_behind;
+
+/// How long a stopping replicator may take to hand its work to the other replicators.
+const REPLICATOR_LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// How long to wait for the registration of a session.
+const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// How long a stopping process waits for the last lines of the access log.
+const ACCESS_LOG_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Timeout for one pass of the garbage collector that an administrator has started.
+const COLLECT_WAIT_MAX: Duration = Duration::from_secs(100);
+
+/// Timeout for checking all blobs against the disks. The check takes about a minute for 10 million blobs.
+const VERIFY_WAIT_MAX: Duration = Duration::from_secs(3_600);
+
+/// Timeout for one step of `heal verify --read`. A step reads at least one page of runs, and a run can have 5 GiB.
+const READ_STEP_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// The inputs of [`start_edge`].
+pub(super) struct Edge {
+    pub(super) client: MetadataClient,
+    pub(super) cluster: ClusterId,
+    pub(super) node: NodeId,
+    pub(super) region: String,
+    pub(super) cluster_key: ClusterKey,
+    /// The disks of this process, which are called directly and not over the network. `None` in a gateway.
+    pub(super) local: Option<Arc<LocalDisks>>,
+    pub(super) settings: S3Settings,
+    /// Admin jobs specific to this role, keyed by URL path.
+    pub(super) jobs: BTreeMap<&'static str, Job>,
+}
+
+/// Returns a handle for reaching the disks of all storage nodes. `local` is the storage node of this process, if it has
+/// one.
+pub(super) fn fragment_services(
+    process: &Process,
+    local: Option<(NodeId, Arc<dyn FragmentService>)>,
+    disk_calls_max: usize,
+) -> Arc<dyn FragmentServices> {
+    let context = &process.context;
+    let transport: Arc<dyn Transport> =
+        Arc::new(HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(disk_calls_max));
+    let directory = Arc::new(StorageDirectory::new(context.clone(), transport, local.into_iter().collect()));
+    directory.watch();
+    directory
+}
+
+/// Opens a session for `owner`, and builds the data path that writes with this session.
+pub(super) async fn open_data_path(
+    context: &Context,
+    client: MetadataClient,
+    owner: SessionOwner,
+    services: Arc<dyn FragmentServices>,
+    settings: &DataPathSettings,
+) -> Result<Objects> {
+    let DataPathSettings { inline_bytes_max, upload_bytes, download_bytes, .. } = *settings;
+    let settings = Settings::new(inline_bytes_max, BLOB_BYTES_DEFAULT, upload_bytes, download_bytes)
+        .context("upload-memory or inline-limit is not valid")?;
+    let deadline = context.clock.now() + SESSION_WAIT_MAX;
+    let session = WriterSession::open(client, owner, deadline).await.context("cannot open a session")?;
+    let objects = Objects::new(context.clone(), session, services, settings);
+    objects.refresh_placement().await.context("cannot read the map of placement groups")?;
+    Ok(objects)
+}
+
+/// Ends the session of a stopping process.
+pub(super) async fn close_session(context: &Context, session: &WriterSession) {
+    if let Err(error) = session.close(context.clock.now() + Duration::from_secs(2)).await {
+        tracing::info!(%error, "the session could not be closed; it ends when its lease expires");
+    }
+}
+
+/// The listeners of a process that serves S3. They are opened before anything is written to disk. So if an address is
+/// already in use, the start fails without side effects.
+pub(super) struct Listeners {
+    s3: Arc<dyn Listener>,
+    entrance: Entrance,
+    access_log: Option<Arc<BufferedLog>>,
+    pub(super) admin: Arc<AdminPort>,
+}
+
+impl Listeners {
+    pub(super) async fn bind(process: &Process, common: &Common, settings: &S3Settings) -> Result<Self> {
+        let (context, address) = (&process.context, settings.listen);
+        let tls = HttpsAcceptor::start(context, &settings.certificates, None).context("tls-certificate")?;
+        Ok(Self {
+            s3: context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?,
+            entrance: Entrance { tls: tls.map(|tls| tls.shown_as("s3")), proxies: settings.proxies.clone() },
+            access_log: settings
+                .access_log
+                .clone()
+                .map(|destination| BufferedLog::open(destination, settings.access_log_buffer_bytes))
+                .transpose()
+                .context("access-log: cannot open the file")?,
+            admin: AdminListener::bind(context, common, process.credentials()).await?,
+        })
+    }
+}
+
+/// Starts all components. The S3 listener comes last, so that no client reaches a half-started server.
+pub(super) async fn start_edge(
+    process: &Process,
+    edge: Edge,
+    services: Arc<dyn FragmentServices>,
+    listeners: Listeners,
+) -> Result<Stop> {
+    let context = &process.context;
+    let objects = edge.start_data_path(context, Arc::clone(&services)).await?;
+    let session = objects.session().clone();
+    let collector = edge.start_collector(context, services, session.clone());
+    let shared_jobs = edge.shared_jobs(context, &objects, collector);
+    let status = edge.cluster_status(process);
+    let pages = edge.minio_pages(process, &status);
+    let orders = edge.order_sender(process, &status);
+
+    let settings = gateway_settings(&edge.region, &edge.settings)?
+        .with_own_addresses(own_addresses(listeners.s3.local_address()?))
+        .with_entrance(listeners.entrance)
+        .with_access_log(listeners.access_log.clone().map(|log| log as _));
+    let components =
+        Components { context: context.clone(), cluster: edge.cluster, objects, cluster_key: edge.cluster_key };
+    let gateway = Gateway::new(components, settings);
+    gateway.show_minio_pages(pages);
+    // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
+    // processes, the replicator is a separate process.
+    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, &gateway));
+
+    let jobs = edge.jobs.into_iter().chain(shared_jobs).collect();
+    let api = Some(AdminApi::new(gateway.clone(), Arc::new(orders)));
+    process.readiness.set_node(edge.node);
+    process.readiness.depend_on(edge.client.clone());
+    AdminListener { readiness: process.readiness.clone(), status, jobs, api }.start(context, listeners.admin);
+    if let Some(buckets) = &edge.settings.default_buckets {
+        Box::pin(buckets.make(context, &gateway, &edge.settings.certificates)).await?;
+    }
+
+    let serving = gateway.clone();
+    let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve(listeners.s3).await });
+    let context = context.clone();
+    Ok(Box::pin(async move {
+        gateway.stop(edge.settings.stop_delay);
+        if served.await.is_err() {
+            tracing::warn!("the S3 listener ended before all requests were finished");
+        }
+        if let Some(log) = listeners.access_log {
+            close_access_log(&context, &log).await;
+        }
+        if let Some(stop) = stop_replicator {
+            stop.await;
+        }
+        close_session(&context, &session).await;
+    }))
+}
+
+impl Edge {
+    async fn start_data_path(&self, context: &Context, services: Arc<dyn FragmentServices>) -> Result<Objects> {
+        let owner =
+            SessionOwner { node: self.node, purpose: "gateway".to_owned(), release: cairn_directories::release::own() };
+        let objects = open_data_path(context, self.client.clone(), owner, services, &self.settings.data_path).await?;
+        objects.start_reencoding();
+        Ok(objects)
+    }
+
+    fn start_collector(
+        &self,
+        context: &Context,
+        services: Arc<dyn FragmentServices>,
+        session: WriterSession,
+    ) -> Collector {
+        let collector = Collector::new(context.clone(), self.client.clone(), services, self.settings.collector);
+        let background = collector.clone();
+        context.tasks.spawn("collector", OnExit::Report, async move { background.run(session).await });
+        collector
+    }
+
+    /// Returns the admin jobs that every process with an S3 listener has.
+    fn shared_jobs(&self, context: &Context, objects: &Objects, collector: Collector) -> BTreeMap<&'static str, Job> {
+        let backup_jobs = BackupJobs {
+            clock: context.clock.clone(),
+            client: self.client.clone(),
+            collector: collector.clone(),
+            objects: objects.clone(),
+            encoder: BackupEncoder::new(&self.cluster_key, context.entropy.clone()),
+            is_server: self.local.is_some(),
+        };
+        let mut jobs = BTreeMap::new();
+        jobs.extend(backup_jobs.by_path());
+        jobs.insert("collect", collect(context.clone(), collector.clone()));
+        jobs.insert("heal/verify", verify(context.clone(), collector));
+        jobs
+    }
+
+    fn cluster_status(&self, process: &Process) -> Arc<ClusterStatus> {
+        let local = self.local.as_ref().map(|disks| (self.node, disks.storage() as _));
+        Arc::new(ClusterStatus::new(process, self.client.clone(), local))
+    }
+
+    /// Returns the health checks and the status pages that MinIO's tools expect on the S3 port.
+    fn minio_pages(&self, process: &Process, status: &Arc<ClusterStatus>) -> ProcessPages {
+        ProcessPages {
+            clock: process.context.clock.clone(),
+            client: self.client.clone(),
+            readiness: process.readiness.clone(),
+            status: Arc::clone(status).into(),
+            node: self.node,
+            started: process.context.clock.now(),
+        }
+    }
+
+    /// Returns the component that sends `cairn admin disk` orders to the process that owns the disk.
+    fn order_sender(&self, process: &Process, status: &Arc<ClusterStatus>) -> OrderSender {
+        OrderSender {
+            status: Arc::clone(status),
+            context: process.context.clone(),
+            security: process.security(),
+            client: self.client.clone(),
+            local: self.local.clone(),
+        }
+    }
+}
+
+async fn close_access_log(context: &Context, log: &BufferedLog) {
+    if context.clock.within(ACCESS_LOG_WAIT_MAX, log.close()).await.is_err() {
+        tracing::warn!("the access log is too slow: its last lines are lost");
+    }
+}
+
+/// Returns the addresses at which other regions may reach a listener. If a region on another machine used a loopback
+/// address, it would connect to itself. So loopback addresses are returned only if there are no other addresses.
+fn own_addresses(listener: SocketAddr) -> Vec<SocketAddr> {
+    let mut all = addresses_behind(listener.ip()).unwrap_or_default();
+    // A link-local IPv6 address is useless without the name of the caller's interface.
+    all.retain(|ip| !matches!(ip, IpAddr::V6(v6) if v6.is_unicast_link_local()));
+    if all.iter().any(|ip| !ip.is_loopback()) {
+        all.retain(|ip| !ip.is_loopback());
+    }
+    all.into_iter().map(|ip| SocketAddr::new(ip, listener.port())).collect()
+}
+
+fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettings> {
+    let styles = match (settings.path_style, settings.virtual_style && !settings.domains.is_empty()) {
+        (true, true) => AddressStyles::Both,
+        (true, false) => AddressStyles::PathOnly,
+        (false, true) => AddressStyles::VirtualHostedOnly,
+        (false, false) => {
+            anyhow::bail!("clients cannot address any bucket: turn on path-style, or virtual-style with a domain")
+        }
+    };
+    let sigv2 = if settings.allow_sigv2 { SigV2::Everywhere } else { SigV2::PresignedOnly };
+    let checked = GatewaySettings::new(region)?
+        .with_addressing(settings.domains.iter().cloned(), styles)?
+        .with_sigv2(sigv2)
+        .with_sigv2_url_lifetime_max(settings.sigv2_url_lifetime_max)
+        .with_regions(if settings.any_region { Regions::Any } else { Regions::Own })
+        .with_default_origins(DefaultOrigins::new(settings.cors_origins.clone()))
+        .with_encrypt_all(settings.data_path.encrypt_all)
+        .with_insecure_sse_c(settings.insecure_sse_c)
+        .with_limits(settings.limits)
+        .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;
+    Ok(checked)
+}
+
+fn collect(context: Context, collector: Collector) -> Job {
+    Arc::new(move |_| {
+        let (context, collector) = (context.clone(), collector.clone());
+        Box::pin(async move {
+            let deadline = context.clock.now() + COLLECT_WAIT_MAX;
+            // Collect in a separate task, so that the work finishes even if the client disconnects.
+            let round = async move { collector.collect_once(deadline).await };
+            let collected = context.tasks.spawn("collect now", OnExit::Ignore, round).await?;
+            if collected.failed.contains(&CollectError::UnfinishedRestore) {
+                return Err(CollectError::UnfinishedRestore.into());
+            }
+            Ok(page(&collected))
+        })
+    })
+}
+
+fn verify(context: Context, collector: Collector) -> Job {
+    Arc::new(move |body| {
+        let (context, collector) = (context.clone(), collector.clone());
+        Box::pin(async move {
+            let request = Verify::parse(&body)?;
+            let deadline = context.clock.now() + if request.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };
+            Ok(serde_json::to_value(request.perform(&collector, deadline).await?)?)
+        })
+    })
+}
+
+fn page(collected: &CollectionReport) -> serde_json::Value {
+    serde_json::json!({
+        "rows_unrolled": collected.rows_unrolled,
+        "runs_collected": collected.runs,
+        "run_bytes": collected.run_bytes,
+        "fragments_deleted": collected.fragments_deleted,
+        "fragments_swept": collected.fragments_swept,
+        "orphans_deleted": collected.orphans_deleted,
+        "orphan_bytes": collected.orphan_bytes,
+        "late_fragments_noted": collected.cleared,
+        "runs_kept": collected.runs_kept,
+        "shards_awaiting_readers": collected.shards_awaiting_readers,
+        "disks_down": collected.disks_down.len(),
+        "failures": collected.failures,
+    })
+}
+
+/// Starts a replicator that uses the parts of `gateway`. Returns the future that stops the replicator.
+pub(super) fn start_replicator(context: &Context, gateway: &Gateway) -> Stop {
+    let (tasks, gateway) = (context.tasks.child(), gateway.clone());
+    let own = tasks.clone();
+    tasks.spawn("replicator", OnExit::Report, async move { gateway.run_replicator(&own).await });
+    Box::pin(async move { tasks.shutdown(REPLICATOR_LEAVE_WAIT_MAX).await })
+}

@@ -1,0 +1,221 @@
+//! Collects the status page: the data that `cairn admin status` prints. All nodes are asked at the same time, and a
+//! node that does not answer in time counts as down.
+
+mod lines;
+mod needed_voter;
+mod verdict;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cairn_admin_listener::{ClusterVerdict, HealPage, StatusPage, StatusSource, obstacles};
+use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
+use cairn_catalog::rows;
+use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
+use cairn_rpc::{HttpTransport, Peer, Transport};
+use cairn_runtime::{Context, Instant};
+use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
+use cairn_types::{DiskId, NodeId, ShardId};
+
+use self::lines::Responses;
+use super::process::Process;
+
+pub(super) use self::needed_voter::ShardsInNeed;
+pub(super) use self::verdict::metadata_obstacle;
+
+const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
+/// Longest time that the status page waits for the healer's count of blobs that lack a fragment. After an election in
+/// the root shard, this count is unavailable until the healer's next turn.
+const SUMMARY_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Like `SUMMARY_WAIT_MAX`, but for `cairn admin heal status`. This wait is longer, so that a new leader has time to
+/// find out which disks are missing.
+const NEW_LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
+
+/// Asks the whole cluster for its status.
+pub(crate) struct ClusterStatus {
+    context: Context,
+    client: MetadataClient,
+    transport: Arc<dyn Transport>,
+    local: Option<(NodeId, Arc<dyn FragmentService>)>,
+}
+
+impl ClusterStatus {
+    /// `local` is the storage node of this process, if it has one.
+    pub(crate) fn new(
+        process: &Process,
+        client: MetadataClient,
+        local: Option<(NodeId, Arc<dyn FragmentService>)>,
+    ) -> Self {
+        let context = process.context.clone();
+        Self { transport: Arc::new(HttpTransport::new(context.clone(), process.security())), context, client, local }
+    }
+
+    /// Returns the readable disks and their openings, as the storage nodes report them.
+    pub(super) async fn working_disks(&self) -> BTreeMap<DiskId, u64> {
+        let deadline = || self.context.clock.now() + PAGE_WAIT_MAX;
+        let members = self.registered(deadline()).await;
+        let responses = Responses { storage: self.storage(&members, deadline()).await, ..Responses::default() };
+        responses.working_disks().map(|disk| (disk.disk, disk.opening)).collect()
+    }
+
+    /// Returns the registered nodes and disks, and the responses of those that answered.
+    async fn members(&self, deadline: Instant) -> (Members, Responses) {
+        let members = async {
+            let members = self.registered(deadline).await;
+            let storage = self.storage(&members, deadline).await;
+            (members, storage)
+        };
+        let (metadata, (members, storage), sessions) =
+            futures::join!(ask_metadata(&self.client, deadline), members, self.sessions(deadline));
+        let in_session = sessions.sessions.iter().map(|session| session.row.node).collect();
+        (members, Responses { metadata, storage, in_session, sessions })
+    }
+
+    async fn registered(&self, deadline: Instant) -> Members {
+        self.client.query(Route::ROOT, GetMembers, deadline).await.unwrap_or_default()
+    }
+
+    async fn cluster(&self, deadline: Instant) -> Option<rows::ClusterRow> {
+        self.client.query(Route::ROOT, GetCluster, deadline).await.ok()?.cluster
+    }
+
+    /// Returns the registered sessions. Every gateway has one while it runs.
+    async fn sessions(&self, deadline: Instant) -> OpenSessions {
+        self.client.query(Route::ROOT, GetOpenSessions, deadline).await.unwrap_or_default()
+    }
+
+    async fn storage(&self, members: &Members, deadline: Instant) -> BTreeMap<NodeId, Vec<DiskStatus>> {
+        let nodes = members.nodes.iter().filter(|member| member.row.profile.roles.iter().any(|role| role == "storage"));
+        let asked = nodes.map(async |member| {
+            let disks = match &self.local {
+                Some((local, disks)) if *local == member.node => disks.status(deadline).await.ok(),
+                _ => self.remote_disks(&member.row.profile, deadline).await,
+            };
+            Some((member.node, disks?))
+        });
+        futures::future::join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    async fn remote_disks(&self, node: &rows::NodeProfile, deadline: Instant) -> Option<Vec<DiskStatus>> {
+        let peer = Peer::named(node.address.parse().ok()?, &node.name);
+        let remote = RemoteStorage::new(self.context.clone(), Arc::clone(&self.transport), peer);
+        remote.status(deadline).await.ok()
+    }
+
+    /// Returns the healer's summary; `None` while there is none.
+    async fn summary(&self) -> Option<Health> {
+        self.client.health(self.context.clock.now() + SUMMARY_WAIT_MAX).await.ok()
+    }
+
+    /// Returns two counts: the versions and parts that lack a fragment, and the rows of the garbage table. A count is
+    /// `None` if a shard does not answer.
+    async fn counts(&self, deadline: Instant) -> (Option<u64>, Option<u64>) {
+        let Ok(map) = self.client.shard_map(deadline).await else { return (None, None) };
+        let shards: Vec<ShardId> = map.shards.iter().map(|shard| shard.id).collect();
+        futures::join!(self.degraded(&shards, deadline), self.garbage(&shards, deadline))
+    }
+
+    /// Counts the runs whose rows list a fragment as missing. A run is the list of blobs of one version or part.
+    async fn degraded(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
+        let mut runs = 0;
+        for shard in shards {
+            let mut query = ListDegraded { max: 1_000, ..ListDegraded::default() };
+            loop {
+                let Ok(page) = self.client.query(Route::Shard(*shard), query.clone(), deadline).await else {
+                    return None;
+                };
+                runs += page.entries.len() as u64;
+                if page.next.is_empty() {
+                    break;
+                }
+                query.after = page.next;
+            }
+        }
+        Some(runs)
+    }
+
+    async fn garbage(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
+        let mut rows = 0;
+        for shard in shards {
+            let mut query = ListGarbage { max: 1_000, ..ListGarbage::default() };
+            loop {
+                let Ok(page) = self.client.query(Route::Shard(*shard), query.clone(), deadline).await else {
+                    return None;
+                };
+                rows += page.entries.len() as u64;
+                match page.entries.last() {
+                    Some(last) if page.more => query.after = last.id,
+                    _ => break,
+                }
+            }
+        }
+        Some(rows)
+    }
+}
+
+/// Returns the number of blobs below full redundancy, including those on missing disks; `None` while it is unknown.
+fn endangered_blobs(health: &Health) -> Option<u64> {
+    match &health.redundancy {
+        Redundancy::Known(blobs) => Some(blobs.unreadable + blobs.by_spare_fragments.values().sum::<u64>()),
+        Redundancy::Unknown(_) => None,
+    }
+}
+
+/// Returns the status of each metadata node that answers.
+async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
+    let asked = client.status(deadline).await.into_iter();
+    // Check the id in each answer. If a node's directory was wiped, a different node now answers at its address.
+    asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
+}
+
+#[async_trait]
+impl StatusSource for ClusterStatus {
+    async fn status(&self) -> StatusPage {
+        let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
+        // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary) = futures::join!(
+            self.members(deadline),
+            self.cluster(deadline),
+            self.client.format(ShardId::ROOT, deadline),
+            self.client.cluster_map(deadline),
+            self.counts(deadline),
+            self.summary()
+        );
+        let disks = lines::disks(&members, &responses);
+        // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
+        let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
+        let degraded_blobs = summary.as_ref().and_then(endangered_blobs).filter(|blobs| *blobs > 0 || is_map_trusted);
+        StatusPage {
+            cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
+            unfinished_restore: cluster
+                .as_ref()
+                .and_then(|row| Some(row.unfinished_restore()?.backup_taken.to_string())),
+            region: cluster.map(|row| row.region_name),
+            nodes: lines::nodes(&members, &responses),
+            groups: map.ok().flatten().map(|(_, map)| lines::groups(&map, &disks)),
+            disks,
+            shards: lines::shards(&responses),
+            degraded_versions,
+            degraded_blobs,
+            obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
+            garbage_rows: garbage,
+            diverged_shards: lines::diverged_shards(&responses),
+            upgrade: format.ok().and_then(|root| lines::upgrade(&root, &members, &responses)),
+        }
+    }
+
+    async fn verdict(&self, leaving: Option<NodeId>) -> ClusterVerdict {
+        let verdict = self.survey(leaving).await;
+        verdict.unwrap_or_else(|error| ClusterVerdict::Unavailable(format!("the metadata does not answer: {error}")))
+    }
+
+    async fn heal(&self) -> Result<HealPage, MetadataError> {
+        let deadline = self.context.clock.now() + NEW_LEADER_WAIT_MAX;
+        let (health, is_restoring) =
+            futures::try_join!(self.client.health(deadline), self.client.has_unfinished_restore(deadline))?;
+        let page = HealPage::from(&health);
+        Ok(if is_restoring { page.during_restore() } else { page })
+    }
+}

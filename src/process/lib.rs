@@ -1,0 +1,58 @@
+//! Runs a role, or a command, as a process of the operating system: with the real runtime, logs, signals and systemd.
+//!
+//! # Not here
+//! Anything that a simulation would want to run. The roles themselves are in `cairn-node`.
+
+mod frame;
+mod inherited;
+mod systemd;
+
+use std::process::ExitCode;
+
+use anyhow::Result;
+use cairn_config::{GatewayConfig, MetadataConfig, ReplicatorConfig, Resolved, Role, ServerConfig, StorageConfig};
+use cairn_node::{format0, gateway, metadata, replicator, start_server, storage};
+
+pub use frame::{SUPERVISED, run_client, run_process};
+pub use inherited::LISTENERS;
+
+/// Runs a role until it is told to stop.
+pub fn run(role: Role, resolved: &Resolved) -> Result<()> {
+    match role {
+        Role::Server => {
+            let config = ServerConfig::from_resolved(resolved)?;
+            run_process(role, &config.common.clone(), async |process| start_server(process, config).await)
+        }
+        Role::Metadata => {
+            // This comes before the other checks, because a configuration of format 0 lacks the certificates.
+            resolved.list("data").iter().try_for_each(|directory| format0::refuse(directory.as_ref()))?;
+            let config = MetadataConfig::from_resolved(resolved)?;
+            run_process(role, &config.common.clone(), async |process| metadata::start(process, config).await)
+        }
+        Role::Storage => {
+            let config = StorageConfig::from_resolved(resolved)?;
+            run_process(role, &config.common.clone(), async |process| storage::start(process, config).await)
+        }
+        Role::Gateway => {
+            let config = GatewayConfig::from_resolved(resolved)?;
+            run_process(role, &config.common.clone(), async |process| gateway::start(process, config).await)
+        }
+        Role::Replicator => {
+            let config = ReplicatorConfig::from_resolved(resolved)?;
+            run_process(role, &config.common.clone(), async |process| replicator::start(process, config).await)
+        }
+    }
+}
+
+/// Prints the error of a program, and returns its exit status.
+pub fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            if !error.is::<frame::AlreadyLogged>() {
+                eprintln!("{program}: {}", cairn_text::output::printable_lines(&format!("{error:#}")));
+            }
+            ExitCode::FAILURE
+        }
+    }
+}
