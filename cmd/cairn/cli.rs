@@ -95,8 +95,12 @@ fn config_subcommand() -> Command {
                         .help("has no effect: secrets are always redacted"),
                 ),
         )
-        .subcommand(Command::new("reference").about("Prints the description of every key, as in docs/config.md"))
-        .subcommand(Command::new("metrics").about("Prints the description of every metric, as in docs/metrics.md"))
+        .subcommand(
+            Command::new("reference").about("Prints the description of every key, as in docs/reference/settings.md"),
+        )
+        .subcommand(
+            Command::new("metrics").about("Prints the description of every metric, as in docs/reference/metrics.md"),
+        )
 }
 
 fn role_named(name: &str) -> Option<Role> {

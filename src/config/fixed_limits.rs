@@ -1,5 +1,5 @@
-//! Generates the section of `docs/config.md` about limits that cannot be configured. The numbers come from the crates'
-//! `limits.rs`.
+//! Generates the section of `docs/reference/settings.md` about limits that cannot be configured. The numbers come from
+//! the crates' `limits.rs`.
 
 use std::fmt::Display;
 

@@ -1,5 +1,5 @@
 //! The table of all configuration keys. The flags, the keys of the TOML file, the environment variables and
-//! `docs/config.md` are derived from it.
+//! `docs/reference/settings.md` are derived from it.
 
 use std::fmt::Write;
 
@@ -518,9 +518,9 @@ pub fn keys_of(role: Role) -> impl Iterator<Item = &'static Key> {
     KEYS.iter().filter(move |key| key.roles.contains(&role))
 }
 
-/// The beginning of `docs/config.md`.
+/// The beginning of `docs/reference/settings.md`.
 const PAGE_START: &str = "\
-# Configuration
+# Settings
 
 This page is generated: `cairn config reference` prints it from the table in `src/config/keys.rs`.
 
@@ -536,7 +536,7 @@ An unknown key in the file is an error. An unknown `CAIRN_*` variable is ignored
 the process and `cairn config check` print a warning.
 
 The defaults of `connections-max` and of all keys that end in `-memory` are computed from `memory`: see
-[Sizing](operations.md#sizing). `cairn config print ROLE` shows the results.
+[Sizing](../deploy/sizing.md). `cairn config print ROLE` shows the results.
 
 | Key | Roles | Value | Default | Purpose |
 |---|---|---|---|---|
@@ -555,7 +555,7 @@ The flags `--root-secret-key` and `--cluster-key` of `cairn server`, `--cluster-
 |---|---|---|---|---|
 ";
 
-/// Returns the text of `docs/config.md`.
+/// Returns the text of `docs/reference/settings.md`.
 pub fn reference() -> String {
     let (mut page, mut replaced) = (String::from(PAGE_START), String::from(REPLACED_START));
     for key in KEYS {
@@ -584,7 +584,12 @@ mod tests {
     fn the_reference_page_is_the_one_in_docs() {
         // Use a relative path: cargo runs tests in the folder of the package. A path compiled in with `env!` could
         // belong to another checkout that shares the target directory.
-        let page = std::fs::read_to_string("../../docs/config.md").expect("docs/config.md is there");
-        assert_eq!(page, reference(), "docs/config.md is out of date. Run: cairn config reference > docs/config.md");
+        let page =
+            std::fs::read_to_string("../../docs/reference/settings.md").expect("docs/reference/settings.md is there");
+        assert_eq!(
+            page,
+            reference(),
+            "docs/reference/settings.md is out of date. Run: cairn config reference > docs/reference/settings.md"
+        );
     }
 }

@@ -31,7 +31,7 @@ pub struct GatewaySettings {
     pub(crate) access_log: Option<Arc<dyn AccessLog>>,
 }
 
-/// Limits on the time and the memory that clients may use. `docs/config.md` explains each value.
+/// Limits on the time and the memory that clients may use. `docs/reference/settings.md` explains each value.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientLimits {
     pub idle_timeout: Duration,

@@ -43,8 +43,8 @@ pub fn register<T: Send + Sync + 'static>(owner: &Arc<T>, read: impl Fn(&T, &mut
     readers.lock().push(Box::new(move |samples| owner.upgrade().map(|owner| read(&owner, samples)).is_some()));
 }
 
-/// Registers two gauges for the limit `name`: its capacity, and how much of it is used. `docs/metrics.md` lists the
-/// names.
+/// Registers two gauges for the limit `name`: its capacity, and how much of it is used. `docs/reference/metrics.md`
+/// lists the names.
 pub fn limit<T: Send + Sync + 'static>(
     name: &'static str,
     capacity: u64,

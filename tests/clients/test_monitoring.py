@@ -1,4 +1,4 @@
-"""Compares docs/metrics.md with the code. Tests the dashboards and alerts in deploy/monitoring with Prometheus."""
+"""Compares the metrics page with the code. Tests the dashboards and alerts in deploy/monitoring with Prometheus."""
 
 import json
 import math
@@ -24,9 +24,9 @@ pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="sta
 MONITORING = CHECKOUT / "deploy/monitoring"
 RUNBOOKS = "docs/operate/runbooks.md"
 RULES = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"][0]["rules"]
-REFERENCE = (CHECKOUT / "docs/metrics.md").read_text()
-# Three tables of docs/metrics.md. `LABELS` has the labels of each metric, and `LIMITS` has the values of the label
-# `limit`. `OLD_NAMES` maps the old name of a renamed metric to its new name.
+REFERENCE = (CHECKOUT / "docs/reference/metrics.md").read_text()
+# Three tables of docs/reference/metrics.md. `LABELS` has the labels of each metric, and `LIMITS` has the values of the
+# label `limit`. `OLD_NAMES` maps the old name of a renamed metric to its new name.
 LABELS = {
     name: set(re.findall(r"\w+", labels))
     for name, labels in re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) \|(.*?)\|", REFERENCE, re.MULTILINE)
@@ -38,7 +38,7 @@ BUCKET = "watched-bucket"
 
 def test_the_page_of_metrics_is_up_to_date():
     printed = run([cairn_binary(), "config", "metrics"]).stdout.decode()
-    assert printed == REFERENCE, "run: cairn config metrics > docs/metrics.md"
+    assert printed == REFERENCE, "run: cairn config metrics > docs/reference/metrics.md"
 
 
 def test_the_table_lists_exactly_the_metrics_in_the_code():
@@ -118,7 +118,7 @@ def alert_queries():
 
 
 def check_pages(cluster):
-    """Checks each process's `/metrics` page against Prometheus' rules for names, and against docs/metrics.md."""
+    """Checks each process's `/metrics` page against Prometheus' rules for names, and against the manual."""
     # Labels must not reveal a bucket name, an object key, a client's address or an account id.
     private = [BUCKET, "steady/", "127.0.0.", cluster.client("sts").get_caller_identity()["Account"]]
     limits = set()

@@ -20,7 +20,7 @@ secrets:
   clusterKey: ""  # with cluster-key
   authority: ""  # with authority.pem (a key, then its certificate) and ca.crt (all trusted authorities)
 
-# Keys of docs/config.md, such as `log-format: json`. Each role ignores the keys of other roles.
+# Keys of docs/reference/settings.md, such as `log-format: json`. Each role ignores the keys of other roles.
 config: {}
 
 # The label of a machine that names its zone. Reading it needs a ClusterRole. "" turns zones and the ClusterRole off.

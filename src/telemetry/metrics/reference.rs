@@ -1,4 +1,4 @@
-//! Makes `docs/metrics.md` from the list of metrics in `table.rs`.
+//! Makes `docs/reference/metrics.md` from the list of metrics in `table.rs`.
 
 use super::table::{LIMITS, Metric, REPLACED, Replaced, SECTIONS, Section};
 
@@ -7,18 +7,18 @@ const PAGE_START: &str = "\
 
 This page is generated: `cairn config metrics` prints it from the table in `src/telemetry/metrics/table.rs`.
 
-Every process answers `GET /metrics` on its admin port. [Operations](operations.md#dashboards-and-alerts) shows how to
+Every process answers `GET /metrics` on its admin port. [Monitoring](../operate/monitoring.md) shows how to
 get dashboards and alerts.
 
 Names and labels are stable. No label holds a bucket, a key, an account or an address: the
-[access log](operations.md#the-access-log) has those. An unknown value is left out instead of being shown as 0.
+[access log](../operate/monitoring.md#the-access-log) has those. An unknown value is left out, not shown as 0.
 ";
 
 const LIMITS_START: &str = "
 ## Limits
 
 These are the values of the label `limit`. If a process has a limit several times, such as once for each disk, the
-metric shows the highest use. The [configuration key](config.md) in brackets raises the limit.
+metric shows the highest use. The [configuration key](settings.md) in brackets raises the limit.
 
 | Limit | Meaning |
 |---|---|
@@ -33,7 +33,7 @@ A renamed metric appears under both names.
 |---|---|
 ";
 
-/// Returns the text of `docs/metrics.md`.
+/// Returns the text of `docs/reference/metrics.md`.
 pub fn reference() -> String {
     let mut page = String::from(PAGE_START);
     for Section { title, note, metrics } in SECTIONS {

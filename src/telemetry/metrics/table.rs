@@ -1,4 +1,4 @@
-//! The table of all metrics. `/metrics` and `docs/metrics.md` are derived from it.
+//! The table of all metrics. `/metrics` and `docs/reference/metrics.md` are derived from it.
 //!
 //! Operators' dashboards and alerts depend on these names. To rename a metric, add its old name to [`REPLACED`].
 

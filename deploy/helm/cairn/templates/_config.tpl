@@ -1,4 +1,4 @@
-{{/* The configuration that the chart gives a role, with the keys of docs/config.md. */}}
+{{/* The configuration that the chart gives a role, with the keys of docs/reference/settings.md. */}}
 {{- define "cairn.config" -}}
 admin-listen: "{{ .Values.listenAddress }}:9002"
 {{- with .disks }}
