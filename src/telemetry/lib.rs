@@ -2,6 +2,7 @@
 
 pub mod access_log;
 pub mod metrics;
+mod old_targets;
 mod otlp;
 pub mod traces;
 
@@ -11,7 +12,8 @@ use tracing_subscriber::fmt::format::FmtSpan;
 
 /// Starts to write logs to standard error.
 pub fn start(level: &str, json: bool) -> Result<()> {
-    let filter = EnvFilter::try_new(level).with_context(|| format!("log-level: {level:?} is not valid"))?;
+    let filter = EnvFilter::try_new(old_targets::with_moved_modules(level))
+        .with_context(|| format!("log-level: {level:?} is not valid"))?;
     // Silence openraft's module `raft_inner`. During a normal stop, it logs an error for each call that still reaches a
     // member of a shard. Nothing is lost, because the callers get the same error.
     let filter = filter.add_directive("openraft::raft::raft_inner=off".parse().expect("the directive is valid"));
