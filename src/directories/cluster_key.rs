@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use cairn_catalog::rows::ClusterRow;
 use cairn_gateway::ClusterKey;
-use cairn_runtime::Entropy;
+use cairn_runtime::{Entropy, files};
 use clap::{Arg, ArgMatches, value_parser};
 use zeroize::Zeroizing;
 
@@ -21,7 +21,7 @@ pub enum ClusterKeySource {
 
 /// Returns the first file `cluster-key` that exists in these data directories.
 pub fn known_cluster_key(data: &[PathBuf]) -> Option<ClusterKeySource> {
-    let copy = data.iter().map(|directory| directory.join(CLUSTER_KEY_FILE)).find(|copy| copy.exists());
+    let copy = data.iter().map(|directory| directory.join(CLUSTER_KEY_FILE)).find(|copy| files::exists(copy));
     copy.map(ClusterKeySource::File)
 }
 
@@ -76,7 +76,7 @@ impl ClusterKeySource {
 
 /// Writes a new cluster key to `path` if there is no file yet.
 pub fn ensure_cluster_key(path: &Path, entropy: &Entropy) -> Result<()> {
-    if path.exists() { Ok(()) } else { credentials::write_private(path, &ClusterKey::generate(entropy)) }
+    if files::exists(path) { Ok(()) } else { credentials::write_private(path, &ClusterKey::generate(entropy)) }
 }
 
 /// Returns an error if `key` is not the key that the cluster was created with. A wrong key could not decrypt any

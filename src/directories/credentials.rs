@@ -1,13 +1,11 @@
 //! Reads, generates and stores the root key pair: the access key and secret key of the account `root`.
 
-use std::fs::{File, OpenOptions};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use cairn_gateway::admin::{ChosenPair, KeyPair};
 use cairn_runtime::Entropy;
+use cairn_runtime::files::{self, WriteMode};
 
 /// Name of the file to which a generated pair is written.
 pub const ROOT_PAIR_FILE: &str = "root-credentials";
@@ -120,7 +118,7 @@ pub fn write(directory: &Path, pair: &RootPair) -> Result<PathBuf> {
 /// may be the only way to access an existing cluster.
 pub fn refuse_to_replace(directory: &Path) -> Result<()> {
     let path = directory.join(ROOT_PAIR_FILE);
-    if path.exists() {
+    if files::exists(&path) {
         bail!("{} exists, and may be the root key pair of a cluster: move it to a safe place first", path.display());
     }
     Ok(())
@@ -132,15 +130,14 @@ pub fn write_private(path: &Path, text: &str) -> Result<()> {
     let write = || -> std::io::Result<()> {
         let mut new = path.as_os_str().to_owned();
         new.push(".new");
+        let new = PathBuf::from(new);
         // Remove an old file of this name instead of opening it: it could be a symbolic link to another file.
-        let _ = std::fs::remove_file(&new);
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        std::fs::rename(&new, path)?;
+        let _ = files::remove_file(&new);
+        files::write(&new, text.as_bytes(), WriteMode::NewPrivate)?;
+        files::rename(&new, path)?;
         // The parent of a bare file name is the empty path, which means the current folder.
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-        File::open(folder)?.sync_all()
+        files::sync_names(folder)
     };
     write().map_err(with_remedy).with_context(|| format!("cannot write {}", path.display()))
 }

@@ -26,8 +26,7 @@ pub mod release;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::MetadataExt as _;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
@@ -36,8 +35,8 @@ use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_runtime::Entropy;
 use cairn_runtime::disk::Disk;
+use cairn_runtime::files::{self, IdleBuffers, WriteMode};
 use cairn_runtime::limits::DISK_POOL_BYTES;
-use cairn_runtime::production::RealDisk;
 use cairn_tls::{Identity, Refusals, Serial};
 use cairn_types::{Address, NodeId};
 
@@ -97,7 +96,7 @@ pub struct HoldsMinioData(PathBuf);
 /// Fails if MinIO has used a directory. Cairn cannot read MinIO's data and would start empty, so the user would think
 /// that all objects were lost.
 pub fn refuse_minio_data(directory: &Path) -> Result<()> {
-    anyhow::ensure!(!directory.join(".minio.sys").exists(), HoldsMinioData(directory.to_owned()));
+    anyhow::ensure!(!files::exists(&directory.join(".minio.sys")), HoldsMinioData(directory.to_owned()));
     Ok(())
 }
 
@@ -109,19 +108,15 @@ pub fn open(directory: &Path, folder: &str) -> Result<Arc<dyn Disk>> {
 /// Like [`open`], but the returned `Disk` keeps at most `pool_bytes` of idle buffers.
 pub fn open_with_pool(directory: &Path, folder: &str, pool_bytes: usize) -> Result<Arc<dyn Disk>> {
     let path = directory.join(folder);
-    std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
-    let disk =
-        RealDisk::open_with_pool(&path, pool_bytes).with_context(|| format!("cannot open {}", path.display()))?;
+    files::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
     // The gauges show how much of `disk-memory` is in use. That setting applies only to the folder of the fragments.
-    if folder == FRAGMENTS {
-        disk.register_gauges();
-    }
-    Ok(Arc::new(disk))
+    let buffers = IdleBuffers { bytes_max: pool_bytes, has_gauges: folder == FRAGMENTS };
+    files::open_disk(&path, buffers).with_context(|| format!("cannot open {}", path.display()))
 }
 
 /// Returns whether a device is mounted at a directory.
 pub fn is_mount_point(directory: &Path) -> bool {
-    let device = |path: &Path| std::fs::metadata(path).ok().map(|metadata| metadata.dev());
+    let device = |path: &Path| files::id(path).ok().map(|id| id.device);
     device(directory).is_some_and(|own| device(&directory.join("..")) != Some(own))
 }
 
@@ -132,7 +127,7 @@ pub fn engine(directory: &Path, folder: &str) -> PathBuf {
 
 /// Returns whether a metadata member was ever made in a directory.
 pub fn has_metadata(directory: &Path) -> Result<bool> {
-    Ok(directory.join(METADATA).join("metadata.identity").try_exists()?)
+    Ok(files::try_exists(&directory.join(METADATA).join("metadata.identity"))?)
 }
 
 /// Returns the last known addresses of the other metadata nodes.
@@ -160,7 +155,7 @@ pub fn keep_refusals(directory: &Path, refusals: &Refusals) -> Result<()> {
 /// Deletes the stored names of removed nodes. The caller must sync the directory.
 pub fn forget_removed(directory: &Path) -> Result<()> {
     let path = directory.join(REMOVED);
-    match std::fs::remove_file(&path) {
+    match files::remove_file(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         deleted => deleted.with_context(|| format!("cannot delete {}", path.display())),
     }
@@ -207,7 +202,7 @@ pub fn keep_given_up_below(directory: &Path, below: NodeId) -> Result<()> {
 
 /// Parses each line of a file, and skips damaged lines. A missing file counts as empty.
 pub(crate) fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
-    let bytes = match std::fs::read(path) {
+    let bytes = match files::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
     };
@@ -236,11 +231,11 @@ pub fn rename_metadata(directory: &Path, suffix: &str) -> Result<()> {
     // still finds the member, and finishes the work.
     for folder in [ROWS, METADATA] {
         let (from, to) = (directory.join(folder), directory.join(format!("{folder}-{suffix}")));
-        if from.exists() {
-            if to.exists() {
-                std::fs::remove_dir_all(&to).with_context(|| format!("cannot delete {}", to.display()))?;
+        if files::exists(&from) {
+            if files::exists(&to) {
+                files::remove_dir_all(&to).with_context(|| format!("cannot delete {}", to.display()))?;
             }
-            std::fs::rename(&from, &to)
+            files::rename(&from, &to)
                 .with_context(|| format!("cannot rename {} to {}", from.display(), to.display()))?;
         }
     }
@@ -278,7 +273,7 @@ pub fn keep_node_claim(directory: &Path, claim: &Bytes) -> Result<()> {
 /// Reads the file `added` in `directory`. It lists the directories that `cairn admin disk add` gave to the process.
 pub fn added_directories(directory: &Path) -> Result<Vec<PathBuf>> {
     let path = directory.join(ADDED);
-    match std::fs::read_to_string(&path) {
+    match files::read_to_string(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
         text => Ok(text.with_context(|| format!("cannot read {}", path.display()))?.lines().map(Into::into).collect()),
     }
@@ -296,7 +291,7 @@ pub fn keep_added_directories(directory: &Path, added: &[PathBuf]) -> Result<()>
 /// Returns the name of one file or folder in a directory, or `None` if the directory is empty. Ignores `lost+found` and
 /// a file left over from `test_write`.
 pub fn first_file(directory: &Path) -> Result<Option<OsString>> {
-    let mut names = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.file_name()));
+    let mut names = files::names(directory)?;
     Ok(names.find(|name| !name.as_ref().is_ok_and(|name| name == "lost+found" || name == TEST_FILE)).transpose()?)
 }
 
@@ -305,10 +300,9 @@ pub fn test_write(directory: &Path) -> Result<()> {
     // The disk and the metadata member of one directory may test it at the same time. So the file may be gone already.
     let path = directory.join(TEST_FILE);
     // Remove an old file of this name instead of opening it: it could be a symbolic link to another file.
-    let _ = std::fs::remove_file(&path);
-    let mut file = std::fs::File::create_new(&path)?;
-    let written = file.write_all(&vec![0xA5; TEST_WRITE_BYTES]).and_then(|()| file.sync_all());
-    let removed = match std::fs::remove_file(&path) {
+    let _ = files::remove_file(&path);
+    let written = files::write(&path, &vec![0xA5; TEST_WRITE_BYTES], WriteMode::NewPrivate);
+    let removed = match files::remove_file(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed,
     };
@@ -316,7 +310,7 @@ pub fn test_write(directory: &Path) -> Result<()> {
 }
 
 fn read_claim(path: &Path) -> Result<Option<Bytes>> {
-    let text = match std::fs::read_to_string(path) {
+    let text = match files::read_to_string(path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(None),
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };

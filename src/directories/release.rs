@@ -17,6 +17,7 @@ use cairn_catalog::format::{FIRST_FORMAT, Release, first_release_of};
 use cairn_catalog::query::{MemberNode, OpenSessions};
 use cairn_catalog::rows::{FormatRow, ReleaseInfo};
 use cairn_metadata::NodeStatus;
+use cairn_runtime::files;
 use cairn_types::FormatNumber;
 
 use crate::FORMAT_FILE;
@@ -111,8 +112,8 @@ pub fn mark_metadata_directory(directory: &Path, root: &FormatRow) -> Result<()>
     let (required, finishing) = (required_by(root), directory.join(FINISHING_FILE));
     if root.format < required.format {
         credentials::write_private(&finishing, &format!("{}\n", root.format))?;
-    } else if finishing.try_exists()? {
-        std::fs::remove_file(&finishing).with_context(|| format!("cannot delete {}", finishing.display()))?;
+    } else if files::try_exists(&finishing)? {
+        files::remove_file(&finishing).with_context(|| format!("cannot delete {}", finishing.display()))?;
     }
     mark_directory(directory, &required)
 }
@@ -140,7 +141,7 @@ pub fn running_on(member: &MemberNode, answer: Option<&NodeStatus>, open: &OpenS
 /// Reads the file `format` of a data directory. Returns `None` if there is no such file.
 fn read_mark(directory: &Path) -> Result<Option<ReleaseInfo>> {
     let path = directory.join(FORMAT_FILE);
-    let text = match std::fs::read_to_string(&path) {
+    let text = match files::read_to_string(&path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(None),
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };
@@ -150,6 +151,7 @@ fn read_mark(directory: &Path) -> Result<Option<ReleaseInfo>> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "the tests prepare and inspect real files")]
 mod tests {
     use super::{
         FormatNumber, FormatRow, ReleaseInfo, WrongRelease, check_can_join, check_directory, check_metadata_directory,

@@ -1,20 +1,15 @@
 //! Keeps file descriptors free for the files of a process. An engine that finds none for a flush stops.
 
 use cairn_gateway::limits::ADMIN_CONNECTIONS_MAX;
-use rustix::process::{Resource, getrlimit};
+use cairn_runtime::files;
 
 /// Number of S3 connections that are allowed with any limit of open files: the least value of `connections-max`.
 const CONNECTIONS_MIN: usize = 16;
 
-/// Returns the limit of open files of this process.
-fn limit() -> usize {
-    getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
-}
-
 /// Returns how many more descriptors this process can open. Returns `None` if the system has no `/proc`.
 pub(super) fn spare() -> Option<usize> {
-    match std::fs::read_dir("/proc/self/fd") {
-        Ok(open) => Some(limit().saturating_sub(open.count())),
+    match files::names("/proc/self/fd".as_ref()) {
+        Ok(open) => Some(files::descriptors_max().saturating_sub(open.count())),
         Err(error) => cairn_runtime::disk::is_shortage(&error).then_some(0),
     }
 }
@@ -22,7 +17,7 @@ pub(super) fn spare() -> Option<usize> {
 /// Returns `wanted`, or fewer S3 connections if the limit of open files is low. The admin port's connections are
 /// subtracted first. Half of the rest is left for files and for the connections to other processes.
 pub(super) fn fitting_connections(wanted: usize) -> usize {
-    let limit = limit();
+    let limit = files::descriptors_max();
     let fitting = (limit.saturating_sub(ADMIN_CONNECTIONS_MAX) / 2).max(CONNECTIONS_MIN);
     if fitting < wanted {
         tracing::warn!(

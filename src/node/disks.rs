@@ -1,6 +1,5 @@
 //! Opens a data directory as a disk of the cluster.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -13,8 +12,8 @@ use cairn_directories::{credentials, release};
 use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenStoreError, StoreOptions, StoreRecovered};
 use cairn_metadata::MetadataClient;
 use cairn_runtime::disk::{Disk, is_shortage};
-use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::production::{KvBudget, KvProfile};
+use cairn_runtime::{Context, Instant, files};
 use cairn_storage::MountedDisk;
 use cairn_types::{ClusterId, DiskId, NodeId, ShardId};
 
@@ -59,16 +58,16 @@ pub(super) async fn prepare_directory(
     let prepare = move |directory: &Path| {
         ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "the disk was unmounted");
         make_space(directory);
-        std::fs::create_dir_all(directory).context("cannot create the directory")?;
+        files::create_dir_all(directory).context("cannot create the directory")?;
         let claim = directories::claim(directory, &entropy)?;
         let fragments = directories::open_with_pool(directory, directories::FRAGMENTS, pool_bytes)?;
         directories::keep_node_claim(directory, &node_claim)?;
         directories::keep_added_directories(directory, &added)?;
         let key_file = directory.join(CLUSTER_KEY_FILE);
-        if let Some(text) = cluster_key.filter(|_| !key_file.exists()) {
+        if let Some(text) = cluster_key.filter(|_| !files::exists(&key_file)) {
             credentials::write_private(&key_file, &text)?;
         }
-        let device_number = directory.join(directories::FRAGMENTS).metadata()?.dev();
+        let device_number = files::id(&directory.join(directories::FRAGMENTS))?.device;
         Ok(PreparedDirectory { claim, device_number, fragments })
     };
     in_directory(&examined.directory, prepare).await
@@ -126,7 +125,7 @@ async fn open_store(
     let opened = match open_with_index(options, &index, settings.clone(), Arc::clone(&disk)).await? {
         Err(OpenStoreError::Index(error)) if !is_shortage(&error) => {
             tracing::warn!(disk = %id, %error, "the index of the disk is damaged: it is rebuilt from the segments");
-            in_directory(&index, |index| Ok(RocksKv::destroy(index)?)).await?;
+            in_directory(&index, |index| Ok(files::remove_dir_all(index)?)).await?;
             open_with_index(options, &index, settings, disk).await?
         }
         opened => opened,
@@ -157,6 +156,6 @@ async fn open_with_index(
     disk: Arc<dyn Disk>,
 ) -> Result<Result<(FragmentStore, StoreRecovered), OpenStoreError>> {
     let (context, budget) = (&options.context, options.budget.clone());
-    let index = in_directory(index, move |index| Ok(RocksKv::open(index, KvProfile::Index, &budget)?)).await?;
-    Ok(FragmentStore::open(disk, Arc::new(index), context.entropy.clone(), &context.tasks, settings).await)
+    let index = in_directory(index, move |index| Ok(files::open_engine(index, KvProfile::Index, &budget)?)).await?;
+    Ok(FragmentStore::open(disk, index, context.entropy.clone(), &context.tasks, settings).await)
 }

@@ -25,7 +25,7 @@ use cairn_gateway::ClusterKey;
 use cairn_metadata::MetadataClient;
 use cairn_metadata::limits::REPLACE_AFTER;
 use cairn_repair::{Healer, HealerSettings, grow_map};
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::{Context, Instant, OnExit, files};
 
 use super::directory_use::{Content, ExaminedDirectory};
 use super::disks::MountOptions;
@@ -88,7 +88,7 @@ async fn convert_format_0(context: &Context, data: &[ExaminedDirectory], key: &C
         return Ok(());
     }
     let mut directories = readable(data);
-    directories.retain(|directory| directory.exists());
+    directories.retain(|directory| files::exists(directory));
     let converted = format0::convert(context, &directories, key, &[]).await?;
     converted.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     if converted.is_new {
@@ -194,7 +194,7 @@ async fn first_start(
         weak_secrets::check(pair, config)?;
     }
     for directory in &config.data {
-        std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        files::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     }
     let key_source = match config.s3.data_path.cluster_key_source()? {
         Some(source) => source,
@@ -266,7 +266,7 @@ fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Optio
     let (ClusterKeySource::File(file), None) = (source, config.s3.data_path.cluster_key_source()?) else {
         return Ok(None);
     };
-    std::fs::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
+    files::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
 }
 
 /// Checks the secret keys of the root account of an existing cluster. Whether a weak secret is accepted depends on the
@@ -336,7 +336,7 @@ fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf]) {
     let endpoint = format!("{}://{}", scheme(&config.s3.certificates), config.s3.listen);
     let admin = format!("{}://{}", scheme(&config.common.admin_certificates), config.common.admin_listen);
     println!("S3 is served at {endpoint}, the admin API at {admin}");
-    let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| file.exists());
+    let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| files::exists(file));
     match file {
         Some(file) => {
             println!("the root key pair is in {}", file.display());

@@ -5,15 +5,14 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use cairn_directories::release::{self, WrongRelease};
 use cairn_directories::{self as directories, HoldsMinioData};
 use cairn_fragments::DiskIdentity;
-use cairn_runtime::Context;
 use cairn_runtime::production::OpenDiskError;
+use cairn_runtime::{Context, files};
 use cairn_storage::{BALLAST_NAME, needs_ballast};
 use cairn_types::ClusterId;
 use futures::StreamExt;
@@ -35,10 +34,6 @@ const STRAGGLER_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Longest wait for a new disk to open. After that, the process begins to open the next one. A new disk usually opens
 /// in a tenth of this time.
 const NEW_DISK_WAIT_MAX: Duration = Duration::from_secs(3);
-
-/// Directories that some thread is reading right now. Other examinations skip them, so that a hanging directory blocks
-/// at most one thread.
-static BEING_READ: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Examines the configured directories, and those that `cairn admin disk add` has added. Fails if another process uses
 /// a configured directory, or if the configured directories hold disks of different clusters.
@@ -84,16 +79,15 @@ pub(super) async fn make_space_on_all(examined: &[ExaminedDirectory]) {
 /// Examines one directory. Fails only if a process has the directory open, or if MinIO or a later release has used it.
 /// Any other error gives `Content::Unreadable`.
 pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
-    let being_read = || BEING_READ.lock().expect("no thread panics while it holds the lock");
-    if !being_read().insert(directory.to_owned()) {
-        return Ok(silent(directory, origin));
-    }
-    let found = in_directory(directory, move |directory| {
-        let found = read(directory, origin);
-        being_read().remove(directory);
+    // Skip a directory that is still being read, so that a hanging directory blocks at most one thread.
+    let Some(occupied) = files::occupy(directory) else { return Ok(silent(directory, origin)) };
+    let path = directory.to_owned();
+    let found = files::blocking(async move {
+        let found = read(&path, origin).await;
+        drop(occupied);
         found
     });
-    match found.await {
+    match found.await.unwrap_or_else(|error| Err(error.into())) {
         Err(error) if error.is::<WrongRelease>() || error.is::<HoldsMinioData>() => Err(error),
         Err(error) if !matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => {
             Ok(ExaminedDirectory::new(directory, origin, Content::Unreadable(format!("{error:#}"))))
@@ -104,15 +98,14 @@ pub(super) async fn examine_one(directory: &Path, origin: Origin) -> Result<Exam
 
 /// Returns whether a thread is still reading the directory at this absolute path, for example because its device hangs.
 pub(super) fn is_being_read(path: &Path) -> bool {
-    let all = BEING_READ.lock().expect("no thread panics while it holds the lock");
-    all.iter().any(|directory| Path::new(&absolute(directory)) == path)
+    files::occupied().iter().any(|directory| Path::new(&absolute(directory)) == path)
 }
 
 fn silent(directory: &Path, origin: Origin) -> ExaminedDirectory {
     ExaminedDirectory::new(directory, origin, Content::Unreadable("the device does not answer".to_owned()))
 }
 
-fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
+async fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     directories::refuse_minio_data(directory)?;
     // Ignore an unreadable `format` file, because the disk can still be used. `open_disk` gets the format from the root
     // shard, and writes the file again.
@@ -121,9 +114,9 @@ fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
     {
         return Err(error);
     }
-    let content = identity(directory)?.map_or(Content::Nothing, Content::Disk);
+    let content = identity(directory).await?.map_or(Content::Nothing, Content::Disk);
     Ok(ExaminedDirectory {
-        exists: directory.try_exists()?,
+        exists: files::try_exists(directory)?,
         is_mount_point: directories::is_mount_point(directory),
         claim: directories::known_claim(directory)?,
         node_claim: directories::known_node_claim(directory)?,
@@ -139,9 +132,9 @@ fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
 /// Deletes the ballast (a file that only reserves space) if the device is full, because journals and key-value engines
 /// need free space to open. Call this only for a disk of this cluster.
 pub(super) fn make_space(directory: &Path) {
-    let Ok(stat) = rustix::fs::statvfs(directory) else { return };
+    let Ok(space) = files::space(directory) else { return };
     let ballast = directory.join(directories::FRAGMENTS).join(BALLAST_NAME);
-    if needs_ballast(stat.f_bavail * stat.f_frsize) && std::fs::remove_file(ballast).is_ok() {
+    if needs_ballast(space.free_bytes) && files::remove_file(&ballast).is_ok() {
         tracing::warn!(
             "the device of {} is full: its ballast file was deleted, so that the disk can start. Free some space soon",
             directory.display()
@@ -149,12 +142,12 @@ pub(super) fn make_space(directory: &Path) {
     }
 }
 
-fn identity(directory: &Path) -> Result<Option<DiskIdentity>> {
-    if !directory.join(directories::FRAGMENTS).try_exists()? {
+async fn identity(directory: &Path) -> Result<Option<DiskIdentity>> {
+    if !files::try_exists(&directory.join(directories::FRAGMENTS))? {
         return Ok(None);
     }
     let disk = directories::open(directory, directories::FRAGMENTS)?;
-    Ok(tokio::runtime::Handle::current().block_on(DiskIdentity::read(disk.as_ref()))?)
+    Ok(DiskIdentity::read(disk.as_ref()).await?)
 }
 
 /// Returns the cluster that all disks belong to, or `None` if there is no disk. Fails if the clusters differ.
@@ -175,7 +168,7 @@ pub(super) async fn in_directory<T: Send + 'static>(
     work: impl FnOnce(&Path) -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let directory = directory.to_owned();
-    tokio::task::spawn_blocking(move || work(&directory)).await?
+    files::blocking(async move { work(&directory) }).await?
 }
 
 /// Runs all futures at once, and returns their results in order. Once `are_enough` returns true for the results

@@ -11,7 +11,6 @@
 //! waiting for the member in the same directory.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,7 +21,7 @@ use cairn_directories as directories;
 use cairn_fragments::{DiskIdentity, OnFence};
 use cairn_repair::{Collector, DegradedMarks, Filler};
 use cairn_runtime::select::select;
-use cairn_runtime::{Clock, Instant, OnExit, Tasks};
+use cairn_runtime::{Clock, Instant, OnExit, Tasks, files};
 use cairn_storage::{FragmentService, FragmentServices, Maintenance, StorageNode};
 use cairn_types::DiskId;
 use futures::future::join_all;
@@ -271,8 +270,8 @@ impl LocalDisks {
             let has_left = move |path: &Path| {
                 // A device that was unplugged and plugged in again has a new device number, and the files that were
                 // opened on it before no longer work.
-                let fragments = path.join(directories::FRAGMENTS).metadata();
-                Ok(fragments.is_ok_and(|found| found.dev() != device) || directories::known_claim(path)? != claim)
+                let fragments = files::id(&path.join(directories::FRAGMENTS));
+                Ok(fragments.is_ok_and(|found| found.device != device) || directories::known_claim(path)? != claim)
             };
             if !in_directory(&directory.path, has_left).await.unwrap_or(false) {
                 return;
@@ -375,7 +374,7 @@ impl LocalDisks {
         };
         let _ = clock.within(CLOSE_WAIT_MAX, close).await;
         // Drop the store on a blocking thread, because its index waits for its own threads when it is dropped.
-        let _ = clock.within(CLOSE_WAIT_MAX, tokio::task::spawn_blocking(move || drop(store))).await;
+        let _ = clock.within(CLOSE_WAIT_MAX, files::blocking(async move { drop(store) })).await;
     }
 
     fn deadline(&self) -> Instant {

@@ -3,11 +3,11 @@
 //! Empty mount points look like the directories of a first start. Only a fact outside them can tell the two apart: the
 //! setting `create-cluster`, or the *marker file*, which the server writes as soon as it has a cluster.
 
-use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use cairn_config::ServerConfig;
+use cairn_runtime::files::{self, WriteMode};
 use cairn_types::ClusterId;
 
 use super::examine::in_directory;
@@ -20,7 +20,7 @@ pub(super) fn check_may_create(config: &ServerConfig) -> Result<()> {
     );
     let Some(marker) = config.marker_file.as_ref().filter(|_| !config.create_cluster_is_given) else { return Ok(()) };
     ensure!(
-        !marker.try_exists().with_context(|| format!("cannot read {}", marker.display()))?,
+        !files::try_exists(marker).with_context(|| format!("cannot read {}", marker.display()))?,
         "no directory in `data` holds a disk, but this server has had a cluster: mount the disks, or correct `data`. \
          To make a new, empty cluster instead, delete {}",
         marker.display()
@@ -33,14 +33,12 @@ pub(super) async fn write(config: &ServerConfig, cluster: ClusterId) {
     let Some(marker) = &config.marker_file else { return };
     let write = move |marker: &Path| {
         let text = format!("{cluster}\n");
-        if std::fs::read_to_string(marker).is_ok_and(|known| known == text) {
+        if files::read_to_string(marker).is_ok_and(|known| known == text) {
             return Ok(());
         }
-        let mut file = std::fs::File::create(marker)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
+        files::write(marker, text.as_bytes(), WriteMode::Overwrite)?;
         let marker = std::path::absolute(marker)?;
-        Ok(std::fs::File::open(marker.parent().context("the path has no folder")?)?.sync_all()?)
+        Ok(files::sync_names(marker.parent().context("the path has no folder")?)?)
     };
     if let Err(error) = in_directory(marker, write).await {
         tracing::warn!(

@@ -21,7 +21,7 @@ use cairn_directories as directories;
 use cairn_metadata::limits::VOTERS_MAX;
 use cairn_metadata::{HealthBoard, IdentityRecord, MetadataClient, MetadataNode, NodeStatus, ShardStatus, add_member};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Instant, OnExit, TaskHandle, kv};
+use cairn_runtime::{Instant, OnExit, TaskHandle, files, kv};
 use cairn_types::{ClusterId, NodeId, ShardId};
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -412,9 +412,12 @@ fn shard_without_majority(members: &[NodeStatus]) -> Option<ShardId> {
 /// Examines a directory that has no member.
 fn without_member(path: &Path) -> Result<Found> {
     let Some(claim) = directories::known_claim(path)? else { return Ok(Found::NoDisk) };
-    let space = rustix::fs::statvfs(path)?;
-    let reserve = kv::reserve_bytes(space.f_blocks * space.f_frsize);
-    Ok(if space.f_bavail * space.f_frsize < reserve { Found::FullDisk } else { Found::FreeDisk { claim } })
+    let space = files::space(path)?;
+    Ok(if space.free_bytes < kv::reserve_bytes(space.total_bytes) {
+        Found::FullDisk
+    } else {
+        Found::FreeDisk { claim }
+    })
 }
 
 pub fn member_profile(path: &Path) -> NodeProfile {

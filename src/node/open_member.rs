@@ -1,9 +1,8 @@
 //! Opens and closes the metadata member (the copies of shards, with their Raft log) in a data directory. Blocking calls
 //! run on other threads, because such a call can take minutes on a dying device.
 
-use std::fs::{File, TryLockError};
+use std::fs::TryLockError;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +13,10 @@ use cairn_directories as directories;
 use cairn_directories::release;
 use cairn_metadata::{Directory, IdentityRecord, MetadataNode, NodeParts, NodeSettings, read_identity};
 use cairn_runtime::disk::names_shortage;
-use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
-use cairn_runtime::{Context, Instant, kv};
+use cairn_runtime::files::{self, FileId};
+use cairn_runtime::kv::{self, Kv};
+use cairn_runtime::production::{KvBudget, KvProfile};
+use cairn_runtime::{Context, Instant};
 use cairn_types::{MIB, NodeId};
 
 use super::examine::in_directory;
@@ -41,16 +42,9 @@ pub(super) struct MemberOpener {
 #[derive(Clone)]
 pub(super) struct OpenMember {
     pub(super) node: MetadataNode,
-    engine: Arc<RocksKv>,
-    folder: FolderId,
+    engine: Arc<dyn Kv>,
+    folder: FileId,
     opened: Instant,
-}
-
-/// Identifies a folder, so that it can be told apart from another folder that later appears at the same path.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct FolderId {
-    device: u64,
-    inode: u64,
 }
 
 impl MemberOpener {
@@ -79,7 +73,7 @@ impl MemberOpener {
         let files = in_directory(path, move |path| {
             release::check_directory(path)?;
             anyhow::ensure!(
-                directories::has_metadata(path)? || !path.join(directories::RESTORING).exists(),
+                directories::has_metadata(path)? || !files::exists(&path.join(directories::RESTORING)),
                 "a restore into {} was interrupted: run `cairn admin metadata restore` again. If the cluster needs no \
                  restore any more, delete the folders `{}` and `{}` in that directory instead",
                 path.display(),
@@ -90,8 +84,8 @@ impl MemberOpener {
             );
             let disk = directories::open(path, directories::METADATA)?;
             let rows = directories::engine(path, directories::ROWS);
-            let engine = RocksKv::open(&rows, KvProfile::Metadata, &budget);
-            Ok((disk, Arc::new(engine.with_context(|| format!("cannot open {}", rows.display()))?), folder_id(path)?))
+            let engine = files::open_engine(&rows, KvProfile::Metadata, &budget);
+            Ok((disk, engine.with_context(|| format!("cannot open {}", rows.display()))?, folder_id(path)?))
         });
         let (disk, engine, folder) = files.await?;
         let space = disk.space().await.context("cannot read the size of the device")?;
@@ -116,8 +110,8 @@ impl OpenMember {
         self.node.identity().map(|identity| identity.node)
     }
 
-    pub(super) fn engine(&self) -> &RocksKv {
-        &self.engine
+    pub(super) fn engine(&self) -> &dyn Kv {
+        self.engine.as_ref()
     }
 
     /// Returns whether the member's files are gone from `path`, for example because the disk was unmounted. In that
@@ -159,7 +153,7 @@ impl OpenMember {
                 clock.sleep(RELEASE_PAUSE).await;
             }
             // Drop the engine on a blocking thread, because it waits for its own threads when it is dropped.
-            tokio::task::spawn_blocking(move || drop(engine)).await
+            files::blocking(async move { drop(engine) }).await
         };
         if clock.within(CLOSE_WAIT_MAX, close).await.is_err() {
             tracing::warn!("a metadata member did not close its files in time");
@@ -188,21 +182,19 @@ pub(super) async fn set_aside(path: &Path, member: NodeId) -> Result<()> {
 /// this directory.
 fn delete_abandoned_restore(path: &Path) -> Result<()> {
     let staging = path.join(directories::RESTORING);
-    if !staging.exists() {
+    if !files::exists(&staging) {
         return Ok(());
     }
     // A running restore holds the lock of the directory.
-    let directory = File::open(path)?;
-    match directory.try_lock() {
+    let _lock = match files::try_lock(path) {
         Err(TryLockError::WouldBlock) => return Ok(()),
         locked => locked?,
-    }
-    std::fs::remove_dir_all(&staging)?;
+    };
+    files::remove_dir_all(&staging)?;
     tracing::warn!("a restore into {} was interrupted: the previous metadata is used again", path.display());
     Ok(())
 }
 
-fn folder_id(path: &Path) -> io::Result<FolderId> {
-    let folder = std::fs::metadata(path.join(directories::METADATA))?;
-    Ok(FolderId { device: folder.dev(), inode: folder.ino() })
+fn folder_id(path: &Path) -> io::Result<FileId> {
+    files::id(&path.join(directories::METADATA))
 }

@@ -31,9 +31,11 @@ impl Context {
     /// # Panics
     /// Panics outside of tasks that were spawned by [`Tasks`] or run under [`Context::scope`].
     pub fn current() -> Self {
-        CURRENT
-            .with(|current| current.borrow().clone())
-            .expect("the running task was spawned through cairn_runtime::Tasks")
+        Self::try_current().expect("the running task was spawned through cairn_runtime::Tasks")
+    }
+
+    pub(crate) fn try_current() -> Option<Self> {
+        CURRENT.with(|current| current.borrow().clone())
     }
 
     /// Wraps `future` so that this context is the current one whenever the future is polled or dropped.

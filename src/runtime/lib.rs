@@ -3,7 +3,7 @@
 //!
 //! Time, randomness, tasks, disks, sockets and the key-value engine are passed to constructors as values. They come
 //! from [`production`] in a real process, and from `sim` (feature `sim`) in a simulation. The code that uses them
-//! cannot tell the difference.
+//! cannot tell the difference. A node finds its disks and engines through [`files`].
 //!
 //! # Invariants
 //! The same seed always gives the same run. Therefore no crate above this one may ask the operating system for time,
@@ -15,6 +15,7 @@ pub mod collections;
 pub mod context;
 pub mod disk;
 pub mod entropy;
+pub mod files;
 pub mod gauges;
 pub mod joiner;
 pub mod kv;

@@ -3,24 +3,24 @@
 //! Editors on Windows put a byte order mark at the start of a file, and end lines with CR LF. The reader skips the
 //! mark, and turns every line end into LF. A file that is not UTF-8 is refused, and the error names its encoding.
 
-use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
+use cairn_runtime::files;
 use cairn_types::MIB;
 
 /// Far more than any setting or policy needs. It ends the reading of a wrong path such as /dev/zero.
 const FILE_BYTES_MAX: u64 = 16 * MIB;
 
 pub fn read(path: &Path) -> Result<String> {
-    let text = File::open(path).map_err(Into::into).and_then(read_from);
+    let text = files::open(path).map_err(Into::into).and_then(read_from);
     text.with_context(|| format!("cannot read {}", path.display()))
 }
 
 /// Returns `None` if the file does not exist.
 pub fn read_if_present(path: &Path) -> Result<Option<String>> {
-    match std::fs::metadata(path) {
+    match files::id(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         _ => read(path).map(Some),
     }

@@ -9,12 +9,12 @@
 //! release may have run in the meantime. After that rename, no old member is left that could take a write.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use cairn_directories::{CONVERTING, METADATA, ROWS};
+use cairn_runtime::files::{self, FolderLock};
 use cairn_types::ClusterId;
 
 use super::old_cluster;
@@ -30,16 +30,15 @@ struct Rename<'a> {
 }
 
 /// Locks the directories against a second conversion and against a restore, until the result is dropped.
-pub(super) fn lock(directories: &[PathBuf]) -> Result<Vec<File>> {
+pub(super) fn lock(directories: &[PathBuf]) -> Result<Vec<FolderLock>> {
     let (mut seen, mut locks) = (BTreeSet::new(), Vec::new());
     for directory in directories {
         let missing = || format!("cannot open {}: mount it, or correct the list of directories", directory.display());
         let is_new = seen.insert(directory.canonicalize().with_context(missing)?);
         ensure!(is_new, "{} is named twice: correct the list of directories", directory.display());
-        let lock = File::open(directory).with_context(missing)?;
+        files::open(directory).with_context(missing)?;
         let busy = || format!("cannot lock {}: is another conversion or a restore running?", directory.display());
-        lock.try_lock().with_context(busy)?;
-        locks.push(lock);
+        locks.push(files::try_lock(directory).with_context(busy)?);
     }
     Ok(locks)
 }
@@ -61,20 +60,20 @@ fn renames_of_swap<'a>(old: &'a [PathBuf], target: &'a Path) -> Vec<Rename<'a>> 
 /// The identity file goes first, so that the old release never finds a member without its rows.
 fn renames_to_set_aside(directory: &Path) -> Vec<Rename<'_>> {
     let present = [(METADATA, OLD_METADATA), (ROWS, OLD_ROWS)].into_iter();
-    let present = present.filter(|(from, _)| directory.join(from).exists());
+    let present = present.filter(|(from, _)| files::exists(&directory.join(from)));
     present.map(|(from, to)| Rename { directory, from: from.into(), to }).collect()
 }
 
 /// Removes all traces of an unfinished conversion. None of the directories may hold a converted member.
 pub(super) fn undo(directories: &[PathBuf]) -> Result<()> {
     // Without the folder `converting`, the old folders may be those of a finished conversion whose member is missing.
-    if !directories.iter().any(|directory| directory.join(CONVERTING).exists()) {
+    if !directories.iter().any(|directory| files::exists(&directory.join(CONVERTING))) {
         return Ok(());
     }
     // A directory may have a member again: the old release replaces a member that it misses.
     for directory in directories.iter().filter(|one| has_old_folders(one) && old_cluster(one).is_none()) {
         for (from, to) in [(OLD_ROWS, ROWS), (OLD_METADATA, METADATA)] {
-            if directory.join(from).exists() {
+            if files::exists(&directory.join(from)) {
                 delete(directory, to)?;
                 Rename { directory, from: from.into(), to }.run()?;
             }
@@ -113,7 +112,7 @@ pub(super) fn tidy(directories: &[PathBuf], cluster: ClusterId) -> Result<()> {
 
 /// Returns whether a member of format 0 was set aside in a directory.
 pub(super) fn has_old_folders(directory: &Path) -> bool {
-    directory.join(OLD_METADATA).exists()
+    files::exists(&directory.join(OLD_METADATA))
 }
 
 /// Deletes a member that an earlier attempt has set aside, and that the old release has replaced since.
@@ -128,12 +127,12 @@ fn delete_old_folders(directory: &Path) -> Result<()> {
 /// Durably deletes a folder, if it exists.
 fn delete(directory: &Path, folder: &str) -> Result<()> {
     let path = directory.join(folder);
-    if !path.exists() {
+    if !files::exists(&path) {
         return Ok(());
     }
-    let deleted = match std::fs::remove_dir_all(&path) {
+    let deleted = match files::remove_dir_all(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        deleted => deleted.and_then(|()| File::open(directory)?.sync_all()),
+        deleted => deleted.and_then(|()| files::sync_names(directory)),
     };
     deleted.with_context(|| format!("cannot delete {}", path.display()))
 }
@@ -141,7 +140,7 @@ fn delete(directory: &Path, folder: &str) -> Result<()> {
 impl Rename<'_> {
     fn run(&self) -> Result<()> {
         let (from, to) = (self.directory.join(&self.from), self.directory.join(self.to));
-        let renamed = std::fs::rename(&from, &to).and_then(|()| File::open(self.directory)?.sync_all());
+        let renamed = files::rename(&from, &to).and_then(|()| files::sync_names(self.directory));
         renamed.with_context(|| {
             format!("cannot rename {}: make the directory writable, or leave it out if its disk is bad", from.display())
         })
@@ -149,6 +148,7 @@ impl Rename<'_> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "the tests prepare and inspect real files")]
 mod tests {
     use std::collections::BTreeMap;
 

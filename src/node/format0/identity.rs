@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use cairn_catalog::rows::RangeRow;
 use cairn_directories::METADATA;
+use cairn_runtime::files;
 use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, Digest128, Generation, NodeId, RegionNumber, ShardId};
 
@@ -56,7 +57,7 @@ pub(super) enum Found {
 /// Reads the identity of the member in a data directory. Takes no lock, and writes nothing.
 pub(super) fn read(directory: &Path) -> Result<Found> {
     let path = directory.join(METADATA).join("metadata.identity");
-    let file = match std::fs::read(&path) {
+    let file = match files::read(&path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
             return Ok(Found::Nothing);
         }

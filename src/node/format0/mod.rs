@@ -20,6 +20,7 @@ mod root_rows;
 mod steps;
 mod stragglers;
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "the tests convert real files")]
 mod tests;
 
 use std::path::{Path, PathBuf};
@@ -35,9 +36,9 @@ use cairn_directories::release;
 use cairn_directories::{self as directories, CONVERTING, METADATA, ROWS};
 use cairn_metadata::limits::RECOVERY_GAP;
 use cairn_metadata::{FirstMember, LogIdRecord, MemberFiles, begin_alone};
-use cairn_runtime::Context;
 use cairn_runtime::kv::{self, Kv};
 use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
+use cairn_runtime::{Context, files};
 use cairn_types::{ClusterId, MIB, NodeId, SessionId, ShardId};
 
 use self::copy::{copy_shard, put};
@@ -106,13 +107,13 @@ pub async fn convert(
 
 /// Returns whether a directory has a member of format 0, or the remains of an interrupted conversion.
 pub fn is_due(directory: &Path) -> bool {
-    directory.join(CONVERTING).exists() || old_cluster(directory).is_some()
+    files::exists(&directory.join(CONVERTING)) || old_cluster(directory).is_some()
 }
 
 /// Fails if a directory must be converted first, and says how. Deletes the remains of a conversion that has taken
 /// effect.
 pub fn refuse(directory: &Path) -> Result<()> {
-    if directory.join(CONVERTING).exists() && matches!(identity::read(directory), Ok(Found::Later(_))) {
+    if files::exists(&directory.join(CONVERTING)) && matches!(identity::read(directory), Ok(Found::Later(_))) {
         return folders::finish(directory);
     }
     ensure!(
@@ -181,9 +182,7 @@ async fn convert_members(
 /// Chooses the member whose directory gets the new member. In a cluster, that is the first one that the operator has
 /// named. In a server, it is the one with the most free space.
 fn choose_target(members: &[OldMember], is_server: bool) -> Result<&OldMember> {
-    let free = |member: &OldMember| {
-        rustix::fs::statvfs(&member.directory).map_or(0, |space| space.f_bavail.saturating_mul(space.f_frsize))
-    };
+    let free = |member: &OldMember| files::space(&member.directory).map_or(0, |space| space.free_bytes);
     let target = if is_server { members.iter().rev().max_by_key(|member| free(member)) } else { members.first() };
     let target = target.expect("a shard has a source");
     let row_bytes = members.iter().map(|member| folder_bytes(&member.directory.join(ROWS))).max().unwrap_or_default();
@@ -200,6 +199,7 @@ fn choose_target(members: &[OldMember], is_server: bool) -> Result<&OldMember> {
     Ok(target)
 }
 
+#[expect(clippy::disallowed_methods, reason = "a conversion reads RocksDB's own files, so no simulation runs it")]
 fn folder_bytes(folder: &Path) -> u64 {
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
     files.filter_map(|file| file.metadata().ok()).map(|metadata| metadata.len()).sum()

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use cairn_directories::METADATA;
 use cairn_directories::credentials;
+use cairn_runtime::files;
 use cairn_tls::Role;
 
 use super::root_rows::NamedNode;
@@ -23,7 +24,7 @@ pub(super) fn keep(directory: &Path, steps: &str) -> Result<()> {
 
 /// Returns the instructions, if the member in `directory` was made by a conversion.
 pub(super) fn kept(directory: &Path) -> Option<String> {
-    std::fs::read_to_string(file_in(directory)).ok()
+    files::read_to_string(&file_in(directory)).ok()
 }
 
 /// Returns the instructions. `nodes` begins with the node that has the metadata, in `directory`, and is empty for a

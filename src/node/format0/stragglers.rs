@@ -11,8 +11,8 @@ use anyhow::{Context as _, Result, ensure};
 use cairn_directories::credentials;
 use cairn_directories::{METADATA, ROWS};
 use cairn_metadata::LogIdRecord;
-use cairn_runtime::Context;
 use cairn_runtime::production::KvBudget;
+use cairn_runtime::{Context, files};
 use cairn_types::{ClusterId, ShardId};
 
 use super::members::{self, Positions};
@@ -31,7 +31,7 @@ pub(super) fn keep(directory: &Path, positions: &Positions) -> Result<()> {
 /// Returns `None` if the member in `directory` was not made by a conversion.
 fn kept(directory: &Path) -> Result<Option<Positions>> {
     let path = file_in(directory);
-    if !path.exists() {
+    if !files::exists(&path) {
         return Ok(None);
     }
     let position = |line: &str| {
@@ -40,7 +40,7 @@ fn kept(directory: &Path) -> Result<Option<Positions>> {
         Some((ShardId(shard.parse().ok()?), id))
     };
     let unreadable = || format!("cannot read {}", path.display());
-    let text = std::fs::read_to_string(&path).with_context(unreadable)?;
+    let text = files::read_to_string(&path).with_context(unreadable)?;
     text.lines().map(position).collect::<Option<_>>().map(Some).with_context(unreadable)
 }
 

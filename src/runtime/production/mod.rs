@@ -1,12 +1,14 @@
 //! The production implementations of this crate's interfaces, built on tokio, direct I/O, TCP and RocksDB.
 
 mod disk;
+mod files;
 mod kv;
 mod network;
 mod resolver;
 mod runtime;
 
 pub use disk::{OpenDiskError, RealDisk};
+pub(crate) use files::RealFiles;
 pub use kv::{KvBudget, KvProfile, OpenKvError, RocksKv};
 pub use network::TcpNetwork;
 pub use runtime::{ProductionRuntime, RuntimeError, stop_requested, system_entropy};

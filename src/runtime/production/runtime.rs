@@ -13,7 +13,7 @@ use cairn_types::{ErrorKind, HasKind, UnixMillis};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::TcpNetwork;
+use super::{RealFiles, TcpNetwork};
 use crate::clock::WallClock;
 use crate::entropy::EntropySource;
 use crate::select::select;
@@ -64,6 +64,7 @@ impl ProductionRuntime {
             clock: Clock::new(Arc::new(SystemWall)),
             entropy: system_entropy(),
             net: Arc::new(TcpNetwork::with_listeners(listeners)),
+            files: Arc::new(RealFiles),
         };
         let owner = Owner::root(parts, runtime.handle().clone(), Arc::new(LoggingHook));
         Ok(Self { runtime, owner })

@@ -8,6 +8,7 @@
 //! Nothing here asks the operating system for time or randomness, or depends on its scheduling.
 
 pub mod disk;
+mod files;
 pub mod kv;
 pub mod net;
 mod random;
@@ -15,6 +16,7 @@ mod seeds;
 pub mod world;
 
 pub use disk::{CrashPolicy, SimDisk, SurvivingVersion, Unsynced};
+pub use files::SimVolume;
 pub use kv::{KvCrash, SimKv};
 pub use net::SimNet;
 pub use random::{Random, SeededEntropy};

@@ -15,6 +15,7 @@ use std::task::{Context as PollContext, Poll};
 use tokio::sync::oneshot;
 
 pub(crate) use self::owner::{ExitHook, NodeParts, Owner};
+use crate::files::FileSystem;
 
 /// The future of a task.
 pub type BoxFuture = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
@@ -42,6 +43,8 @@ pub trait Spawner: Send + Sync + 'static {
     fn shutdown(&self, grace: std::time::Duration) -> Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
     /// Creates a child owner. Its tasks stop with this owner's tasks, but can also be stopped separately.
     fn child(&self) -> Arc<dyn Spawner>;
+    /// Returns the file system of this spawner's node. It is no field of the context, which each request clones.
+    fn files(&self) -> Arc<dyn FileSystem>;
 }
 
 /// Spawns tasks for one owner. Cheap to clone.
@@ -51,6 +54,10 @@ pub struct Tasks(Arc<dyn Spawner>);
 impl Tasks {
     pub fn new(spawner: Arc<dyn Spawner>) -> Self {
         Self(spawner)
+    }
+
+    pub(crate) fn files(&self) -> Arc<dyn FileSystem> {
+        self.0.files()
     }
 
     /// Runs `future` as a task. Dropping the handle does not stop the task.

@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::{BoxFuture, OnExit, Spawner, Tasks};
+use crate::files::FileSystem;
 use crate::net::Net;
 use crate::{Clock, Context, Entropy, limits};
 
@@ -35,12 +36,13 @@ pub(crate) trait ExitHook: Send + Sync + 'static {
     fn ended_early(&self, name: &'static str, on_exit: OnExit);
 }
 
-/// Everything in a node's [`Context`] except the tasks.
+/// Everything in a node's [`Context`] except the tasks, and its file system.
 #[derive(Clone)]
 pub(crate) struct NodeParts {
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
     pub(crate) net: Net,
+    pub(crate) files: Arc<dyn FileSystem>,
 }
 
 /// Owns its own tasks and those of its child owners.
@@ -82,7 +84,7 @@ impl Owner {
 
     /// Returns a context whose tasks belong to this owner.
     pub(crate) fn context(self: &Arc<Self>) -> Context {
-        let NodeParts { clock, entropy, net } = self.parts.clone();
+        let (clock, entropy, net) = (self.parts.clock.clone(), self.parts.entropy.clone(), Arc::clone(&self.parts.net));
         Context { clock, entropy, tasks: Tasks::new(Arc::clone(self) as Arc<dyn Spawner>), net }
     }
 
@@ -190,6 +192,10 @@ impl Spawner for Owner {
 
     fn shutdown(&self, grace: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + 'static>> {
         Box::pin(self.me().stop_all(grace))
+    }
+
+    fn files(&self) -> Arc<dyn FileSystem> {
+        Arc::clone(&self.parts.files)
     }
 
     fn child(&self) -> Arc<dyn Spawner> {

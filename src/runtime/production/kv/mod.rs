@@ -127,11 +127,6 @@ impl RocksKv {
         Ok(Self(inner))
     }
 
-    /// Deletes the folder `path` and all data in it. The engine must be closed.
-    pub fn destroy(path: &Path) -> io::Result<()> {
-        remove_folder(path)
-    }
-
     /// Runs `work` on a writer thread, where it may wait for a write, a flush or a file.
     async fn run<T: Send + 'static>(
         &self,

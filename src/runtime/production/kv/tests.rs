@@ -160,7 +160,7 @@ async fn a_folder_in_use_is_refused_and_a_destroyed_engine_is_empty() {
     assert!(matches!(second, Err(OpenKvError::Engine { .. })));
     kv.close().await;
     drop(kv);
-    RocksKv::destroy(&path).unwrap();
+    std::fs::remove_dir_all(&path).unwrap();
     assert_eq!(value(&open(&path), "a"), None);
 }
 

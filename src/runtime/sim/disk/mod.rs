@@ -24,18 +24,20 @@ mod inode;
 mod mount;
 mod names;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 pub use self::crash::{CrashPolicy, SurvivingVersion, Unsynced};
 use self::device::Device;
 pub(in crate::sim) use self::faults::{input_output_error, no_space, take};
 use self::mount::Mount;
-use crate::disk::Disk;
+use crate::disk::{Disk, Space};
 
 /// A simulated device. Clones refer to the same device.
 #[derive(Clone)]
@@ -163,6 +165,33 @@ impl SimDisk {
     /// Makes the sector at `offset` of file `name` unreadable until it is written again.
     pub fn break_sector(&self, name: &str, offset: u64) -> io::Result<()> {
         self.0.lock().break_sector(name, offset)
+    }
+}
+
+/// The calls of the simulated file system. They need no mount, and take no time.
+impl SimDisk {
+    pub(super) fn inode_of(&self, name: &str) -> io::Result<u64> {
+        self.0.lock().names.find(name)
+    }
+
+    pub(super) fn content_of(&self, name: &str) -> io::Result<Bytes> {
+        let mut device = self.0.lock();
+        let id = device.names.find(name)?;
+        let len = device.inode(id).len();
+        device.read(id, 0, len as usize)
+    }
+
+    pub(super) fn remove(&self, name: &str) -> io::Result<()> {
+        self.0.lock().remove(name)
+    }
+
+    /// Returns the files and folders that are in no folder.
+    pub(super) fn top_names(&self) -> BTreeSet<String> {
+        self.0.lock().names.present.keys().filter_map(|name| name.split('/').next()).map(str::to_owned).collect()
+    }
+
+    pub(super) fn space(&self) -> Space {
+        self.0.lock().space()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::IpAddr;
+use std::path::Path;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -13,8 +14,9 @@ use tokio::runtime::Handle;
 use super::event_log::on_node;
 use super::{EventLog, World};
 use crate::clock::WallClock;
+use crate::sim::files::SimFiles;
 use crate::sim::net::NodeNetwork;
-use crate::sim::{CrashPolicy, KvCrash, SeededEntropy, SimDisk, SimKv};
+use crate::sim::{CrashPolicy, KvCrash, SeededEntropy, SimDisk, SimKv, SimVolume};
 use crate::tasks::{BoxFuture, ExitHook, NodeParts, OnExit, Owner, TaskHandle};
 use crate::{Clock, Context, Entropy};
 
@@ -43,6 +45,7 @@ struct Node {
     state: Mutex<Process>,
     disks: Mutex<BTreeMap<String, SimDisk>>,
     engines: Mutex<BTreeMap<String, SimKv>>,
+    files: Arc<SimFiles>,
 }
 
 struct Process {
@@ -64,6 +67,7 @@ impl SimNode {
             state: Mutex::new(process),
             disks: Mutex::default(),
             engines: Mutex::default(),
+            files: Arc::new(SimFiles::new(SimVolume::new(SimDisk::new(name, 0), 0))),
         }));
         node.restart();
         node
@@ -111,6 +115,23 @@ impl SimNode {
     /// Returns the key-value engine with this name, creating it on first use. Engines survive the process.
     pub fn kv(&self, name: &str) -> SimKv {
         self.0.engines.lock().entry(name.to_owned()).or_default().clone()
+    }
+
+    /// Returns an empty volume that is not mounted yet.
+    pub fn new_volume(&self) -> SimVolume {
+        let world = self.world();
+        let seed = world.random.lock().u64();
+        SimVolume::new(world.new_disk(format!("volume {seed:x}")), seed)
+    }
+
+    /// Mounts a volume, and makes the mount point if it is missing.
+    pub fn mount(&self, path: impl AsRef<Path>, volume: &SimVolume) {
+        self.0.files.mount(path.as_ref(), volume);
+    }
+
+    /// Unplugs the volume at `path`, which [loses its power](SimVolume::lose_power). The mount point stays.
+    pub fn unmount(&self, path: impl AsRef<Path>) -> Option<SimVolume> {
+        self.0.files.unmount(path.as_ref())
     }
 
     /// Sets how far the node's wall clock is ahead. Negative values mean that it is behind.
@@ -204,13 +225,14 @@ impl SimNode {
 
     fn stop_disks(&self, world: &World, state: SimNodeState) {
         let mut random = world.random.lock().fork();
-        for disk in self.0.disks.lock().values() {
+        let (disks, engines): (Vec<_>, Vec<_>) = self.0.files.volumes().iter().map(SimVolume::release).unzip();
+        for disk in self.0.disks.lock().values().chain(disks.iter().flatten()) {
             match state {
                 SimNodeState::PoweredOff => disk.crash(CrashPolicy::Random(random.u64())),
                 SimNodeState::Dead | SimNodeState::Running => disk.unmount(),
             }
         }
-        for engine in self.0.engines.lock().values() {
+        for engine in self.0.engines.lock().values().chain(engines.iter().flatten()) {
             engine.crash(KvCrash::Random(random.u64()));
         }
     }
@@ -221,6 +243,7 @@ impl SimNode {
             clock: Clock::new(Arc::new(wall)),
             entropy: Entropy::new(Arc::new(SeededEntropy::new(world.random.lock().u64()))),
             net: Arc::new(NodeNetwork::new(Arc::clone(&world.fabric), self.0.address)),
+            files: Arc::clone(&self.0.files) as _,
         }
     }
 

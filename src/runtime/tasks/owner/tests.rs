@@ -26,10 +26,10 @@ impl ExitHook for Notes {
 
 /// Creates a task owner in the running simulation. Also returns its exit hook, which records panics and early exits.
 fn owner() -> (Arc<Owner>, Arc<Notes>) {
-    let Context { clock, entropy, net, .. } = Context::current();
+    let Context { clock, entropy, net, tasks } = Context::current();
     let notes = Arc::new(Notes::default());
     let hook = Arc::clone(&notes) as Arc<dyn ExitHook>;
-    (Owner::root(NodeParts { clock, entropy, net }, Handle::current(), hook), notes)
+    (Owner::root(NodeParts { clock, entropy, net, files: tasks.files() }, Handle::current(), hook), notes)
 }
 
 #[test]
@@ -124,8 +124,9 @@ fn an_ended_task_is_forgotten() {
 fn a_task_that_is_spawned_after_the_runtime_has_shut_down_is_dropped() {
     let stopped = tokio::runtime::Builder::new_current_thread().build().unwrap().handle().clone();
     sim::run(1, |_| async move {
-        let Context { clock, entropy, net, .. } = Context::current();
-        let owner = Owner::root(NodeParts { clock, entropy, net }, stopped, Arc::new(Notes::default()));
+        let Context { clock, entropy, net, tasks } = Context::current();
+        let owner =
+            Owner::root(NodeParts { clock, entropy, net, files: tasks.files() }, stopped, Arc::new(Notes::default()));
         assert!(owner.context().tasks.spawn("late", OnExit::Ignore, async {}).await.is_err());
     });
 }
