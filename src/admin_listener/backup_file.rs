@@ -9,8 +9,8 @@ use std::io::{BufRead, ErrorKind, Read as _};
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use cairn_encryption::{UnwrapError, WrappingKey};
-use cairn_gateway::ClusterKey;
 use cairn_metadata::{BackupHeader, BackupPiece};
+use cairn_model::ClusterKey;
 use cairn_runtime::Entropy;
 use cairn_types::record::Record;
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_config::Common;
-use cairn_gateway::admin::{AdminAnswer, AdminApi, AdminPort, PATH_PREFIX, require_operator};
+use cairn_model::admin::PATH_PREFIX;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Context, Instant, OnExit};
 use cairn_tls::{Credentials, HttpsAcceptor};
@@ -23,6 +23,7 @@ use tokio::sync::Mutex;
 use super::exposition::ClusterMetrics;
 use super::health::{HealthCheck, Readiness, text};
 use super::status::{StatusPage, StatusSource};
+use crate::{AdminAnswer, AdminApi, AdminPort, require_operator};
 
 /// An admin operation that does more than read or change the metadata, such as garbage collection. Takes and returns
 /// JSON.

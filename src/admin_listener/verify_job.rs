@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cairn_gateway::admin::AdminOperation;
+use cairn_model::admin::AdminOperation;
 use cairn_repair::{CheckPosition, Collector};
 use cairn_runtime::Instant;
 use serde::{Deserialize, Serialize};

@@ -39,7 +39,7 @@ pub(super) fn section() -> String {
             &cairn_s3::limits::PRESIGNED_EXPIRES_SECONDS_MAX,
             PROTOCOL,
         ),
-        row("policies attached to a user", &cairn_gateway::limits::POLICIES_PER_USER_MAX, PROTOCOL),
+        row("policies attached to a user", &cairn_model::limits::POLICIES_PER_USER_MAX, PROTOCOL),
         row(
             "prefixes excluded from versioning",
             &cairn_s3::limits::EXCLUDED_PREFIXES_MAX,
@@ -50,8 +50,8 @@ pub(super) fn section() -> String {
         row("access keys of a user", &cairn_catalog::limits::ACCESS_KEYS_PER_USER_MAX, SHARED),
         row("processes that write metadata at the same time", &cairn_catalog::limits::SESSIONS_MAX, SHARED),
         row("revoked certificates", &cairn_catalog::limits::REVOKED_CERTIFICATES_MAX, SHARED),
-        row("versions of a KMS key", &cairn_gateway::limits::KEY_VERSIONS_MAX, ROW),
-        row("accounts that share a KMS key", &cairn_gateway::limits::KEY_SHARES_MAX, ROW),
+        row("versions of a KMS key", &cairn_model::limits::KEY_VERSIONS_MAX, ROW),
+        row("accounts that share a KMS key", &cairn_model::limits::KEY_SHARES_MAX, ROW),
         row(
             "MiB that stay free on a metadata disk",
             &(cairn_metadata::limits::LOG_RESERVE_BYTES / MIB),
@@ -59,7 +59,7 @@ pub(super) fn section() -> String {
         ),
         row(
             "connections to the admin port",
-            &cairn_gateway::limits::ADMIN_CONNECTIONS_MAX,
+            &cairn_http_server::limits::ADMIN_CONNECTIONS_MAX,
             "a new connection replaces an idle one",
         ),
         row(

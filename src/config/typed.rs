@@ -9,8 +9,10 @@ use anyhow::{Result, bail};
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{RootPairSource, Secret};
 use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
-use cairn_gateway::{ClientLimits, EncryptAll, InsecureSseC, ProxyReport, TrustedProxies};
+use cairn_gateway::ClientLimits;
+use cairn_http_server::entrance::{ProxyReport, TrustedProxies};
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
+use cairn_model::{EncryptAll, InsecureSseC};
 use cairn_repair::CollectorSettings;
 use cairn_runtime::limits::DISK_QUEUE_MAX;
 use cairn_telemetry::access_log::Destination;
@@ -19,11 +21,11 @@ use cairn_text::braces;
 use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
-use super::budget::{MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
+use super::budget::{self, MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
 use super::key::Role;
 use super::resolve::{Faults, Resolved, Source, list};
+use super::value;
 use super::warnings::warnings;
-use super::{budget, value};
 use crate::default_buckets::DefaultBuckets;
 
 /// Settings of every role.

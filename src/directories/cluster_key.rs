@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use cairn_catalog::rows::ClusterRow;
-use cairn_gateway::ClusterKey;
+use cairn_model::ClusterKey;
 use cairn_runtime::{Entropy, files};
 use clap::{Arg, ArgMatches, value_parser};
 use zeroize::Zeroizing;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use cairn_gateway::admin::{ChosenPair, KeyPair};
+use cairn_admin::{ChosenPair, KeyPair};
 use cairn_runtime::Entropy;
 use cairn_runtime::files::{self, WriteMode};
 

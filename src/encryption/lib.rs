@@ -16,7 +16,7 @@
 //! A [`Sealer`] or [`Opener`] holds one segment of [`SEGMENT_BYTES`].
 //!
 //! # Not here
-//! Callers supply all random bytes: keys, ids, salts and nonces. `cairn-gateway` decides which key wraps which.
+//! Callers supply all random bytes: keys, ids, salts and nonces. `cairn-model` decides which key wraps which.
 //! `cairn-objects` decides which bytes are encrypted.
 
 mod body_cipher;

@@ -5,70 +5,45 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cairn_http_server::RefusalLog;
+use cairn_http_server::connections::{Connection, Connections};
+use cairn_http_server::entrance::{Accepted, Entered, Traffic};
+use cairn_http_server::http1::{EitherBody, Guarded, serve_connection};
+use cairn_http_server::limits::ACCEPT_PAUSE;
 use cairn_metadata::MetadataClient;
+use cairn_model::admin::SignatureRules;
+use cairn_model::buckets::Buckets;
+use cairn_model::encryption::Vault;
+use cairn_model::identity::Identities;
+use cairn_model::other_regions::{OtherRegions, is_call};
+use cairn_model::{AccountNames, Model};
 use cairn_objects::Objects;
-use cairn_replication::link::Link;
-use cairn_replication::regions::Regions;
-use cairn_replication::replicator::Replicator;
-use cairn_replication::{Replication, ReplicationParts};
+use cairn_replication::Replication;
 use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::select::{Either, Either3, select, select3};
-use cairn_runtime::{Context, OnExit, Tasks, boxed};
+use cairn_runtime::{Context, OnExit, boxed};
 use cairn_s3::auth::SigningKeyCache;
-use cairn_types::ClusterId;
 use futures::FutureExt;
 use http::Request;
 use hyper::body::Incoming;
 
-use crate::account_names::AccountNames;
 use crate::archive_memory::ArchiveMemory;
-use crate::buckets::Buckets;
-use crate::cluster_key::ClusterKey;
-use crate::connections::{Connection, Connections};
-use crate::encryption::Vault;
-use crate::entrance::{Accepted, Entered, Traffic};
-use crate::failover::Watches;
-use crate::http1::{EitherBody, Guarded, serve_connection};
-use crate::identity::Identities;
-use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
 use crate::leaving::Leaving;
-use crate::limits::ACCEPT_PAUSE;
-use crate::link::{HttpLink, LinkPort, LinkSecrets, answer_call, is_call};
 use crate::metrics::Metrics;
 use crate::pipeline::{HttpDate, MinioPages, answer};
 use crate::renames::Renames;
-use crate::replication_host::{GatewayHost, HostParts};
-use crate::request::{AnswerMemory, DocumentMemory, RefusalLog, RequestIdSource};
+use crate::request::{AnswerMemory, DocumentMemory, RequestIdSource};
 use crate::settings::GatewaySettings;
-
-pub struct Components {
-    pub context: Context,
-    pub cluster: ClusterId,
-    /// Stores and reads objects. Its metadata session is also used to submit bucket changes.
-    pub objects: Objects,
-    /// Encrypts the secrets that are stored in the cluster's metadata.
-    pub cluster_key: ClusterKey,
-}
 
 /// Serves S3 on any number of listeners. Clones are cheap and share all state.
 #[derive(Clone)]
 pub struct Gateway(Arc<Core>);
 
 struct Core {
-    context: Context,
-    objects: Objects,
+    model: Model,
+    other_regions: Arc<dyn OtherRegions>,
     settings: GatewaySettings,
-    cluster_key: Arc<ClusterKey>,
-    identities: Identities,
-    key_catalog: Arc<KeyCatalog>,
-    vault: Arc<Vault>,
-    buckets: Arc<Buckets>,
-    replication: Replication,
-    link_port: LinkPort,
-    account_names: AccountNames,
     renames: Renames,
-    watches: Watches,
-    signing_keys: SigningKeyCache,
     documents: DocumentMemory,
     answers: AnswerMemory,
     archive_memory: ArchiveMemory,
@@ -82,54 +57,11 @@ struct Core {
 }
 
 impl Gateway {
-    /// Builds a gateway and starts the background task that deletes KMS keys when they are due. Requests are
-    /// served once [`Gateway::serve`] runs.
-    pub fn new(components: Components, settings: GatewaySettings) -> Self {
-        Self::build(components, settings, None)
-    }
-
-    /// Like [`Gateway::new`], but calls other regions through `link` instead of HTTPS. Simulations use this, and pass
-    /// the calls directly to the other gateway's [`Gateway::link_service`].
-    pub fn with_link(components: Components, settings: GatewaySettings, link: Arc<dyn Link>) -> Self {
-        Self::build(components, settings, Some(link))
-    }
-
-    fn build(components: Components, settings: GatewaySettings, link: Option<Arc<dyn Link>>) -> Self {
-        let Components { context, cluster, objects, cluster_key } = components;
-        let metadata = objects.metadata().clone();
-        let cluster_key = Arc::new(cluster_key);
-        let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
-        let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
-        let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
-        let deletions = delete_due_keys(context.clone(), Arc::clone(&key_catalog));
-        context.tasks.spawn("key deletions", OnExit::Report, deletions);
-        let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key));
-        let buckets = Arc::new(Buckets::new(metadata.clone()));
-        let regions = Regions::new(context.clone(), metadata.clone());
-        let secrets = LinkSecrets::new(&cluster_key, context.entropy.clone());
-        let link_port = LinkPort::new(cluster, regions.clone(), secrets.clone());
-        let link = link.unwrap_or_else(|| Arc::new(HttpLink::new(context.clone(), cluster, regions.clone(), secrets)));
-        let host = Arc::new(GatewayHost::new(HostParts {
-            context: context.clone(),
-            metadata,
-            vault: Arc::clone(&vault),
-            buckets: Arc::clone(&buckets),
-            encrypt_all: settings.encrypt_all,
-        }));
-        let parts =
-            ReplicationParts { context: context.clone(), objects: objects.clone(), cluster, regions, link, host };
+    /// Builds a gateway. Requests are served once [`Gateway::serve`] runs.
+    pub fn new(model: Model, other_regions: Arc<dyn OtherRegions>, settings: GatewaySettings) -> Self {
+        let context = model.context();
         Self(Arc::new(Core {
-            cluster_key,
-            identities,
-            key_catalog,
-            vault,
-            buckets,
-            replication: Replication::new(parts),
-            link_port,
-            account_names: AccountNames::default(),
             renames: Renames::default(),
-            watches: Watches::default(),
-            signing_keys: SigningKeyCache::default(),
             answers: AnswerMemory::new(&context.clock, settings.limits.document_memory_bytes),
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
             archive_memory: ArchiveMemory::new(settings.limits.archive_memory_bytes),
@@ -140,8 +72,8 @@ impl Gateway {
             refusal_log: RefusalLog::default(),
             connections: Connections::new(context.clock.clone(), settings.connections_max).shown_as("s3_connections"),
             leaving: Leaving::new(context.clock.clone()),
-            context,
-            objects,
+            model,
+            other_regions,
             settings,
         }))
     }
@@ -172,11 +104,13 @@ impl Gateway {
         self.0.leaving.begin(delay);
     }
 
-    /// Runs a replicator until `tasks` is shut down. The replicator uses this gateway to read and write objects, and to
-    /// call other regions. This works even if the gateway serves no S3 requests.
-    #[boxed]
-    pub async fn run_replicator(&self, tasks: &Tasks) {
-        Replicator::new(self.replication().clone(), Some(Arc::new(self.clone()))).run(tasks).await;
+    pub fn model(&self) -> &Model {
+        &self.0.model
+    }
+
+    /// Returns the rules by which this gateway checks signatures. The admin port applies the same rules.
+    pub fn signature_rules(&self) -> SignatureRules {
+        SignatureRules { addressing: self.0.settings.addressing.clone(), auth: self.0.settings.auth.clone() }
     }
 
     /// Returns the number of open connections.
@@ -185,7 +119,7 @@ impl Gateway {
     }
 
     async fn accept_until_stop(&self, listener: &dyn Listener) {
-        let tasks = &self.0.context.tasks;
+        let tasks = &self.context().tasks;
         let mut stopped = pin!(self.0.leaving.until_listener_may_close(listener));
         loop {
             let accept = async {
@@ -203,7 +137,7 @@ impl Gateway {
                 }
                 Either3::Third(Err(error)) => {
                     tracing::warn!(%error, "a connection could not be accepted; trying again");
-                    self.0.context.clock.sleep(ACCEPT_PAUSE).await;
+                    self.context().clock.sleep(ACCEPT_PAUSE).await;
                 }
             }
         }
@@ -212,11 +146,13 @@ impl Gateway {
     /// Serves an accepted connection: reads the PROXY header and makes the TLS handshake if they are configured, then
     /// answers the requests.
     async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection) {
-        let (clock, entrance, leaving) = (&self.0.context.clock, &self.0.settings.entrance, &self.0.leaving);
+        let (clock, entrance, leaving) = (&self.context().clock, &self.0.settings.entrance, &self.0.leaving);
         let stopped = || select(leaving.until_connection_may_close(&connection), connection.told_to_end());
         let accepted = Accepted { stream, peer, idle_timeout: self.0.settings.limits.idle_timeout };
+        // An async block, so that only the connection of another region makes the call.
+        let link_acceptor = async { self.other_regions().acceptor().await };
         // Boxed, so that an open connection does not keep the memory of its handshake.
-        let entering = Box::pin(entrance.enter(clock, accepted, self.0.link_port.acceptor()));
+        let entering = Box::pin(entrance.enter(clock, accepted, link_acceptor));
         let Entered { stream, client, traffic } = match select(entering, stopped()).await {
             Either::Left(Ok(entered)) => entered,
             Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
@@ -226,7 +162,7 @@ impl Gateway {
             let busy = connection.begin_request();
             let client = entrance.proxies.client_of(client, request.headers());
             let answered = if traffic == Traffic::Link || is_call(&request) {
-                let answered = Box::pin(answer_call(self.clone(), state, client, traffic, request));
+                let answered = self.other_regions().answer_call(state, client, traffic, request);
                 answered.map(|response| response.map(EitherBody::Left)).left_future()
             } else {
                 request.extensions_mut().insert(busy.unauthenticated_sender());
@@ -235,7 +171,8 @@ impl Gateway {
             };
             answered.map(|response| leaving.mark_last(response).map(|body| Guarded::new(body, busy)))
         };
-        serve_connection(clock.clone(), self.0.settings.limits, stream, stopped().map(drop), handler).await;
+        let limits = self.0.settings.limits.of_connection();
+        serve_connection(clock.clone(), limits, stream, stopped().map(drop), handler).await;
     }
 
     async fn finish(&self) {
@@ -243,66 +180,51 @@ impl Gateway {
     }
 
     pub(crate) fn context(&self) -> &Context {
-        &self.0.context
+        self.0.model.context()
     }
 
     pub(crate) fn objects(&self) -> &Objects {
-        &self.0.objects
+        self.0.model.objects()
     }
 
     pub(crate) fn metadata(&self) -> &MetadataClient {
-        self.0.objects.metadata()
+        self.0.model.metadata()
     }
 
     pub(crate) fn settings(&self) -> &GatewaySettings {
         &self.0.settings
     }
 
-    pub(crate) fn cluster_key(&self) -> &ClusterKey {
-        &self.0.cluster_key
-    }
-
     pub(crate) fn identities(&self) -> &Identities {
-        &self.0.identities
+        self.0.model.identities()
     }
 
-    /// Creates, changes and finds KMS keys.
-    pub(crate) fn key_catalog(&self) -> &KeyCatalog {
-        &self.0.key_catalog
-    }
-
-    /// Creates and decrypts the keys with which objects are encrypted.
     pub(crate) fn vault(&self) -> &Vault {
-        &self.0.vault
+        self.0.model.vault()
     }
 
     pub(crate) fn buckets(&self) -> &Buckets {
-        &self.0.buckets
+        self.0.model.buckets()
     }
 
-    /// The parts that replication needs: the linked regions, the link, and the buckets of all clusters.
-    pub fn replication(&self) -> &Replication {
-        &self.0.replication
-    }
-
-    pub(crate) fn link_port(&self) -> &LinkPort {
-        &self.0.link_port
+    pub(crate) fn replication(&self) -> &Replication {
+        self.0.model.replication()
     }
 
     pub(crate) fn account_names(&self) -> &AccountNames {
-        &self.0.account_names
+        self.0.model.account_names()
+    }
+
+    pub(crate) fn other_regions(&self) -> &dyn OtherRegions {
+        self.0.other_regions.as_ref()
     }
 
     pub(crate) fn renames(&self) -> &Renames {
         &self.0.renames
     }
 
-    pub(crate) fn watches(&self) -> &Watches {
-        &self.0.watches
-    }
-
     pub(crate) fn signing_keys(&self) -> &SigningKeyCache {
-        &self.0.signing_keys
+        self.0.model.signing_keys()
     }
 
     /// The memory budget for XML and JSON request bodies.

@@ -8,12 +8,12 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use cairn_http_server::connections::Connection;
 use cairn_runtime::net::Listener;
 use cairn_runtime::{Clock, watch};
 use http::header::CONNECTION;
 use http::{HeaderValue, Response};
 
-use crate::connections::Connection;
 use crate::limits::LAST_ACCEPT_WAIT;
 
 pub(crate) struct Leaving {

@@ -1,7 +1,7 @@
 //! The S3 gateway: reads HTTP requests, checks who sent them and what they may do, calls the layers below, and answers.
 //!
-//! `http1` reads a request and `cairn-s3` parses it into a typed operation. From there, each layer calls only
-//! the layers below it:
+//! `cairn-http-server` reads a request and `cairn-s3` parses it into a typed operation. From there, each layer calls
+//! only the layers below it:
 //!
 //! 1. `pipeline` authenticates the sender, authorises the request, and dispatches it.
 //! 2. `operations` has one file per S3 operation: the access that the operation needs, and what it does.
@@ -28,42 +28,25 @@
 //!
 //! # Not here
 //! The syntax of requests and answers (`cairn-s3`), access decisions (`cairn-policy`), bytes and versions
-//! (`cairn-objects`), and the pages for health, metrics and status.
+//! (`cairn-objects`), identities, keys and buckets (`cairn-model`), the calls of other regions (`cairn-regions`), and
+//! the admin port (`cairn-admin-listener`).
 
 mod access;
 mod access_log;
-mod account_names;
-pub mod admin;
 mod archive;
 mod archive_memory;
-mod buckets;
-mod cluster_key;
-mod connections;
-mod encryption;
-mod entrance;
-mod failover;
-#[cfg(test)]
-mod fake_root;
 mod gateway;
-mod http1;
-mod identity;
-mod kms;
 mod leaving;
 pub mod limits;
-mod link;
 mod metrics;
 mod operations;
 mod pipeline;
-mod policy_format;
 mod renames;
-mod replication_host;
 mod request;
 mod settings;
 mod steps;
 
 pub use access_log::AccessLog;
-pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnreadableSecret};
-pub use entrance::{Entrance, ProxyReport, TrustedProxies};
-pub use gateway::{Components, Gateway};
+pub use gateway::Gateway;
 pub use pipeline::{MinioPage, MinioPages};
-pub use settings::{ClientLimits, EncryptAll, GatewaySettings, GatewaySettingsError, InsecureSseC};
+pub use settings::{ClientLimits, GatewaySettings, GatewaySettingsError};

@@ -1,20 +1,19 @@
 //! The settings of a gateway that an operator can change.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_http_server::entrance::Entrance;
+use cairn_http_server::http1::ConnectionLimits;
+use cairn_http_server::limits::{BODY_WAIT_MAX, IDLE_MAX, READ_BUFFER_BYTES_MAX, WRITE_WAIT_MAX};
+use cairn_model::InsecureSseC;
 use cairn_s3::address::{AddressStyles, Addressing, AddressingError};
 use cairn_s3::auth::{AuthSettings, Regions, SigV2};
 use cairn_s3::cors::DefaultOrigins;
 use cairn_s3::limits::PUT_BYTES_MAX;
 
 use crate::access_log::AccessLog;
-use crate::entrance::Entrance;
-use crate::limits::{
-    ARCHIVE_MEMORY_DEFAULT, BODY_WAIT_MAX, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, IDLE_MAX,
-    READ_BUFFER_BYTES_MAX, WRITE_WAIT_MAX,
-};
+use crate::limits::{ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT};
 
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
@@ -24,10 +23,8 @@ pub struct GatewaySettings {
     pub(crate) default_origins: DefaultOrigins,
     pub(crate) connections_max: usize,
     pub(crate) limits: ClientLimits,
-    pub(crate) encrypt_all: EncryptAll,
     pub(crate) insecure_sse_c: InsecureSseC,
     pub(crate) entrance: Entrance,
-    pub(crate) own_addresses: Vec<SocketAddr>,
     pub(crate) access_log: Option<Arc<dyn AccessLog>>,
 }
 
@@ -43,6 +40,13 @@ pub struct ClientLimits {
     pub archive_bytes_max: u64,
 }
 
+impl ClientLimits {
+    pub(crate) fn of_connection(self) -> ConnectionLimits {
+        let Self { idle_timeout, upload_timeout, download_timeout, connection_buffer_bytes, .. } = self;
+        ConnectionLimits { idle_timeout, upload_timeout, download_timeout, connection_buffer_bytes }
+    }
+}
+
 impl Default for ClientLimits {
     fn default() -> Self {
         Self {
@@ -55,26 +59,6 @@ impl Default for ClientLimits {
             archive_bytes_max: PUT_BYTES_MAX,
         }
     }
-}
-
-/// Whether to encrypt objects if neither the request nor the bucket asks for it.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub enum EncryptAll {
-    /// Encrypt them with SSE-S3.
-    On,
-    #[default]
-    Off,
-}
-
-/// Which clients may send customer-provided encryption keys (SSE-C) without TLS.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub enum InsecureSseC {
-    /// All clients.
-    Always,
-    /// Clients with a loopback address.
-    #[default]
-    OnLoopback,
-    Never,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -106,10 +90,8 @@ impl GatewaySettings {
             default_origins: DefaultOrigins::default(),
             connections_max: CONNECTIONS_DEFAULT,
             limits: ClientLimits::default(),
-            encrypt_all: EncryptAll::default(),
             insecure_sse_c: InsecureSseC::default(),
             entrance: Entrance::default(),
-            own_addresses: Vec::new(),
             access_log: None,
         })
     }
@@ -153,12 +135,6 @@ impl GatewaySettings {
     }
 
     #[must_use]
-    pub fn with_encrypt_all(mut self, encrypt_all: EncryptAll) -> Self {
-        self.encrypt_all = encrypt_all;
-        self
-    }
-
-    #[must_use]
     pub fn with_insecure_sse_c(mut self, insecure_sse_c: InsecureSseC) -> Self {
         self.insecure_sse_c = insecure_sse_c;
         self
@@ -168,13 +144,6 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_entrance(mut self, entrance: Entrance) -> Self {
         self.entrance = entrance;
-        self
-    }
-
-    /// Sets the addresses of the S3 port. Other regions use them, unless the administrator names other endpoints.
-    #[must_use]
-    pub fn with_own_addresses(mut self, own_addresses: Vec<SocketAddr>) -> Self {
-        self.own_addresses = own_addresses;
         self
     }
 

@@ -1,6 +1,6 @@
 //! Keeps file descriptors free for the files of a process. An engine that finds none for a flush stops.
 
-use cairn_gateway::limits::ADMIN_CONNECTIONS_MAX;
+use cairn_http_server::limits::ADMIN_CONNECTIONS_MAX;
 use cairn_runtime::files;
 
 /// Number of S3 connections that are allowed with any limit of open files: the least value of `connections-max`.

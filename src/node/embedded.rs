@@ -21,9 +21,9 @@ use cairn_config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use cairn_directories::CLUSTER_KEY_FILE;
 use cairn_directories::cluster_key::{ClusterKeySource, check_cluster_key, known_cluster_key};
 use cairn_directories::credentials::{self, ROOT_PAIR_FILE, RootPair};
-use cairn_gateway::ClusterKey;
 use cairn_metadata::MetadataClient;
 use cairn_metadata::limits::REPLACE_AFTER;
+use cairn_model::ClusterKey;
 use cairn_repair::{Healer, HealerSettings, grow_map};
 use cairn_runtime::{Context, Instant, OnExit, files};
 

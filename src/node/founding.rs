@@ -8,9 +8,9 @@ use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, ClusterRow, 
 use cairn_directories::cluster_key::check_cluster_key;
 use cairn_directories::credentials::RootPair;
 use cairn_directories::hex;
-use cairn_gateway::{ClusterKey, SecretOwner};
 use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{Founder, MetadataClient, NewCluster, Route, create_cluster, draw_region_number};
+use cairn_model::{ClusterKey, SecretOwner};
 use cairn_placement::ShardInfo;
 use cairn_runtime::{Context, Instant};
 use cairn_s3::auth::SecretKey;

@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
-use cairn_admin_listener::AdminListener;
+use cairn_admin_listener::{AdminListener, AdminPort};
 use cairn_catalog::query::Roster;
 use cairn_catalog::rows::{MapKind, NodeProfile};
 use cairn_config::{DataPathSettings, GatewayConfig};
 use cairn_directories::cluster_key::check_cluster_key;
 use cairn_directories::release;
-use cairn_gateway::ClusterKey;
-use cairn_gateway::admin::AdminPort;
 use cairn_metadata::{Directory, MetadataClient, identity_of};
+use cairn_model::ClusterKey;
 use cairn_runtime::Context;
 use cairn_tls::Role;
 use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState};

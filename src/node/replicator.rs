@@ -1,7 +1,7 @@
 //! The role `replicator`: copies new versions to other buckets and regions. `cairn server` runs the same task.
 //!
 //! A replicator reads and writes objects, with the same code and encryption keys as a gateway. So it builds a
-//! `Gateway`, but opens no S3 port.
+//! `Model`, but opens no S3 port.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +10,9 @@ use anyhow::Result;
 use cairn_admin_listener::AdminListener;
 use cairn_config::ReplicatorConfig;
 use cairn_directories::release;
-use cairn_gateway::{Components, Gateway, GatewaySettings};
 use cairn_metadata::SessionOwner;
+use cairn_model::{Components, Model, ModelSettings};
+use cairn_regions::{LinkedRegions, http_link};
 use cairn_tls::Role;
 
 use super::gateway::{Joined, Joining};
@@ -37,9 +38,9 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let services = fragment_services(&process, None, config.disk_calls_max);
     let objects = open_data_path(&context, client.clone(), owner, services, &config.data_path).await?;
     let session = objects.session().clone();
-    let settings = GatewaySettings::new(&region)?.with_encrypt_all(config.data_path.encrypt_all);
-    let gateway = Gateway::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings);
-    let stop_replicator = start_replicator(&context, &gateway);
+    let settings = ModelSettings { encrypt_all: config.data_path.encrypt_all, ..ModelSettings::new(&region) };
+    let model = Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, http_link);
+    let stop_replicator = start_replicator(&context, LinkedRegions::new(model));
 
     process.readiness.set_node(node);
     process.readiness.depend_on(client.clone());

@@ -8,13 +8,15 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use cairn_admin_listener::backup_file::BackupEncoder;
-use cairn_admin_listener::{AdminListener, Job, Verify};
+use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, Job, Verify};
 use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
-use cairn_gateway::admin::{AdminApi, AdminPort};
-use cairn_gateway::{ClusterKey, Components, Entrance, Gateway, GatewaySettings};
+use cairn_gateway::{Gateway, GatewaySettings};
+use cairn_http_server::entrance::Entrance;
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
+use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
+use cairn_regions::{LinkedRegions, http_link};
 use cairn_repair::{CollectError, CollectionReport, Collector};
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
@@ -151,19 +153,25 @@ pub(super) async fn start_edge(
     let orders = edge.order_sender(process, &status);
 
     let settings = gateway_settings(&edge.region, &edge.settings)?
-        .with_own_addresses(own_addresses(listeners.s3.local_address()?))
         .with_entrance(listeners.entrance)
         .with_access_log(listeners.access_log.clone().map(|log| log as _));
     let components =
         Components { context: context.clone(), cluster: edge.cluster, objects, cluster_key: edge.cluster_key };
-    let gateway = Gateway::new(components, settings);
+    let model_settings = ModelSettings {
+        region: edge.region.clone(),
+        encrypt_all: edge.settings.data_path.encrypt_all,
+        own_addresses: own_addresses(listeners.s3.local_address()?),
+    };
+    let model = Model::new(components, model_settings, http_link);
+    let regions = LinkedRegions::new(model.clone());
+    let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
     gateway.show_minio_pages(pages);
     // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
     // processes, the replicator is a separate process.
-    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, &gateway));
+    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions));
 
     let jobs = edge.jobs.into_iter().chain(shared_jobs).collect();
-    let api = Some(AdminApi::new(gateway.clone(), Arc::new(orders)));
+    let api = Some(AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)));
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
     AdminListener { readiness: process.readiness.clone(), status, jobs, api }.start(context, listeners.admin);
@@ -290,7 +298,6 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_sigv2_url_lifetime_max(settings.sigv2_url_lifetime_max)
         .with_regions(if settings.any_region { Regions::Any } else { Regions::Own })
         .with_default_origins(DefaultOrigins::new(settings.cors_origins.clone()))
-        .with_encrypt_all(settings.data_path.encrypt_all)
         .with_insecure_sse_c(settings.insecure_sse_c)
         .with_limits(settings.limits)
         .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;
@@ -341,10 +348,10 @@ fn page(collected: &CollectionReport) -> serde_json::Value {
     })
 }
 
-/// Starts a replicator that uses the parts of `gateway`. Returns the future that stops the replicator.
-pub(super) fn start_replicator(context: &Context, gateway: &Gateway) -> Stop {
-    let (tasks, gateway) = (context.tasks.child(), gateway.clone());
+/// Starts a replicator. Returns the future that stops the replicator.
+pub(super) fn start_replicator(context: &Context, regions: LinkedRegions) -> Stop {
+    let tasks = context.tasks.child();
     let own = tasks.clone();
-    tasks.spawn("replicator", OnExit::Report, async move { gateway.run_replicator(&own).await });
+    tasks.spawn("replicator", OnExit::Report, async move { regions.run_replicator(&own).await });
     Box::pin(async move { tasks.shutdown(REPLICATOR_LEAVE_WAIT_MAX).await })
 }

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cairn_admin_listener::AdminListener;
+use cairn_admin_listener::{AdminListener, AdminPort};
 use cairn_catalog::rows::{ClusterRow, MapKind, NodeProfile};
 use cairn_config::{Part, StorageConfig};
 use cairn_directories::release;
-use cairn_gateway::admin::AdminPort;
 use cairn_metadata::{Directory, MetadataClient};
 use cairn_rpc::{HttpTransport, Router, serve_within};
 use cairn_runtime::net::Listener;

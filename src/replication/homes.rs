@@ -13,7 +13,7 @@
 //! The stored move is only ever replaced by one with a higher term. Two regions never choose the same term.
 //!
 //! # Not here
-//! The calls between the regions, and the copying of accounts: both are in `src/gateway/failover/`, because they need
+//! The calls between the regions, and the copying of accounts: both are in `src/regions/failover/`, because they need
 //! the cluster's encryption key.
 
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! The commands of `cairn admin account`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{
-    AccountCreated, AccountInfo, AccountList, AccountName, AccountReference, CreateAccount, DeleteAccount, Email,
-    EnabledState, ListAccounts, NamespaceName, SetAccountState, ShowAccount,
+use cairn_admin::{
+    AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
 };
+use cairn_model::admin::{AccountName, AccountReference, Email, EnabledState, NamespaceName};
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command};
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 use cairn_cluster::{certificates_argument, metadata_argument};
-use cairn_gateway::admin::{AccountReference, InvalidName, UserName};
+use cairn_model::admin::{AccountReference, InvalidName, UserName};
 use cairn_text::output::OutputFormat;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 

@@ -1,7 +1,7 @@
 //! `cairn admin collect`: runs the garbage collector now, to free the space of deleted objects.
 
 use anyhow::Result;
-use cairn_gateway::admin::AdminOperation;
+use cairn_model::admin::AdminOperation;
 use cairn_text::output::OutputFormat;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

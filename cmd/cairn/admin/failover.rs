@@ -3,9 +3,10 @@
 //! nothing. A *takeover* is the move after a region is lost.
 
 use anyhow::Result;
-use cairn_gateway::admin::{
-    AccountReference, CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes,
-    StrandedLine, StrandedList, TakeOver, TookOver, Undelivered,
+use cairn_model::admin::AccountReference;
+use cairn_regions::admin::{
+    CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine,
+    StrandedList, TakeOver, TookOver, Undelivered,
 };
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};

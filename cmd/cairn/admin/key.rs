@@ -1,10 +1,10 @@
 //! The commands of `cairn admin key`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{
-    CreateKey, DeleteKey, EnabledState, ImportKey, KeyCreated, KeyImported, KeyInfo, KeyList, ListKeys, SetKeyState,
-    ShownSecret,
+use cairn_admin::{
+    CreateKey, DeleteKey, ImportKey, KeyCreated, KeyImported, KeyInfo, KeyList, ListKeys, SetKeyState, ShownSecret,
 };
+use cairn_model::admin::EnabledState;
 use cairn_s3::auth::SecretKey;
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{ArgMatches, Command};

@@ -1,10 +1,11 @@
 //! The commands of `cairn admin kms`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{
-    AccountReference, CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, EnabledState, KmsKeyDeletion, KmsKeyInfo,
-    KmsKeyList, KmsKeyName, ListKmsKeys, RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
+use cairn_admin::{
+    CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, KmsKeyDeletion, KmsKeyInfo, KmsKeyList, ListKmsKeys,
+    RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
 };
+use cairn_model::admin::{AccountReference, EnabledState, KmsKeyName};
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command, value_parser};
 

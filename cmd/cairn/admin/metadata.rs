@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use cairn_admin_listener::NodeLine;
-use cairn_gateway::admin::AdminOperation;
+use cairn_model::admin::AdminOperation;
 use cairn_text::output::{OutputFormat, table};
 use clap::ArgMatches;
 use serde::{Deserialize, Serialize};

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use cairn_admin::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use cairn_admin_listener::NodeSummary;
 use cairn_config::duration;
-use cairn_gateway::admin::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use cairn_text::output::{OutputFormat, table};
 use clap::{Arg, ArgMatches, Command, value_parser};
 

@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use anyhow::Result;
-use cairn_gateway::admin::{
+use cairn_admin::{
     AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, PolicyInfo, PolicyLine, PolicyList,
-    PolicyName, ShowPolicy, UserName,
+    ShowPolicy,
 };
+use cairn_model::admin::{PolicyName, UserName};
 use cairn_policy::dialect_warnings;
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
-use cairn_gateway::admin::{
-    AccountReference, Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined,
-    RegionList, RemoveRegion, SetRegion,
+use cairn_model::admin::AccountReference;
+use cairn_regions::admin::{
+    Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined, RegionList,
+    RemoveRegion, SetRegion,
 };
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};

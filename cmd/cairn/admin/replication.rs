@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use anyhow::{Result, bail};
-use cairn_gateway::admin::{
+use cairn_regions::admin::{
     AcceptReplication, ChangeReplication, Direction, EnableReplication, ListDirections, ListReplicationFailures,
     ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction,
     RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 use cairn_cluster::Contacts;
-use cairn_gateway::admin::{AdminFailure, AdminOperation, PATH_PREFIX, SERVICE};
+use cairn_model::admin::{AdminFailure, AdminOperation, PATH_PREFIX, SERVICE};
 use cairn_runtime::{Clock, Context};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};

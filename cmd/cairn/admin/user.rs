@@ -1,7 +1,8 @@
 //! The commands of `cairn admin user`.
 
 use anyhow::Result;
-use cairn_gateway::admin::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList, UserName, UserPath};
+use cairn_admin::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
+use cairn_model::admin::{UserName, UserPath};
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
-use cairn_gateway::admin::AdminPort;
+use cairn_admin_listener::AdminPort;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
 use cairn_tls::{CertificateFiles, HttpsAcceptor};

@@ -36,10 +36,11 @@ pub(crate) use self::before_serving::{BeforeServing, CheckedVersion};
 pub(crate) use self::condition_values::storage_headers;
 pub(crate) use self::retry::retry_on_change;
 pub(crate) use self::when_found::{Admitted, AdmittedReply, WhenFound};
+use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
+
 use super::missing_object::{marker_error, name_missing_key};
 use super::right::{Right, ServedIn};
 use super::ruling::{TargetState, decide_right, require_allowed};
-use crate::buckets::{Bucket, Freshness, Moment, QualifiedName};
 use crate::request::{Exchange, account_number, catalog_failed};
 
 /// A bucket that a request is allowed to use, with everything that is needed to repeat the access check.

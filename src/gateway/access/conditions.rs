@@ -5,6 +5,7 @@
 use std::cell::{Cell, OnceCell};
 
 use cairn_catalog::rows::ObjectMeta;
+use cairn_model::kms::KeyId;
 use cairn_policy::{Action, ConditionKey, Fact, KeyGroup, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
 use cairn_s3::address::{CopySource, Namespace};
@@ -13,7 +14,6 @@ use cairn_s3::header::parse_iso_date;
 use cairn_s3::tagging::TagSet;
 use cairn_types::{AccountId, UnixMillis, VersionId};
 
-use crate::kms::KeyId;
 use crate::request::{RequestFacts, UploadValues};
 
 const DAY_MS: u64 = 86_400_000;

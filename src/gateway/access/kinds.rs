@@ -1,5 +1,6 @@
 //! The kinds of access that an operation can need, and how each kind is decided.
 
+use cairn_model::buckets::{Freshness, QualifiedName};
 use cairn_policy::{AccessedResource, Action};
 use cairn_s3::operation::{ObjectRead, ResponseOverrides};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -9,7 +10,6 @@ use super::authorised_bucket::{AdmittedReply, AuthorisedBucket, BucketRequiremen
 use super::other_buckets::require_on_new_bucket;
 use super::right::{READ, Right, ServedIn};
 use super::ruling::require_on_resource;
-use crate::buckets::{Freshness, QualifiedName};
 use crate::request::{Answer, Caller, Exchange, Reply};
 
 /// The access that an operation needs.

@@ -1,12 +1,11 @@
 //! The errors for an object that is missing or deleted.
 
+use cairn_model::buckets::Bucket;
 use cairn_objects::OpenVersion;
 use cairn_s3::header::format_http_date;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{ObjectKey, VersionId};
 use http::header::{HeaderName, HeaderValue, LAST_MODIFIED};
-
-use crate::buckets::Bucket;
 
 /// Returns whether an error reveals that the object is missing or deleted.
 pub(super) fn reveals_absence(error: &S3Error) -> bool {

@@ -1,6 +1,7 @@
 //! Access checks on a bucket that the pipeline has not looked up: a copy source, a new bucket, or a replication
 //! destination.
 
+use cairn_model::buckets::QualifiedName;
 use cairn_policy::{AccessedResource, Action, BucketAccess, BucketRef};
 use cairn_s3::S3Error;
 use cairn_s3::address::CopySource;
@@ -10,7 +11,6 @@ use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, WhenFound};
 use super::kinds::DecidedWhenFound;
 use super::right::{READ, Right, ServedIn};
 use super::ruling::require_on_resource;
-use crate::buckets::QualifiedName;
 use crate::request::Exchange;
 
 /// Requires a right on a bucket that the request creates, such as the right to tag the bucket.

@@ -5,6 +5,8 @@ use std::cell::{Cell, OnceCell};
 use bytes::Bytes;
 use cairn_catalog::command::{AclChange, CheckedObject, TagsChange};
 use cairn_catalog::rows::VersionRow;
+use cairn_model::buckets::Bucket;
+use cairn_model::kms::KeyId;
 use cairn_policy::{
     AccessedResource, Acl, Action, Allowed, Decision, Denied, ObjectState, Principal, Question, decide,
 };
@@ -15,8 +17,6 @@ use cairn_types::{CanonicalId, VersionOrder};
 
 use super::conditions::ConditionValues;
 use super::right::{Right, RightTarget};
-use crate::buckets::Bucket;
-use crate::kms::KeyId;
 use crate::request::Exchange;
 
 /// The facts known so far about the object or upload that a right applies to.

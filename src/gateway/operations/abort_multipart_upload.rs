@@ -1,5 +1,6 @@
 //! `DELETE /bucket/key?uploadId`: ends a multipart upload and discards its parts.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::AbortMultipartUpload;
@@ -7,7 +8,6 @@ use cairn_s3::response::NoContent;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for AbortMultipartUpload {

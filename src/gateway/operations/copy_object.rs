@@ -4,6 +4,8 @@
 
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{EncryptionMode, ObjectMeta, VersioningMode};
+use cairn_model::buckets::Freshness;
+use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::{PutRequest, ReplaceRequest, StageTarget, Staged};
 use cairn_policy::Action;
 use cairn_s3::checksum::ObjectChecksum;
@@ -18,8 +20,6 @@ use crate::access::{
     Admitted, AuthorisedBucket, DecidedBeforeServing, READ_TAGS, Right, ServedIn, WhenFound, authorise_copy_source,
     retry_on_change,
 };
-use crate::buckets::Freshness;
-use crate::encryption::{NewEncryption, shown_encryption};
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};

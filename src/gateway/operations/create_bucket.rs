@@ -4,6 +4,7 @@ use bytes::Bytes;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, record_configuration};
+use cairn_model::buckets::Freshness;
 use cairn_policy::{Action, BucketAccess, BucketRef};
 use cairn_replication::site::AcceptedSources;
 use cairn_s3::acl::RequestedAcl;
@@ -18,7 +19,6 @@ use crate::access::{
     Access, AuthorisedBucket, DecidedBeforeServing, OnNewBucket, Right, ServedIn, require_on_new_bucket,
     retry_on_change,
 };
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_configuration::{Change, ownership, tagging};

@@ -1,6 +1,8 @@
 //! `POST /bucket/key?uploads`: begins a multipart upload. The upload keeps the metadata of the future object.
 
 use cairn_catalog::rows::{Encryption, ObjectMeta, UploadOrigin};
+use cairn_model::buckets::Freshness;
+use cairn_model::encryption::shown_encryption;
 use cairn_objects::NewUpload;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -9,8 +11,6 @@ use cairn_types::{CanonicalId, UploadId};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change, setting_headers};
-use crate::buckets::Freshness;
-use crate::encryption::shown_encryption;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::encryption::new_encryption;
 use crate::steps::facts::checksum_form;

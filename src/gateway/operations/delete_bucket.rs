@@ -1,6 +1,7 @@
 //! `DELETE /bucket`: deletes an empty bucket.
 
 use cairn_metadata::delete_bucket;
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::DeleteBucket;
@@ -8,7 +9,6 @@ use cairn_s3::response::NoContent;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 
 impl Serve for DeleteBucket {

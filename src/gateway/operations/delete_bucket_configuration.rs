@@ -1,13 +1,13 @@
 //! `DELETE /bucket?policy`, `DELETE /bucket?cors` and the like: removes one configuration of a bucket. Succeeds even if
 //! the configuration was not set.
 
+use cairn_model::buckets::{Bucket, Freshness};
 use cairn_s3::S3Error;
 use cairn_s3::operation::{BucketConfiguration, DeleteBucketConfiguration};
 use cairn_s3::response::NoContent;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
-use crate::buckets::{Bucket, Freshness};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{Change, actions, ownership, replication};
 

@@ -1,11 +1,11 @@
 //! `DELETE /bucket/key`: deletes a version, or hides the object behind a delete marker.
 
+use cairn_model::buckets::Freshness;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{DeleteObject, DeleteObjectOutput, DeleteTarget};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::delete::Deletion;
 

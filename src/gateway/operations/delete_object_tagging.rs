@@ -1,5 +1,6 @@
 //! `DELETE /bucket/key?tagging`: removes a version's tags.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{DeleteObjectTagging, DeleteObjectTaggingOutput};
@@ -7,7 +8,6 @@ use cairn_s3::tagging::TagSet;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, VersionActions};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_tags;
 

@@ -1,6 +1,7 @@
 //! `POST /bucket?delete`: deletes up to 1,000 keys and returns one result for each.
 
 use cairn_catalog::reply::Deleted;
+use cairn_model::buckets::Freshness;
 use cairn_objects::{BucketView, DeleteRequest, ObjectError};
 use cairn_s3::checksum::{BodyChecksum, ChecksumHasher, Md5Digest};
 use cairn_s3::lock::GovernanceBypass;
@@ -11,7 +12,6 @@ use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::delete::Deletion;
 

@@ -1,12 +1,12 @@
 //! `GET /bucket?acl`: shows the bucket's owner and grants.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::GetBucketAcl;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::acl::acl_output;
 

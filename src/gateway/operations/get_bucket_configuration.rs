@@ -1,5 +1,6 @@
 //! `GET /bucket?policy`, `GET /bucket?cors` and the like: shows one configuration of a bucket.
 
+use cairn_model::buckets::{Bucket, Freshness};
 use cairn_s3::S3Error;
 use cairn_s3::operation::{BucketConfiguration, GetBucketConfiguration, UnsetAnswer};
 use cairn_s3::response::Response;
@@ -7,7 +8,6 @@ use http::StatusCode;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::{Bucket, Freshness};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{actions, object_lock, ownership, policy, replication, versioning};
 

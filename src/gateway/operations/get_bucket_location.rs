@@ -1,12 +1,12 @@
 //! `GET /bucket?location`: names the bucket's region.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{GetBucketLocation, GetBucketLocationOutput};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for GetBucketLocation {

@@ -1,6 +1,7 @@
 //! `GET /bucket/key?attributes`: shows a version's size, checksum and parts.
 
 use cairn_catalog::query::BodyRange;
+use cairn_model::encryption::check_customer_key;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{AttributesPart, GetObjectAttributes, GetObjectAttributesOutput, ObjectAttribute};
@@ -11,7 +12,6 @@ use crate::access::{
     Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, VersionActions, WhenFound,
     retry_on_change,
 };
-use crate::encryption::check_customer_key;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange};
 use crate::steps::encryption::unlocked;
 use crate::steps::facts::object_facts;

@@ -2,6 +2,7 @@
 
 use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
 use cairn_catalog::rows::{EncryptionMode, PartRow, VersioningMode};
+use cairn_model::encryption::shown_encryption;
 use cairn_objects::{OpenVersion, ReadRequest};
 use cairn_policy::Action;
 use cairn_s3::operation::{ChecksumMode, GetPart, GetPartOutput, UploadStatus};
@@ -10,7 +11,6 @@ use cairn_types::ObjectKey;
 
 use super::Serve;
 use crate::access::{Admitted, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, WhenFound};
-use crate::encryption::shown_encryption;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::download::{bytes_of, start_of};
 use crate::steps::encryption::unlocked;

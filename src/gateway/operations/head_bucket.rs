@@ -1,12 +1,12 @@
 //! `HEAD /bucket`: tells whether the bucket exists, and names its region.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{HeadBucket, HeadBucketOutput};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 
 impl Serve for HeadBucket {

@@ -1,12 +1,12 @@
 //! `HEAD /bucket/key`: returns an object's headers without its bytes.
 
 use cairn_catalog::query::BodyRange;
+use cairn_model::encryption::check_customer_key;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{ChecksumMode, HeadObject, HeadObjectOutput};
 
 use super::Serve;
 use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
-use crate::encryption::check_customer_key;
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::download::describe;
 use crate::steps::encryption::unlocked;

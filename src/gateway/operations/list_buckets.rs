@@ -2,13 +2,13 @@
 
 use cairn_catalog::query::{self, BucketPage, ListedBucket};
 use cairn_metadata::Route;
+use cairn_model::limits::BUCKETS_PER_QUERY;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{BucketEntry, ListBuckets, ListBucketsOutput, PageStart};
 
 use super::Serve;
 use crate::access::OnAccount;
-use crate::limits::BUCKETS_PER_QUERY;
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply, catalog_failed};
 
 impl Serve for ListBuckets {

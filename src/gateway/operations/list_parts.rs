@@ -3,6 +3,8 @@
 use cairn_catalog::query::PartWithNumber;
 use cairn_catalog::rows::{EncryptionMode, UploadRow};
 use cairn_encryption::SealingKey;
+use cairn_model::buckets::Freshness;
+use cairn_model::log_and_convert;
 use cairn_objects::{ObjectError, checksum_value, decrypt_part_checksums};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -11,8 +13,7 @@ use cairn_s3::range::PartNumber;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
-use crate::buckets::Freshness;
-use crate::request::{Body, ConditionSource, Exchange, Owners, Reply, log_and_convert};
+use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
 use crate::steps::encryption::upload_key;
 use crate::steps::facts::upload_checksum;
 

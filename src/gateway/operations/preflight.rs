@@ -1,5 +1,6 @@
 //! `OPTIONS /bucket` and `OPTIONS /bucket/key`: a browser's preflight. It needs no rights.
 
+use cairn_model::buckets::QualifiedName;
 use cairn_runtime::Instant;
 use cairn_s3::S3Error;
 use cairn_s3::address::Namespace;
@@ -7,7 +8,6 @@ use cairn_s3::cors::Preflight;
 use cairn_s3::operation::PreflightRequest;
 use cairn_s3::response::IntoResponse;
 
-use crate::buckets::QualifiedName;
 use crate::gateway::Gateway;
 use crate::request::{Answer, catalog_failed};
 

@@ -1,5 +1,6 @@
 //! `PUT /bucket?acl`: replaces the bucket's ACL.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::acl::ReplacementAcl;
@@ -8,7 +9,6 @@ use cairn_s3::response::EmptyOk;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_configuration::Change;

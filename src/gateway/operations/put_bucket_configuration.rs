@@ -1,5 +1,6 @@
 //! `PUT /bucket?policy`, `PUT /bucket?cors` and the like: sets one configuration of a bucket.
 
+use cairn_model::buckets::Freshness;
 use cairn_s3::S3Error;
 use cairn_s3::configuration::{RequestPayment, parse_public_access_block, public_access_block_xml};
 use cairn_s3::cors::CorsConfiguration;
@@ -9,7 +10,6 @@ use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{Change, actions, object_lock, ownership, policy, replication, versioning};
 

@@ -5,6 +5,8 @@
 mod append;
 mod archive;
 
+use cairn_model::buckets::Freshness;
+use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::PutRequest;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -16,8 +18,6 @@ use cairn_types::{ObjectKey, VersionId};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
-use crate::encryption::{NewEncryption, shown_encryption};
 use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Payload, Reply, StagedBody};
 use crate::steps::encryption::{new_encryption, seal_for_object};
 use crate::steps::new_object::{Protection, SentChecksum, new_meta, rights_of_new_object};

@@ -1,6 +1,7 @@
 //! `PUT /bucket/key?legal-hold`: sets or lifts the legal hold of a version.
 
 use cairn_catalog::command::VersionChange;
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::lock::LegalHold;
@@ -9,7 +10,6 @@ use cairn_s3::response::EmptyOk;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::update_version;
 

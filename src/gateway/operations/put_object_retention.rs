@@ -1,5 +1,6 @@
 //! `PUT /bucket/key?retention`: changes a version's retention.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::lock::{check_retention_date, parse_retention};
@@ -8,7 +9,6 @@ use cairn_s3::response::EmptyOk;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_retention;
 

@@ -1,5 +1,6 @@
 //! `PUT /bucket/key?tagging`: replaces a version's tags.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{PutObjectTagging, PutObjectTaggingOutput};
@@ -7,7 +8,6 @@ use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, VersionActions};
-use crate::buckets::Freshness;
 use crate::request::{Body, ConditionOverrides, ConditionSource, Exchange, Reply};
 use crate::steps::update_version::replace_tags;
 

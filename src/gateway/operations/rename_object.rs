@@ -4,6 +4,8 @@
 use cairn_catalog::command::{ETagCondition, HttpConditions};
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::{ObjectMeta, VersionRow, VersioningMode};
+use cairn_model::buckets::Freshness;
+use cairn_model::encryption::NewEncryption;
 use cairn_objects::{RenameRequest, Staged};
 use cairn_policy::Action;
 use cairn_s3::condition::{ReadConditions, RenamePreconditions};
@@ -14,8 +16,6 @@ use cairn_types::{ObjectKey, VersionId, VersionOrder};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, storage_headers};
-use crate::buckets::Freshness;
-use crate::encryption::NewEncryption;
 use crate::renames::{RenameKeys, RenameToken};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::acl_headers;

@@ -1,5 +1,6 @@
 //! Tests the access that each operation asks for.
 
+use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::RequestHead;
 use cairn_s3::address::Addressing;
@@ -8,7 +9,6 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 use super::Serve;
 use crate::access::{DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
-use crate::buckets::Freshness;
 
 #[derive(PartialEq, Debug)]
 enum Decided {

@@ -1,6 +1,8 @@
 //! `PUT /bucket/key?partNumber&uploadId`: stores one part of a multipart upload.
 
 use cairn_catalog::rows::UploadRow;
+use cairn_model::buckets::Freshness;
+use cairn_model::encryption::{check_same_encryption, shown_encryption};
 use cairn_objects::PutPart;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -8,8 +10,6 @@ use cairn_s3::operation::{UploadPart, UploadPartOutput};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
-use crate::buckets::Freshness;
-use crate::encryption::{check_same_encryption, shown_encryption};
 use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Reply, StagedBody};
 use crate::steps::encryption::seal_for_part;
 use crate::steps::facts::upload_checksum;

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use cairn_model::buckets::Freshness;
+use cairn_model::encryption::{check_same_encryption, shown_encryption};
 use cairn_objects::{PutPart, StageTarget};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -10,8 +12,6 @@ use cairn_s3::range::ByteRange;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, authorise_copy_source, retry_on_change};
-use crate::buckets::Freshness;
-use crate::encryption::{check_same_encryption, shown_encryption};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{seal_for_part, unlocked};

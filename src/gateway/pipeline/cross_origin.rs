@@ -6,6 +6,7 @@
 //!
 //! The gateway's default origins apply only if no bucket with rules is concerned. They never widen a bucket's rules.
 
+use cairn_model::buckets::{Moment, QualifiedName};
 use cairn_s3::address::{Namespace, RequestAddress, Resource};
 use cairn_s3::auth::claimed_access_key;
 use cairn_s3::cors::CrossOriginRequest;
@@ -14,7 +15,6 @@ use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
 use http::{Method, StatusCode};
 
-use crate::buckets::{Moment, QualifiedName};
 use crate::gateway::Gateway;
 use crate::limits::RULES_WAIT_MAX;
 use crate::request::Answer;

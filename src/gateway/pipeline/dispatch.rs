@@ -1,5 +1,7 @@
 //! Takes a parsed request to its operation. The dispatch is generated from the table of operations in `cairn-s3`.
 
+use cairn_http_server::http1::RequestBody;
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_s3::S3Error;
 use cairn_s3::address::request_host;
 use cairn_s3::auth::Service;
@@ -16,8 +18,6 @@ use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
 use super::large_answer::reserve;
 use super::report::KnownCaller;
 use crate::access::{Access, condition_keys_of};
-use crate::http1::RequestBody;
-use crate::limits::CATALOG_WAIT_MAX;
 use crate::operations::{Serve, serve_preflight, serve_sts};
 use crate::request::{Answer, DocumentCheck, DocumentPlan, Sender, delete_answer_bytes, read_document};
 

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use cairn_http_server::http1::RequestBody;
 use cairn_s3::auth::{Claim, ClaimContext, Service};
 use cairn_s3::form::{FormFields, PostPolicy, PostedObject};
 use cairn_s3::operation::{PostObject, PutObject, S3Operation};
@@ -17,7 +18,6 @@ use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use super::authenticate::{Authenticated, authenticate_form};
 use super::incoming::IncomingRequest;
 use crate::gateway::Gateway;
-use crate::http1::RequestBody;
 use crate::limits::DOCUMENT_WAIT_MAX;
 use crate::operations::{PostedFile, serve_post};
 use crate::request::{Answer, Caller, ConditionOverrides, Exchange, FormFile, Notes, Payload, Sender};

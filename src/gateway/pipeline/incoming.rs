@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use cairn_http_server::entrance::Client;
+use cairn_http_server::http1::RequestBody;
+use cairn_model::encryption::refuse_insecure;
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_s3::address::Namespace;
 use cairn_s3::auth::{Service, SignatureFacts};
 use cairn_s3::operation::BodyKind;
@@ -12,11 +16,7 @@ use http::request::Parts;
 use super::authenticate::{Authenticated, authenticate};
 use super::report::{CallerSlot, KnownCaller};
 use crate::access::Access;
-use crate::encryption::refuse_insecure;
-use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::http1::RequestBody;
-use crate::limits::CATALOG_WAIT_MAX;
 use crate::request::{
     Body, Caller, ConditionOverrides, ConditionSource, Exchange, OperationKeys, RequestFacts, RequestId,
 };

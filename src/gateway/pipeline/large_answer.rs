@@ -5,14 +5,14 @@
 //! - `DeleteObjects`, the only write with a large answer, waits for room before it deletes.
 //! - An error that would be large loses its details. `serve.rs` does that, and counts every remaining answer.
 
+use cairn_http_server::entrance::Client;
+use cairn_http_server::http1::RequestBody;
 use cairn_s3::operation::S3Request;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
 use super::report::CallerSlot;
-use crate::entrance::Client;
-use crate::http1::RequestBody;
 use crate::request::{Answer, AnswerRoom, Recipient};
 
 pub(super) fn recipient(caller_slot: &CallerSlot, client: Client) -> Recipient {

@@ -5,6 +5,7 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_http_server::http1::ResponseBody;
 use cairn_policy::Principal;
 use cairn_s3::auth::Service;
 use cairn_s3::response::ResponseHead;
@@ -15,7 +16,6 @@ use http::{HeaderValue, Method, Response};
 use super::authenticate::{Authenticated, authenticate};
 use super::report::{CallerSlot, KnownCaller};
 use crate::gateway::Gateway;
-use crate::http1::ResponseBody;
 use crate::request::{Answer, Caller};
 
 const REFUSAL: &str = "This server is Cairn. Of MinIO's admin commands it answers only `mc admin info`. Use `cairn \

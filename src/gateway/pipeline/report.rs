@@ -10,6 +10,8 @@ use std::task::{Context as PollContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_http_server::entrance::Client;
+use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_policy::Principal;
 use cairn_runtime::trace::{self, Span, SpanId, TRACEPARENT};
 use cairn_runtime::{Clock, Instant};
@@ -21,9 +23,7 @@ use http::request::Parts;
 use http_body::{Body, Frame, SizeHint};
 
 use crate::access_log::AccessLine;
-use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::http1::{BodyCut, ResponseBody};
 use crate::metrics::InFlight;
 use crate::request::{Caller, Notes, RequestId, named_bucket_and_key};
 

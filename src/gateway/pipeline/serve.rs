@@ -4,6 +4,9 @@
 use std::pin::pin;
 use std::sync::Arc;
 
+use cairn_http_server::connections::UnauthenticatedSender;
+use cairn_http_server::entrance::Client;
+use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
 use cairn_s3::operation::{Operation, S3Request, sts_error_response};
@@ -22,10 +25,7 @@ use super::incoming::Arrival;
 use super::large_answer::{count_read, recipient};
 use super::minio::{MinioCall, minio_refusal};
 use super::report::{CallerSlot, Report, ReportedBody};
-use crate::connections::UnauthenticatedSender;
-use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::http1::{ConnectionState, RequestBody};
 use crate::request::{Answer, Caller, Notes, RefusedRequest, RequestId, log_refusal};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");

@@ -10,6 +10,9 @@ use base64::engine::general_purpose::STANDARD;
 use cairn_catalog::query::{AccessKeyFound, Answer, BucketFound, MapsFound, Query, VersionFound};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketRow, BucketSettings, MapRow, ObjectMeta, VersionRow};
+use cairn_http_server::entrance::Client;
+use cairn_http_server::http1::{ConnectionLimits, serve_connection};
+use cairn_model::fake_root::{FakeRoot, NoRegions};
 use cairn_placement::ShardMap;
 use cairn_policy::KeptPolicy;
 use cairn_runtime::select::{Either, select};
@@ -21,10 +24,8 @@ use cairn_types::{BucketId, BucketName, CanonicalId, NodeId, VersionOrder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
 use super::answer;
-use crate::entrance::Client;
-use crate::fake_root::FakeRoot;
 use crate::gateway::Gateway;
-use crate::http1::serve_connection;
+use crate::settings::GatewaySettings;
 
 mod decisions;
 
@@ -114,6 +115,11 @@ fn version((key, value): (&str, &str)) -> VersionRow {
     }
 }
 
+/// Returns a gateway that sends all its queries to `root`.
+async fn gateway_of(root: &FakeRoot, context: &Context) -> Gateway {
+    Gateway::new(root.model(context).await, Arc::new(NoRegions), GatewaySettings::new("us-east-1").expect("a region"))
+}
+
 /// Sends one anonymous request and returns the whole answer.
 async fn send(context: &Context, gateway: &Gateway, head: &str, body: &str) -> String {
     let (mut client, server) = duplex(1 << 20);
@@ -121,7 +127,7 @@ async fn send(context: &Context, gateway: &Gateway, head: &str, body: &str) -> S
     context.tasks.spawn("connection", OnExit::Ignore, async move {
         let peer = Client::plain(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let handler = |link, request| answer(gateway.clone(), link, peer, request);
-        serve_connection(clock, crate::ClientLimits::default(), Box::new(server), pending::<()>(), handler).await;
+        serve_connection(clock, ConnectionLimits::default(), Box::new(server), pending::<()>(), handler).await;
     });
     let length = body.len();
     let request = format!("{head}\r\nhost: 127.0.0.1:9000\r\ncontent-length: {length}\r\n\r\n{body}");
@@ -143,7 +149,7 @@ fn thousand_deletes() -> (String, String) {
 #[test]
 fn a_batch_delete_lets_other_tasks_run_between_its_decisions() {
     sim::run(3, |context| async move {
-        let gateway = Photos::under(PUBLIC).root().gateway(&context).await;
+        let gateway = gateway_of(&Photos::under(PUBLIC).root(), &context).await;
         let (head, document) = thousand_deletes();
         let turns = AtomicUsize::new(0);
         let other = async {
@@ -162,7 +168,7 @@ fn a_batch_delete_lets_other_tasks_run_between_its_decisions() {
 fn a_refused_batch_delete_looks_up_its_bucket_once() {
     sim::run(1, |context| async move {
         let photos = Photos::under(PUBLIC);
-        let gateway = photos.root().gateway(&context).await;
+        let gateway = gateway_of(&photos.root(), &context).await;
         let (head, document) = thousand_deletes();
         for lookups in 1..=2 {
             let refused = send(&context, &gateway, &head, &document).await;
@@ -176,7 +182,7 @@ fn a_refused_batch_delete_looks_up_its_bucket_once() {
 fn public_objects_are_read_without_another_bucket_lookup() {
     sim::run(2, |context| async move {
         let photos = Photos::under(PUBLIC);
-        let gateway = photos.root().gateway(&context).await;
+        let gateway = gateway_of(&photos.root(), &context).await;
         for _ in 0..10 {
             let found = send(&context, &gateway, "HEAD /photos/tagged HTTP/1.1", "").await;
             assert!(found.starts_with("HTTP/1.1 200 "), "{found}");
@@ -189,7 +195,7 @@ fn public_objects_are_read_without_another_bucket_lookup() {
 #[test]
 fn an_anonymous_read_may_not_override_the_headers_of_its_answer() {
     sim::run(2, |context| async move {
-        let gateway = Photos::under(PUBLIC).root().gateway(&context).await;
+        let gateway = gateway_of(&Photos::under(PUBLIC).root(), &context).await;
         for method in ["GET", "HEAD"] {
             let head = format!("{method} /photos/a?response-content-type=text/html HTTP/1.1");
             let refused = send(&context, &gateway, &head, "").await;
@@ -211,7 +217,7 @@ fn a_write_is_refused_while_the_encryption_rule_of_its_bucket_cannot_be_read() {
             }
             Ok(answer)
         });
-        let answer = send(&context, &root.gateway(&context).await, "PUT /photos/a HTTP/1.1", "secret").await;
+        let answer = send(&context, &gateway_of(&root, &context).await, "PUT /photos/a HTTP/1.1", "secret").await;
         assert!(answer.starts_with("HTTP/1.1 5") && answer.contains("cannot be read"), "{answer}");
     });
 }

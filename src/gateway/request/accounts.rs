@@ -7,13 +7,13 @@ use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::AliasKind;
 use cairn_metadata::{MetadataError, Route};
+use cairn_model::KnownAccount;
 use cairn_s3::S3Error;
 use cairn_s3::response::Owner;
 use cairn_types::{AccountId, CanonicalId};
 
 use super::errors::catalog_failed;
 use super::exchange::Exchange;
-use crate::account_names::KnownAccount;
 use crate::limits::NAMES_WAIT_MAX;
 
 /// The ways in which a request can name an account.

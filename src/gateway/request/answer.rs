@@ -2,12 +2,12 @@
 
 use std::marker::PhantomData;
 
+use cairn_http_server::http1::ResponseBody;
 use cairn_s3::response::{self, IntoResponse, Response, ResponseHead};
 use futures::stream;
 use http::{HeaderName, HeaderValue};
 
 use super::answer_memory::AnswerRoom;
-use crate::http1::ResponseBody;
 use crate::limits::ANSWER_BYTES_UNCOUNTED;
 
 pub(crate) struct Answer {

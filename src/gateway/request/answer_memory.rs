@@ -17,6 +17,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_runtime::{Clock, Instant};
 use cairn_s3::limits::DELETE_OBJECTS_MAX;
@@ -25,7 +26,6 @@ use cairn_types::AccountId;
 use futures::{FutureExt, stream};
 use parking_lot::Mutex;
 
-use crate::http1::{BodyCut, ResponseBody};
 use crate::limits::{
     ANSWER_BYTES_UNCOUNTED, ANSWER_HOLD_MAX, ANSWER_PIECE_BYTES, ANSWER_QUEUES, ANSWER_SEARCH_PAUSE, ANSWER_STALL_MAX,
     ANSWER_WAIT_MAX,

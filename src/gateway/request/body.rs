@@ -1,5 +1,6 @@
 //! The body of a request, as an operation receives it.
 
+use cairn_http_server::http1::RequestBody;
 use cairn_s3::operation::BodyKind;
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -8,7 +9,6 @@ use http::HeaderMap;
 use super::document::{Document, DocumentCheck, DocumentPlan, Sender, read_document};
 use super::exchange::Exchange;
 use super::payload::Payload;
-use crate::http1::RequestBody;
 
 /// A request's body. A document (a small XML or JSON body) is in memory by the time an operation is served. A payload
 /// (the bytes of an object) is still unread then.

@@ -7,6 +7,7 @@
 //! authenticated callers have separate budgets.
 
 use bytes::{Bytes, BytesMut};
+use cairn_http_server::http1::RequestBody;
 use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_s3::operation::document_too_large;
 use cairn_s3::payload::{BodyProof, PayloadDecoder, PayloadPlan};
@@ -16,7 +17,6 @@ use http::header::CONTENT_LENGTH;
 
 use super::exchange::Caller;
 use crate::gateway::Gateway;
-use crate::http1::RequestBody;
 use crate::limits::{DOCUMENT_STEP_BYTES, DOCUMENT_WAIT_MAX};
 
 /// The kind of sender, as far as it is known before the document is read. It selects the memory budget.

@@ -1,16 +1,13 @@
 //! Turns the errors of the catalog and the object layer into S3 errors. An operation maps an error itself if it knows a
 //! more exact code.
 
-use std::error::Error;
-
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::MetadataError;
+use cairn_model::buckets::Unreadable;
+use cairn_model::log_and_convert;
 use cairn_objects::{BucketRefusal, ObjectError, StageError, StreamError};
 use cairn_s3::condition::DeletePreconditions;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{ErrorKind, HasKind};
-
-use crate::buckets::Unreadable;
 
 /// A failed call, classified by what the gateway should do next.
 pub(crate) enum CallFailure {
@@ -22,35 +19,6 @@ pub(crate) enum CallFailure {
     Refused(S3Error),
     /// The request fails with this error.
     Final(S3Error),
-}
-
-/// Maps an error without a specific S3 code to a generic S3 error, based on its `ErrorKind`. Logs at WARN or ERROR
-/// level if an operator should look at it.
-pub(crate) fn log_and_convert<E: Error + HasKind>(error: &E) -> S3Error {
-    let kind = error.kind();
-    match kind {
-        ErrorKind::Corrupt | ErrorKind::Bug => tracing::error!(error = %Chain(error), ?kind, "request failed"),
-        ErrorKind::Unknown => {
-            tracing::warn!(error = %Chain(error), ?kind, "request failed, and its outcome is unknown")
-        }
-        _ => tracing::debug!(error = %Chain(error), ?kind, "request failed"),
-    }
-    kind.into()
-}
-
-/// Displays an error and its causes in one line.
-struct Chain<'a>(&'a dyn Error);
-
-impl std::fmt::Display for Chain<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}", self.0)?;
-        let mut cause = self.0.source();
-        while let Some(inner) = cause {
-            write!(f, ": {inner}")?;
-            cause = inner.source();
-        }
-        Ok(())
-    }
 }
 
 /// Converts the error of a catalog call about a bucket or an identity.

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use cairn_catalog::rows::Requester;
+use cairn_model::buckets::Moment;
+use cairn_model::identity::Identity;
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_policy::{IdentityPolicy, Principal};
 use cairn_runtime::Instant;
 use cairn_s3::address::{Namespace, request_url};
@@ -11,10 +14,7 @@ use cairn_types::{AccountId, CanonicalId};
 
 use super::request_facts::RequestFacts;
 use super::request_id::RequestId;
-use crate::buckets::Moment;
 use crate::gateway::Gateway;
-use crate::identity::Identity;
-use crate::limits::CATALOG_WAIT_MAX;
 
 /// The owner of objects that anonymous callers write. AWS uses the same id, which belongs to no account.
 const NOBODY: &str = "65a011a29cdf8ec533ec3d1ccaae921c";

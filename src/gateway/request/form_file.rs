@@ -3,12 +3,12 @@
 use std::task::{Context as PollContext, Poll, ready};
 
 use bytes::Bytes;
+use cairn_http_server::http1::RequestBody;
 use cairn_s3::form::{FormBoundary, FormDecoder, FormFields, PostPolicy};
 use cairn_s3::limits::FORM_FIELDS_BYTES_MAX;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::document::DocumentRoom;
-use crate::http1::RequestBody;
 
 /// The file of a form as a stream of bytes. The last item is an error if the form is cut short, or if its policy does
 /// not allow the length of the file.

@@ -29,14 +29,12 @@ pub(crate) use answer::{Answer, Reply};
 pub(crate) use answer_memory::{AnswerMemory, AnswerRoom, Recipient, delete_answer_bytes};
 pub(crate) use body::Body;
 pub(crate) use document::{DocumentCheck, DocumentMemory, DocumentPlan, Sender, read_document};
-pub(crate) use errors::{
-    CallFailure, bucket_has_versioning, catalog_failed, log_and_convert, object_lock_off, unreadable_default,
-};
+pub(crate) use errors::{CallFailure, bucket_has_versioning, catalog_failed, object_lock_off, unreadable_default};
 pub(crate) use exchange::{Caller, Exchange};
 pub(crate) use form_file::FormFile;
 pub(crate) use notes::Notes;
 pub(crate) use payload::{BodyChecks, Payload, StagedBody};
-pub(crate) use refusal_log::{RefusalLog, RefusedRequest, log_refusal, named_bucket_and_key};
+pub(crate) use refusal_log::{RefusedRequest, log_refusal, named_bucket_and_key};
 pub(crate) use request_facts::{ConditionOverrides, ConditionSource, OperationKeys, RequestFacts, UploadValues};
 pub(crate) use request_id::{RequestId, RequestIdSource};
 pub(crate) use slow::answer_slowly;

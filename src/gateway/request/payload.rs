@@ -6,6 +6,7 @@ use std::task::{Context as PollContext, Poll, ready};
 
 use bytes::Bytes;
 use cairn_catalog::rows::ChecksumOrigin;
+use cairn_http_server::http1::RequestBody;
 use cairn_objects::{BodySeal, StageTarget, Staged, VerifiedChecksum};
 use cairn_s3::checksum::{BodyChecksum, ContentMd5};
 use cairn_s3::payload::{BodyProof, PayloadDecoder, PayloadPlan, PayloadSummary};
@@ -20,7 +21,6 @@ use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use super::errors::CallFailure;
 use super::form_file::FormFile;
 use crate::gateway::Gateway;
-use crate::http1::RequestBody;
 
 /// The body of an authorised upload, not read yet.
 pub(crate) struct Payload<'b>(Source<'b>);

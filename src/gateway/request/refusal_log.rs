@@ -6,21 +6,16 @@
 //! X5: the access key id is the only part of the query string or `Authorization` header that is logged.
 //! L2: a flood of refusals does not flood the log. The next line that is logged says how many lines were suppressed.
 
-use std::io;
-use std::net::IpAddr;
-
-use cairn_runtime::Instant;
+use cairn_http_server::entrance::Client;
+use cairn_model::limits::ACCESS_KEY_BYTES_MAX;
 use cairn_s3::address::Resource;
 use cairn_s3::auth::claimed_access_key;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use cairn_types::{BucketName, ObjectKey};
-use parking_lot::Mutex;
 
 use super::exchange::Caller;
 use super::request_id::RequestId;
-use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::limits::{ACCESS_KEY_BYTES_MAX, REFUSALS_LOGGED_EVERY, REFUSALS_LOGGED_MAX};
 
 pub(crate) struct RefusedRequest<'a> {
     pub(crate) request_id: &'a RequestId,
@@ -57,71 +52,17 @@ impl Severity {
     }
 }
 
-/// Rate limiters for the log, one for each kind of line.
-#[derive(Default)]
-pub(crate) struct RefusalLog {
-    refused: Mutex<RateLimiter>,
-    failed: Mutex<RateLimiter>,
-    /// The rate limiter for refusals on the admin port. It is separate from those of the S3 port, so that a flood on
-    /// one port cannot hide the refusals on the other.
-    administrative: Mutex<RateLimiter>,
-    connections: Mutex<RateLimiter>,
-}
-
-impl RefusalLog {
-    /// Logs a connection that failed before its first request, unless the line would exceed the limit.
-    pub(crate) fn log_connection(&self, now: Instant, from: IpAddr, error: &io::Error) {
-        // Do not log these errors: load balancers cause them when they check a port by connecting and disconnecting.
-        if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) {
-            return;
-        }
-        let Some(left_out) = self.connections.lock().take_line(now) else { return };
-        let left_out = (left_out > 0).then_some(left_out);
-        tracing::info!(%from, error = error.to_string(), left_out, "connection refused");
-    }
-
-    /// Applies the rate limit to a log line about a refused admin request. Returns `None` to suppress the line.
-    /// Otherwise returns how many lines were suppressed since the last logged line.
-    pub(crate) fn take_administrative_line(&self, now: Instant) -> Option<u64> {
-        self.administrative.lock().take_line(now)
-    }
-}
-
-#[derive(Default)]
-struct RateLimiter {
-    period_began: Option<Instant>,
-    lines: u32,
-    left_out: u64,
-}
-
-impl RateLimiter {
-    /// Returns `None` if the limit is reached. Otherwise returns how many lines were suppressed since the last logged
-    /// line.
-    fn take_line(&mut self, now: Instant) -> Option<u64> {
-        if self.period_began.is_none_or(|began| now - began >= REFUSALS_LOGGED_EVERY) {
-            self.period_began = Some(now);
-            self.lines = 0;
-        }
-        if self.lines == REFUSALS_LOGGED_MAX {
-            self.left_out += 1;
-            return None;
-        }
-        self.lines += 1;
-        Some(std::mem::take(&mut self.left_out))
-    }
-}
-
 /// Counts a refused request. Logs it too, unless its line would exceed the limit.
 pub(crate) fn log_refusal(gateway: &Gateway, request: &RefusedRequest<'_>) {
     gateway.metrics().refused(request.error.code);
     let severity = Severity::of(request.error.code);
-    let log = gateway.refusal_log();
-    let limiter = match severity {
+    let (log, clock) = (gateway.refusal_log(), &gateway.context().clock);
+    let line = match severity {
         Severity::Normal => return,
-        Severity::Refused => &log.refused,
-        Severity::Failed => &log.failed,
+        Severity::Refused => log.take_refused_line(clock.now()),
+        Severity::Failed => log.take_failed_line(clock.now()),
     };
-    let Some(left_out) = limiter.lock().take_line(gateway.context().clock.now()) else { return };
+    let Some(left_out) = line else { return };
     let (bucket, key) = named_bucket_and_key(gateway, request.head.as_ref());
     let bucket = bucket.as_ref().map(BucketName::as_str);
     let key = key.as_ref().map(ObjectKey::as_str);
@@ -168,26 +109,11 @@ fn caller_for_log(caller: Option<&Caller>, head: Option<&RequestHead<'_>>) -> St
 
 #[cfg(test)]
 mod tests {
-    use cairn_runtime::sim;
     use cairn_s3::S3ErrorCode;
     use cairn_s3::auth::claimed_access_key;
     use http::{HeaderMap, Method};
 
-    use super::{RateLimiter, RequestHead, Severity, caller_for_log};
-    use crate::limits::{REFUSALS_LOGGED_EVERY, REFUSALS_LOGGED_MAX};
-
-    #[test]
-    fn a_flood_of_refusals_is_counted_and_not_written() {
-        sim::run(1, |context| async move {
-            let mut limiter = RateLimiter::default();
-            let now = context.clock.now();
-            let written = (0..1_000).filter(|_| limiter.take_line(now).is_some()).count();
-            assert_eq!(written, REFUSALS_LOGGED_MAX as usize);
-            let left_out = 1_000 - u64::from(REFUSALS_LOGGED_MAX);
-            assert_eq!(limiter.take_line(now + REFUSALS_LOGGED_EVERY), Some(left_out));
-            assert_eq!(limiter.take_line(now + REFUSALS_LOGGED_EVERY), Some(0));
-        });
-    }
+    use super::{RequestHead, Severity, caller_for_log};
 
     #[test]
     fn normal_errors_are_not_logged() {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cairn_catalog::rows::ObjectMeta;
+use cairn_http_server::entrance::Client;
 use cairn_policy::{Action, KeyGroup};
 use cairn_s3::RequestHead;
 use cairn_s3::auth::SignatureFacts;
@@ -12,8 +13,6 @@ use cairn_types::UnixMillis;
 use cairn_types::s3::Retention;
 use http::HeaderMap;
 use http::request::Parts;
-
-use crate::entrance::Client;
 
 /// The facts about a request that a policy's conditions can test. An operation can replace `overrides` between two
 /// access checks.

@@ -10,6 +10,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_runtime::select::{Either, select};
 use cairn_s3::S3Error;
 use cairn_s3::response::{self, IntoResponse, Response};
@@ -21,7 +22,6 @@ use super::answer::{Answer, Reply};
 use super::exchange::Exchange;
 use super::notes::Notes;
 use super::refusal_log::{RefusedRequest, log_refusal};
-use crate::http1::{BodyCut, ResponseBody};
 use crate::limits::{KEEP_ALIVE_AFTER, KEEP_ALIVE_EVERY};
 
 type Work = Pin<Box<dyn Future<Output = Result<Response, S3Error>> + Send>>;

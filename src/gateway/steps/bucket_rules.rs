@@ -7,6 +7,7 @@
 
 use cairn_catalog::format::GUARDS_FORMAT;
 use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectLock, ObjectMeta};
+use cairn_model::encryption::NewEncryption;
 use cairn_objects::{OpenVersion, StageTarget, Staged};
 use cairn_policy::Acl;
 use cairn_s3::encryption::{BlockedEncryption, RequestedEncryption};
@@ -17,7 +18,6 @@ use cairn_types::{ObjectKey, ShardId};
 
 use super::encryption::{choose_encryption, create_key, seal_for_object};
 use crate::access::AuthorisedBucket;
-use crate::encryption::NewEncryption;
 use crate::request::{CallFailure, Exchange, catalog_failed, unreadable_default};
 
 /// Checks that the bucket accepts a new version with `meta`, and adds the default retention unless `meta` has an active

@@ -2,6 +2,8 @@
 
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::ObjectLock;
+use cairn_http_server::http1::{BodyCut, ResponseBody};
+use cairn_model::encryption::shown_encryption;
 use cairn_objects::BodyStream;
 use cairn_policy::Action;
 use cairn_replication::rules::shown_replication;
@@ -17,8 +19,6 @@ use futures::StreamExt;
 
 use super::facts::object_facts;
 use crate::access::{Admitted, AuthorisedBucket, READ_TAGS, Right, WhenFound, retry_on_change};
-use crate::encryption::shown_encryption;
-use crate::http1::{BodyCut, ResponseBody};
 use crate::request::CallFailure;
 
 /// Evaluates the request's conditions and range. Returns the head of the answer, and the range of bytes to send.

@@ -4,6 +4,8 @@
 
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{PartSalt, SealingKey};
+use cairn_model::encryption::{ChosenEncryption, KeyOwners, NewEncryption, check_part_key, choose};
+use cairn_model::kms::KeyId;
 use cairn_objects::{BodySeal, SealedETag};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -11,8 +13,6 @@ use cairn_s3::encryption::{CustomerKey, DefaultEncryption, RequestedEncryption};
 use cairn_types::AccountId;
 
 use crate::access::{Admitted, AuthorisedBucket, require_key_use};
-use crate::encryption::{ChosenEncryption, KeyOwners, NewEncryption, check_part_key, choose};
-use crate::kms::KeyId;
 use crate::request::{Exchange, unreadable_default};
 
 /// Chooses the encryption of a new object and creates its data key. The request's headers take precedence, then the
@@ -57,7 +57,7 @@ pub(crate) async fn choose_encryption(
     let needs_owner = matches!(rule.default, Some(DefaultEncryption::Kms { .. }));
     let owner = if needs_owner { Box::pin(bucket.owner_number()).await? } else { None };
     let owners = KeyOwners { writer, bucket: owner };
-    choose(requested, rule, exchange.gateway.settings().encrypt_all, owners)
+    choose(requested, rule, exchange.gateway.model().settings().encrypt_all, owners)
 }
 
 pub(super) async fn create_key(exchange: &Exchange, chosen: &ChosenEncryption) -> Result<NewEncryption, S3Error> {

@@ -1,6 +1,7 @@
 //! Turns a stored version into the facts that answers show.
 
 use cairn_catalog::rows::{BodyFacts, ChecksumForm, VersionRow};
+use cairn_model::buckets::Bucket;
 use cairn_objects::checksum_value;
 use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
 use cairn_s3::header::UserMetadata;
@@ -8,7 +9,6 @@ use cairn_s3::response::{ObjectFacts, ShownSettings};
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 
 use crate::access::Admitted;
-use crate::buckets::Bucket;
 
 /// Returns the attributes that every reader of a version may see.
 pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {

@@ -4,6 +4,7 @@
 //! The right to list shows no metadata. Each object is looked up with the rights of HeadObject and GetObjectTagging.
 
 use cairn_catalog::query::BodyRange;
+use cairn_model::encryption::{check_customer_key, shown_encryption};
 use cairn_s3::header::UserMetadata;
 use cairn_s3::response::{ListedMetadata, ObjectEntry};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -11,7 +12,6 @@ use cairn_types::{BucketName, ObjectKey, VersionId};
 use futures::future::try_join_all;
 
 use crate::access::{Access, DecidedWhenFound, READ, READ_TAGS, Right, ServedIn};
-use crate::encryption::{check_customer_key, shown_encryption};
 use crate::limits::{LISTED_METADATA_BYTES_MAX, LISTED_METADATA_LOOKUPS_MAX};
 use crate::request::Exchange;
 

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use cairn_catalog::query::{ListPosition, ListedObject};
+use cairn_model::buckets::Freshness;
 use cairn_objects::{ListPage, ListRequest};
 use cairn_s3::operation::{ListScope, PageStart};
 use cairn_s3::response::{ListEntry, ObjectEntry};
 use cairn_types::UnixMillis;
 
 use super::facts::listed_checksum;
-use crate::buckets::Freshness;
 use crate::request::{Exchange, Owners};
 
 /// Returns whether a listing may use the bucket's cached configuration. A request for zero entries (`max-keys=0`)

@@ -3,6 +3,7 @@
 
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta};
+use cairn_model::buckets::Bucket;
 use cairn_objects::{PutRequest, Staged};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
@@ -18,7 +19,6 @@ use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 use super::acl::ResolvedAcl;
 use super::bucket_rules::admit;
 use crate::access::{AuthorisedBucket, Right, retry_on_change};
-use crate::buckets::Bucket;
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
 /// Returns the rights that a new object needs. The first is always `write`. Tags, an ACL, a retention and a legal hold

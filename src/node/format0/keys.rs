@@ -14,7 +14,7 @@ use cairn_catalog::rows::{
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::hex;
 use cairn_encryption::{EncryptionId, SealingKey, WrappingKey};
-use cairn_gateway::{ClusterKey, SecretOwner};
+use cairn_model::{ClusterKey, SecretOwner};
 use cairn_objects::layers_of;
 use cairn_runtime::Entropy;
 use cairn_runtime::kv::KvRead;

@@ -14,7 +14,7 @@
 //!
 //! # Not here
 //! The merging of states (`cairn-catalog`), the choice of what to send ([`crate::ship`]), HTTP and TLS
-//! (`cairn-gateway`).
+//! (`cairn-regions`).
 
 mod admission;
 mod announce;

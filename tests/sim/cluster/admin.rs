@@ -6,13 +6,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_admin_listener::AdminApi;
 use cairn_catalog::command::FinishRestore;
 use cairn_catalog::query::MemberNode;
 use cairn_catalog::rows::BlobPlace;
-use cairn_gateway::admin::{
-    AdminApi, AdminFailure, AdminOperation, DiskAction, DiskControl, DiskOrder, PATH_PREFIX, SERVICE,
-};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_model::admin::{AdminFailure, AdminOperation, DiskAction, DiskControl, DiskOrder, PATH_PREFIX, SERVICE};
 use cairn_objects::Objects;
 use cairn_placement::{fitting_target, growth};
 use cairn_repair::{BlobStore, CheckPosition, RestoreCheck, change_map};
@@ -34,7 +33,7 @@ impl SimCluster {
     pub(crate) async fn admin<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer, String> {
         let RunningGateway { gateway, objects, .. } = self.running_gateway();
         let orders = Orders { machines: Arc::clone(&self.machines), client: objects.metadata().clone() };
-        let api = AdminApi::new(gateway, Arc::new(orders));
+        let api = AdminApi::new(gateway.model().clone(), gateway.signature_rules(), Arc::new(orders));
         let body = serde_json::to_string(operation).expect("an operation can be written as JSON");
         let request = signed(O::PATH, body.clone().into());
         let answer = self.gateways[0].spawn("admin", async move { api.answer(request).await }).await;

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow};
-use cairn_gateway::{ClusterKey, SecretOwner};
 use cairn_metadata::{Founder, MetadataClient, NewCluster, create_cluster};
+use cairn_model::{ClusterKey, SecretOwner};
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, Entropy, Instant};
 use cairn_s3::auth::SecretKey;

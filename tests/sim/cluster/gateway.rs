@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use cairn_gateway::{Components, Gateway, GatewaySettings};
+use cairn_gateway::{Gateway, GatewaySettings};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
+use cairn_model::{Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
+use cairn_regions::{LinkedRegions, http_link};
 use cairn_repair::{Collector, CollectorSettings};
 use cairn_rpc::{HttpTransport, Security, Transport};
 use cairn_runtime::sim::SimNode;
@@ -57,7 +59,9 @@ pub(super) async fn start(
         objects: objects.clone(),
         cluster_key: secrets.cluster_key(context.entropy.clone()),
     };
-    let gateway = Gateway::new(components, GatewaySettings::new(REGION).expect("it is a region"));
+    let model = Model::new(components, ModelSettings::new(REGION), http_link);
+    let regions = Arc::new(LinkedRegions::new(model.clone()));
+    let gateway = Gateway::new(model, regions, GatewaySettings::new(REGION).expect("it is a region"));
     let listener = context.net.listen(SocketAddr::new(host.address(), S3_PORT)).await.expect("the port is free");
     let serving = gateway.clone();
     context.tasks.spawn("s3", OnExit::Report, async move { serving.serve(listener).await });

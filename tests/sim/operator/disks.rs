@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cairn_gateway::admin::{AddDisk, DrainDisk, RemoveDisk, RemoveNode, ReplaceDisk};
+use cairn_admin::{AddDisk, DrainDisk, RemoveDisk, RemoveNode, ReplaceDisk};
 use cairn_metadata::Health;
 use cairn_runtime::sim::log;
 use cairn_types::DiskId;

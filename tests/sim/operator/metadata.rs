@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use cairn_gateway::admin::{AdmitDisk, RemoveNode};
+use cairn_admin::{AdmitDisk, RemoveNode};
 use cairn_metadata::{add_member, remove_member};
 use cairn_runtime::sim::log;
 

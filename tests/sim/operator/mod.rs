@@ -12,8 +12,8 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
 use std::time::Duration;
 
-use cairn_gateway::admin::AdminOperation;
 use cairn_metadata::Health;
+use cairn_model::admin::AdminOperation;
 use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Clock, Context};
 use cairn_types::UnixMillis;

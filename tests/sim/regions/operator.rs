@@ -4,7 +4,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_gateway::admin::{
+use cairn_regions::admin::{
     ChangeReplication, Direction, EnableReplication, HandOver, InviteRegion, JoinRegion, ListDirections, RemoveRegion,
     ReplicationMode, RouteAction, RouteChoice, RuleOptions, SetRegion, ShowReplication, TakeOver, VerifyReplication,
 };

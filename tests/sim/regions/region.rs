@@ -7,14 +7,18 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_admin_listener::AdminApi;
 use cairn_catalog::query::MemberNode;
-use cairn_gateway::admin::{AdminApi, AdminOperation, DiskControl, DiskOrder, Endpoints};
-use cairn_gateway::{Components, Gateway, GatewaySettings};
+use cairn_gateway::{Gateway, GatewaySettings};
 use cairn_metadata::{
     Directory, Founder, MetadataClient, MetadataError, MetadataNode, NewCluster, NodeParts, NodeSettings, SessionOwner,
     WriterSession, create_cluster,
 };
+use cairn_model::admin::{AdminOperation, DiskControl, DiskOrder};
+use cairn_model::{Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
+use cairn_regions::admin::Endpoints;
+use cairn_regions::{LinkedRegions, http_link};
 use cairn_runtime::sim::{SimNode, SimWorld, log};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::{FragmentService, StorageDirectory};
@@ -77,12 +81,14 @@ async fn start_server(host: SimNode) -> AdminApi {
     let objects = Objects::new(context.clone(), session, Arc::new(services), settings);
     let cluster_key = secrets.cluster_key(context.entropy.clone());
     let components = Components { context: context.clone(), cluster, objects, cluster_key };
-    let gateway = Gateway::new(components, GatewaySettings::new(REGION).unwrap());
+    let model = Model::new(components, ModelSettings::new(REGION), http_link);
+    let regions = LinkedRegions::new(model.clone());
+    let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), GatewaySettings::new(REGION).unwrap());
     let listener = context.net.listen(SocketAddr::new(host.address(), S3_PORT)).await.unwrap();
-    let (serving, replicating, tasks) = (gateway.clone(), gateway.clone(), context.tasks.clone());
+    let (serving, tasks) = (gateway.clone(), context.tasks.clone());
     context.tasks.spawn("s3", OnExit::Report, async move { serving.serve(listener).await });
-    context.tasks.spawn("replicator", OnExit::Report, async move { replicating.run_replicator(&tasks).await });
-    AdminApi::new(gateway, Arc::new(NoDiskCommands))
+    context.tasks.spawn("replicator", OnExit::Report, async move { regions.run_replicator(&tasks).await });
+    AdminApi::new(model, gateway.signature_rules(), Arc::new(NoDiskCommands))
 }
 
 /// Starts a metadata node, and makes it a cluster with a root account of its own.

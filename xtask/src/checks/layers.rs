@@ -28,15 +28,19 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-tls", 2),
     ("cairn-rpc", 2),
     ("cairn-text", 2),
+    ("cairn-http-server", 3),
     ("cairn-metadata", 3),
     ("cairn-storage", 3),
     ("cairn-test-cluster", 3),
     ("cairn-objects", 4),
     ("cairn-repair", 4),
     ("cairn-s3-client", 4),
-    ("cairn-gateway", 5),
     ("cairn-replication", 5),
     ("cairn-bench", 5),
+    ("cairn-model", 6),
+    ("cairn-gateway", 7),
+    ("cairn-admin", 7),
+    ("cairn-regions", 7),
     ("cairn-directories", 8),
     ("cairn-telemetry", 9),
     ("cairn-config", 10),
@@ -53,12 +57,10 @@ const LAYERS: &[(&str, u8)] = &[
 ];
 
 /// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. `cairn-rpc` makes its
-/// connections with TLS. The gateway receives replicated versions from other regions, and serves the replication
-/// settings of buckets. The test cluster starts metadata and storage nodes.
+/// connections with TLS. The test cluster starts metadata and storage nodes.
 const SIDEWAYS: &[(&str, &str)] = &[
     ("cairn-fragments", "cairn-journal"),
     ("cairn-rpc", "cairn-tls"),
-    ("cairn-gateway", "cairn-replication"),
     ("cairn-test-cluster", "cairn-metadata"),
     ("cairn-test-cluster", "cairn-storage"),
 ];

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::rows::ObjectMeta;
+use cairn_model::buckets::Bucket;
 use cairn_objects::{ObjectError, OpenVersion, ReadRequest};
 use cairn_policy::{Action, BucketPolicy};
 use cairn_s3::lock::GovernanceBypass;
@@ -21,7 +22,6 @@ use super::condition_values::ENCRYPTION_HEADER;
 use super::{AuthorisedBucket, ObjectCheck, Pin};
 use crate::access::right::{Right, RightTarget};
 use crate::access::ruling::{TargetState, decide_right};
-use crate::buckets::Bucket;
 use crate::request::CallFailure;
 
 /// The [`ObjectCheck`] that reads the objects itself, before the operation is served.

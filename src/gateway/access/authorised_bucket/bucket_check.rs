@@ -4,9 +4,9 @@ use cairn_policy::{Action, Decision, Denied, Principal};
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::{AuthorisedBucket, ObjectCheck};
+use crate::access::require_writable;
 use crate::access::right::{Right, ServedIn};
 use crate::access::ruling::{TargetState, decide_right, require_allowed};
-use crate::failover::require_writable;
 
 impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Makes the checks that need only the bucket. Returns the undecided rights, which need the object or upload.

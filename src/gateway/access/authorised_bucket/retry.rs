@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use cairn_metadata::record_configuration;
+use cairn_model::buckets::{Bucket, Moment};
 use cairn_objects::BucketRefusal;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::{AuthorisedBucket, ObjectCheck, Pin, look_up};
-use crate::buckets::{Bucket, Moment};
 use crate::limits::{BUCKET_ATTEMPTS_MAX, BUCKET_PAUSE};
 use crate::request::{CallFailure, catalog_failed};
 

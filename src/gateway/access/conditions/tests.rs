@@ -1,6 +1,7 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
+use cairn_http_server::entrance::Client;
 use cairn_policy::{Action, ConditionKey, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
 use cairn_s3::address::Namespace;
@@ -14,7 +15,6 @@ use http::Request;
 
 use super::{ConditionValues, DAY_MS, remaining_days_of_upload};
 use crate::access::condition_keys_of;
-use crate::entrance::Client;
 use crate::request::{ConditionOverrides, OperationKeys, RequestFacts, UploadValues};
 
 const NOW: UnixMillis = UnixMillis(1_795_132_800_000);

@@ -10,6 +10,8 @@ use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
 use cairn_catalog::reply::Completed;
 use cairn_catalog::rows::{ObjectMeta, UploadRow};
 use cairn_encryption::SealingKey;
+use cairn_model::encryption::NewEncryption;
+use cairn_model::log_and_convert;
 use cairn_objects::{
     CompleteParts, ListedUploadPart, NewUpload, ObjectError, PutPart, ReadRequest, StageTarget, UploadParts,
 };
@@ -19,8 +21,7 @@ use cairn_types::UploadId;
 
 use super::lock_to_publish;
 use crate::access::{AuthorisedBucket, retry_on_change};
-use crate::encryption::NewEncryption;
-use crate::request::{CallFailure, Exchange, log_and_convert};
+use crate::request::{CallFailure, Exchange};
 use crate::steps::encryption::{seal_with_new_salt, upload_key};
 use crate::steps::facts::upload_checksum;
 

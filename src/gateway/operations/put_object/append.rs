@@ -3,6 +3,8 @@
 use bytes::Bytes;
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::{ObjectMeta, VersioningMode};
+use cairn_model::buckets::Bucket;
+use cairn_model::encryption::{NewEncryption, check_same_encryption, shown_encryption};
 use cairn_objects::{AppendRequest, OpenVersion, PutRequest};
 use cairn_policy::Acl;
 use cairn_s3::encryption::RequestedEncryption;
@@ -13,8 +15,6 @@ use cairn_types::record::Record;
 use cairn_types::s3::Precondition;
 
 use crate::access::{AuthorisedBucket, CheckedVersion};
-use crate::buckets::Bucket;
-use crate::encryption::{NewEncryption, check_same_encryption, shown_encryption};
 use crate::request::{BodyChecks, CallFailure, Exchange, Payload, StagedBody, bucket_has_versioning, object_lock_off};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_rules::{admit, has_guards_format, stage_encrypted_copy};

@@ -7,7 +7,10 @@ use bytes::Bytes;
 use cairn_catalog::query::{AccessKeyFound, Answer, BodyRange, Query};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, ObjectMeta, Requester, UserRow, VersionRow};
+use cairn_http_server::entrance::Client;
 use cairn_metadata::ServiceError;
+use cairn_model::SecretOwner;
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_objects::{BucketRefusal, ObjectError};
 use cairn_policy::{Acl, AclTarget};
 use cairn_runtime::{Context, sim};
@@ -19,12 +22,9 @@ use cairn_types::s3::CannedAcl;
 use cairn_types::{ConfigVersion, ObjectKey};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri};
 
-use super::{PUBLIC, Photos, owner, version};
+use super::{PUBLIC, Photos, gateway_of, owner, version};
 use crate::access::{Access, AuthorisedBucket, CheckedVersion, READ_TAGS, Right, WhenFound, condition_keys_of};
-use crate::cluster_key::SecretOwner;
-use crate::entrance::Client;
 use crate::gateway::Gateway;
-use crate::limits::CATALOG_WAIT_MAX;
 use crate::operations::{Serve, create_bucket};
 use crate::request::{Caller, ConditionOverrides, Exchange, RequestFacts};
 
@@ -71,14 +71,14 @@ fn exchange(gateway: &Gateway, caller: Caller) -> Exchange {
 /// account with that policy.
 async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) -> Exchange {
     let root = photos.root();
-    let gateway = root.gateway(context).await;
+    let gateway = gateway_of(&root, context).await;
     let mut key = AccessKeyRow {
         account: owner(),
         user: policy.map(|_| "ann".to_owned()).unwrap_or_default(),
         ..AccessKeyRow::default()
     };
     key.wrapped_secret =
-        gateway.cluster_key().wrap(SecretOwner::of_row("AK", &key), &SecretKey::new("secret".to_owned()));
+        gateway.model().cluster_key().wrap(SecretOwner::of_row("AK", &key), &SecretKey::new("secret".to_owned()));
     let user = policy.map(|_| UserRow::default());
     let policies = policy.map(|text| Bytes::from_static(text.as_bytes())).into_iter().collect();
     let knows = Photos { key: Some(AccessKeyFound { key, user, policies, ..AccessKeyFound::default() }), ..photos };
@@ -109,7 +109,7 @@ fn code<T>(result: Result<T, S3Error>) -> Option<S3ErrorCode> {
 #[test]
 fn each_version_that_a_request_reads_needs_its_own_decision() {
     sim::run(1, |context| async move {
-        let gateway = Photos::under(SILENT).root().gateway(&context).await;
+        let gateway = gateway_of(&Photos::under(SILENT).root(), &context).await;
         let exchange = exchange(&gateway, Caller::Anonymous);
         let mut bucket = decide_get(&exchange).await.expect("the decision waits until the object is found");
         let private = version(("a", "b"));
@@ -132,7 +132,7 @@ fn a_further_right_is_decided_for_a_version_that_the_bucket_policy_admitted() {
         {"Effect":"Allow","Principal":"*","Action":"s3:GetObjectTagging","Resource":"arn:aws:s3:::photos/*",
          "Condition":{"StringEquals":{"s3:ExistingObjectTag/open":"yes"}}}]}"#;
     sim::run(1, |context| async move {
-        let gateway = Photos::without_acls(SHOWS_OPEN_TAGS).root().gateway(&context).await;
+        let gateway = gateway_of(&Photos::without_acls(SHOWS_OPEN_TAGS).root(), &context).await;
         let key = ObjectKey::parse("k".to_owned()).expect("a key");
         for (tag, refused) in [("yes", None), ("no", Some(S3ErrorCode::AccessDenied))] {
             let mut bucket = decide_get(&exchange(&gateway, Caller::Anonymous)).await.expect("the bucket is public");
@@ -150,7 +150,7 @@ fn an_unreadable_acl_refuses_every_right_that_the_bucket_policy_has_not_already_
         for (photos, refused) in
             [(Photos::without_acls(PUBLIC), None), (Photos::under(PUBLIC), Some(S3ErrorCode::AccessDenied))]
         {
-            let gateway = photos.root().gateway(&context).await;
+            let gateway = gateway_of(&photos.root(), &context).await;
             let mut bucket = decide_get(&exchange(&gateway, Caller::Anonymous)).await.expect("no policy denies it");
             assert_eq!(code(bucket.check_version(&damaged)), refused, "{:?}", photos.ownership);
         }
@@ -236,7 +236,7 @@ fn a_slow_upload_gets_new_time_to_reload_its_bucket() {
     sim::run(1, |context| async move {
         let photos = Photos::without_acls(WRITABLE);
         let root = photos.root();
-        let exchange = exchange(&root.gateway(&context).await, Caller::Anonymous);
+        let exchange = exchange(&gateway_of(&root, &context).await, Caller::Anonymous);
         let mut bucket = decide(&exchange, &Method::PUT, "/photos/k").await.expect("anybody may write");
         bucket.pin();
         context.clock.sleep(2 * CATALOG_WAIT_MAX).await;
@@ -260,7 +260,7 @@ fn a_repeated_lookup_is_not_refused_because_of_the_version_that_was_found_before
         let key = ObjectKey::parse("k".to_owned()).expect("a key");
         for (tag, refused) in [("new", None), ("old", Some(S3ErrorCode::AccessDenied))] {
             let root = Photos { tag: ("age", "old"), ..Photos::without_acls(READS_OLD) }.root();
-            let gateway = root.gateway(&context).await;
+            let gateway = gateway_of(&root, &context).await;
             let mut bucket = decide_get(&exchange(&gateway, Caller::Anonymous)).await.expect("the tags will decide");
             assert_eq!(code(bucket.find_object(&key, None, BodyRange::Nothing).await), None);
 

@@ -2,6 +2,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_http_server::http1::ResponseBody;
 use cairn_runtime::{Context, OnExit, sim};
 use cairn_s3::S3ErrorCode;
 use cairn_s3::operation::{DeleteObjectsOutput, DeleteOutcome, DeleteResult, DeleteTargets};
@@ -10,7 +11,6 @@ use cairn_types::{AccountId, MIB};
 use http_body_util::BodyExt;
 
 use super::{AnswerMemory, Recipient, delete_answer_bytes};
-use crate::http1::ResponseBody;
 use crate::limits::{ANSWER_HOLD_MAX, ANSWER_SEARCH_PAUSE, ANSWER_STALL_MAX, ANSWER_WAIT_MAX, DOCUMENT_MEMORY_MIN};
 
 const ANN: Recipient = Recipient::Account(AccountId { number: 1 });

@@ -16,14 +16,13 @@ use cairn_catalog::command::SetBucketDocument;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketSettings;
 use cairn_metadata::{MetadataError, set_bucket_document};
+use cairn_model::buckets::Bucket;
 use cairn_objects::BucketRefusal;
 use cairn_replication::rules::{self, Rules};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use crate::access::AuthorisedBucket;
-use crate::buckets::Bucket;
-use crate::failover::require_configurable;
+use crate::access::{AuthorisedBucket, require_configurable};
 use crate::request::{CallFailure, Exchange, catalog_failed};
 
 /// A change of a bucket's configuration. The configuration has two parts: settings and documents. The settings are in
@@ -126,9 +125,9 @@ fn unreadable_document(kind: BucketConfiguration) -> S3Error {
 #[cfg(test)]
 mod tests {
     use cairn_catalog::query::BucketFound;
+    use cairn_model::buckets::Bucket;
 
     use super::{Bytes, S3ErrorCode, ownership, replication, tagging};
-    use crate::buckets::Bucket;
 
     #[test]
     fn an_unreadable_document_is_neither_shown_as_unset_nor_blamed_on_the_client() {

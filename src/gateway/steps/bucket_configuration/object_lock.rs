@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};
+use cairn_model::buckets::Bucket;
 use cairn_s3::lock::ObjectLockConfiguration;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::response::Response;
@@ -10,7 +11,6 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use http::StatusCode;
 
 use super::{Change, versioning};
-use crate::buckets::Bucket;
 
 const KIND: BucketConfiguration = BucketConfiguration::ObjectLock;
 

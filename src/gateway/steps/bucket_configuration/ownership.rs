@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::rows::BucketSettings;
+use cairn_model::buckets::Bucket;
 use cairn_s3::configuration::OwnershipControls;
 use cairn_s3::operation::{BucketConfiguration, GetBucketOwnershipControlsOutput};
 use cairn_s3::response::{IntoResponse, Response};
@@ -10,7 +11,6 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::ObjectOwnership;
 
 use super::{Change, unreadable_document};
-use crate::buckets::Bucket;
 
 const KIND: BucketConfiguration = BucketConfiguration::OwnershipControls;
 

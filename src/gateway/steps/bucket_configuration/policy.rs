@@ -5,6 +5,8 @@ use std::sync::Arc;
 use cairn_catalog::query::FindUser;
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataError, Route};
+use cairn_model::buckets::Bucket;
+use cairn_model::refusal_by_format;
 use cairn_policy::{BucketPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
 use cairn_s3::configuration::{BucketPolicyText, PolicyStatus};
 use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration};
@@ -16,8 +18,6 @@ use http::StatusCode;
 
 use super::Change;
 use crate::access::AuthorisedBucket;
-use crate::buckets::Bucket;
-use crate::policy_format::refusal_by_format;
 use crate::request::{AccountIdentifier, Exchange, catalog_failed, find_account};
 
 /// Returns the policy's text; `None` without a policy.
@@ -48,7 +48,9 @@ pub(crate) async fn change(
     let text = BucketPolicyText::parse(document)?;
     let mut kept = KeptPolicy { text: text.as_str().to_owned(), users: Vec::new() };
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
-    if let Some(error) = refusal_by_format(&exchange.gateway, document).await.map_err(|error| catalog_failed(&error))? {
+    if let Some(error) =
+        refusal_by_format(exchange.gateway.model(), document).await.map_err(|error| catalog_failed(&error))?
+    {
         return Err(malformed(&error));
     }
     kept.users = find_named_users(exchange, &policy).await?;

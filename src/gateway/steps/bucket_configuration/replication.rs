@@ -1,6 +1,7 @@
 //! `?replication`: stored as a document. Unlike other documents, it is written by `cairn-replication`: before the rules
 //! are stored, each destination must be added as a reader of the bucket's feed of changes.
 
+use cairn_model::buckets::{Bucket, QualifiedName};
 use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
 use cairn_replication::destinations::{self, Source};
 use cairn_replication::rules::{self, BaseConfiguration, Rule, Rules};
@@ -12,7 +13,6 @@ use http::StatusCode;
 
 use super::{Change, unreadable_document};
 use crate::access::{AuthorisedBucket, require_on_all_keys};
-use crate::buckets::{Bucket, QualifiedName};
 use crate::request::{Exchange, catalog_failed};
 
 /// Returns the configuration, or `None` if the bucket has no rules.

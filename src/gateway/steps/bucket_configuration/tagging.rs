@@ -1,13 +1,13 @@
 //! The tags of a bucket. Clients reach the same tags through `?tagging` and through the S3 Control API.
 
 use bytes::Bytes;
+use cairn_model::buckets::Bucket;
 use cairn_s3::S3Error;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::tagging::{TagHolder, TagSet};
 
 use super::{Change, unreadable_document};
 use crate::access::{AuthorisedBucket, retry_on_change};
-use crate::buckets::Bucket;
 use crate::request::Exchange;
 
 const KIND: BucketConfiguration = BucketConfiguration::Tagging;

@@ -1,0 +1,262 @@
+//! Operations on accounts.
+
+use async_trait::async_trait;
+use cairn_catalog::command::{self, PutAccount, VersionCheck};
+use cairn_catalog::query::{self, NamedAccount};
+use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
+use cairn_model::admin::{
+    AccountName, AccountReference, AdminError, AdminOperation, Administrator, Done, Email, EnabledState, Entity,
+    LISTED_MAX, NamespaceName, Perform,
+};
+use cairn_model::failover::note_deletion;
+use cairn_types::{AccountId, CanonicalId};
+use serde::{Deserialize, Serialize};
+
+use super::key::{ShownSecret, add_key};
+
+/// Maximum number of attempts to pick an unused 12-digit id at random. Even with a million accounts, only about one
+/// attempt in a million picks an id that is taken.
+const NUMBER_DRAWS_MAX: usize = 8;
+
+/// Creates an account and its first access key. If the account is created but the access key is not, the account stays
+/// without a key. Then [`CreateKey`](super::CreateKey) can create one.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CreateAccount {
+    pub name: AccountName,
+    pub email: Email,
+    /// The account's own namespace for bucket names. `None` means the shared namespace.
+    pub namespace: Option<NamespaceName>,
+}
+
+/// A new account with its first access key.
+#[derive(Serialize, Deserialize)]
+pub struct AccountCreated {
+    /// The 12-digit id, as in ARNs.
+    pub account_id: String,
+    /// The canonical id, as in ACLs.
+    pub canonical_id: String,
+    pub display_name: String,
+    pub email: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    pub access_key: String,
+    /// The secret of the access key. No later answer shows it again.
+    pub secret_key: ShownSecret,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListAccounts {
+    /// The list begins after this account name. Empty for the first page.
+    pub after: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct AccountList {
+    pub accounts: Vec<AccountInfo>,
+    pub more: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShowAccount {
+    pub account: AccountReference,
+}
+
+/// Enables or disables an account. While it is disabled, its access keys and those of its users are refused.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetAccountState {
+    pub account: AccountReference,
+    pub state: EnabledState,
+}
+
+/// Deletes an account together with its own access keys and policies. The account must have no users and no buckets.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteAccount {
+    pub account: AccountReference,
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct AccountInfo {
+    pub account_id: String,
+    pub canonical_id: String,
+    pub display_name: String,
+    pub email: String,
+    pub namespace: Option<String>,
+    pub state: EnabledState,
+    /// Whether the account may administer the cluster.
+    pub administrator: bool,
+    /// The time of creation, in ISO 8601.
+    pub created: String,
+}
+
+impl AdminOperation for CreateAccount {
+    const PATH: &'static str = "account/create";
+    type Answer = AccountCreated;
+}
+
+impl AdminOperation for ListAccounts {
+    const PATH: &'static str = "account/list";
+    type Answer = AccountList;
+}
+
+impl AdminOperation for ShowAccount {
+    const PATH: &'static str = "account/show";
+    type Answer = AccountInfo;
+}
+
+impl AdminOperation for SetAccountState {
+    const PATH: &'static str = "account/set-state";
+    type Answer = AccountInfo;
+}
+
+impl AdminOperation for DeleteAccount {
+    const PATH: &'static str = "account/delete";
+    type Answer = Done;
+}
+
+impl AccountInfo {
+    fn of(found: NamedAccount) -> Self {
+        let NamedAccount { id, row, .. } = found;
+        Self {
+            account_id: row.account.to_string(),
+            canonical_id: id.digits,
+            display_name: row.name,
+            email: row.email,
+            namespace: (!row.namespace.is_empty()).then_some(row.namespace),
+            state: match row.state {
+                AccountState::Active => EnabledState::Active,
+                AccountState::Disabled => EnabledState::Disabled,
+            },
+            administrator: row.administrator,
+            created: row.created.to_string(),
+        }
+    }
+}
+
+#[async_trait]
+impl Perform for CreateAccount {
+    fn about(&self) -> String {
+        Entity::Account(self.name.to_string()).to_string()
+    }
+
+    fn created_key(answer: &AccountCreated) -> Option<&str> {
+        Some(&answer.access_key)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<AccountCreated, AdminError> {
+        let context = by.model.context();
+        let id = CanonicalId { digits: hex::encode(context.entropy.bytes::<32>()) };
+        let row = AccountRow {
+            name: self.name.to_string(),
+            email: self.email.to_string(),
+            namespace: self.namespace.as_ref().map(ToString::to_string).unwrap_or_default(),
+            created: context.clock.wall(),
+            ..AccountRow::default()
+        };
+        let row = put_new(by, &id, row, &self.name).await?;
+        let pair = add_key(by, &id, "").await?;
+        Ok(AccountCreated {
+            account_id: row.account.to_string(),
+            canonical_id: id.digits,
+            display_name: row.name,
+            email: row.email,
+            namespace: self.namespace.map(String::from),
+            access_key: pair.access_key,
+            secret_key: ShownSecret::new(pair.secret),
+        })
+    }
+}
+
+/// Stores a new account with a free 12-digit id.
+async fn put_new(
+    by: &Administrator,
+    id: &CanonicalId,
+    mut row: AccountRow,
+    name: &AccountName,
+) -> Result<AccountRow, AdminError> {
+    let entity = Entity::Account(name.to_string());
+    for _ in 0..NUMBER_DRAWS_MAX {
+        // Twelve digits that do not begin with 0, as in AWS.
+        row.account = AccountId { number: 100_000_000_000 + by.model.context().entropy.below(900_000_000_000) };
+        let put = PutAccount { id: id.clone(), check: VersionCheck::Absent, row: row.clone(), ..PutAccount::default() };
+        match by.submit(put).await.map_err(|error| AdminError::of(error, entity.clone())) {
+            Ok(_) => return Ok(row),
+            Err(AdminError::Taken(AliasKind::Number)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Err(AdminError::Taken(AliasKind::Number))
+}
+
+#[async_trait]
+impl Perform for ListAccounts {
+    fn about(&self) -> String {
+        "accounts".to_owned()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<AccountList, AdminError> {
+        let list = query::ListAccounts { after: self.after, max: LISTED_MAX, ..query::ListAccounts::default() };
+        let page = by.ask(list).await.map_err(AdminError::Catalog)?;
+        Ok(AccountList { accounts: page.entries.into_iter().map(AccountInfo::of).collect(), more: page.more })
+    }
+}
+
+#[async_trait]
+impl Perform for ShowAccount {
+    fn about(&self) -> String {
+        Entity::Account(self.account.to_string()).to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
+        by.account(Some(&self.account)).await.map(AccountInfo::of)
+    }
+}
+
+#[async_trait]
+impl Perform for SetAccountState {
+    fn about(&self) -> String {
+        format!("{}: {}", Entity::Account(self.account.to_string()), self.state.word())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
+        let mut found = by.account_to_change(Some(&self.account)).await?;
+        if found.row.administrator && self.state == EnabledState::Disabled {
+            return Err(AdminError::Protected("the administrator's account cannot be disabled"));
+        }
+        let check = VersionCheck::Is(found.row.version);
+        found.row.state = match self.state {
+            EnabledState::Active => AccountState::Active,
+            EnabledState::Disabled => AccountState::Disabled,
+        };
+        let put = PutAccount { id: found.id.clone(), check, row: found.row.clone(), ..PutAccount::default() };
+        let entity = Entity::Account(self.account.to_string());
+        by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
+        Ok(AccountInfo::of(found))
+    }
+}
+
+#[async_trait]
+impl Perform for DeleteAccount {
+    fn about(&self) -> String {
+        Entity::Account(self.account.to_string()).to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let found = by.account_to_change(Some(&self.account)).await?;
+        if found.row.administrator {
+            return Err(AdminError::Protected("the administrator's account cannot be deleted"));
+        }
+        let entity = Entity::Account(self.account.to_string());
+        // First record the account's ids as deleted. A linked region can copy its accounts to this cluster, and must
+        // not be able to create one with these ids.
+        note_deletion(&by.model, &found.id, found.row.account).await.map_err(AdminError::Catalog)?;
+        let delete = command::DeleteAccount { id: found.id, ..command::DeleteAccount::default() };
+        let deleted = by.submit(delete).await;
+        deleted.map_err(|error| AdminError::of_removal(error, entity, "users or buckets: delete them first"))?;
+        Ok(Done {})
+    }
+}

@@ -1,0 +1,109 @@
+//! Creates an access key whose id and secret the administrator has chosen.
+//!
+//! This is an operation of its own, so that a gateway of an earlier release refuses the request as a whole, and never
+//! answers it with a generated key.
+
+use async_trait::async_trait;
+use cairn_catalog::rows::AccessKeyState;
+use cairn_model::SecretOwner;
+use cairn_model::admin::{AccountReference, AdminError, AdminOperation, Administrator, Perform, UserName};
+use cairn_s3::auth::SecretKey;
+use cairn_types::CanonicalId;
+use serde::{Deserialize, Serialize};
+
+use super::chosen_pair::ChosenPair;
+use super::key::{KeyPair, ShownSecret, owner_of_keys, store_new_key};
+
+/// Gives a user, or the account itself, a fixed key pair. A repeated request succeeds and changes nothing. An existing
+/// key is never changed.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportKey {
+    pub account: Option<AccountReference>,
+    /// The user who will own the access key. `None` creates a key of the account itself.
+    pub user: Option<UserName>,
+    pub access_key: String,
+    pub secret_key: ShownSecret,
+}
+
+/// Leaves out the secret, because the output of a set-up script often ends up in a log.
+#[derive(Serialize, Deserialize)]
+pub struct KeyImported {
+    /// The 12-digit id of the account.
+    pub account_id: String,
+    /// The user who owns the access key; `None` for a key of the account itself.
+    pub user_name: Option<String>,
+    pub access_key: String,
+    /// False if the owner had this key pair already.
+    pub is_new: bool,
+}
+
+impl AdminOperation for ImportKey {
+    const PATH: &'static str = "key/import";
+    type Answer = KeyImported;
+}
+
+#[async_trait]
+impl Perform for ImportKey {
+    // Leaves out the access key, which can be the same text as the secret in a request that is refused.
+    fn about(&self) -> String {
+        owner_of_keys(self.account.as_ref(), self.user.as_ref())
+    }
+
+    fn created_key(answer: &KeyImported) -> Option<&str> {
+        answer.is_new.then_some(&answer.access_key)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KeyImported, AdminError> {
+        check(ChosenPair { access_key: &self.access_key, secret_key: self.secret_key.expose() })?;
+        let pair = KeyPair { access_key: self.access_key, secret: SecretKey::new(self.secret_key.expose().to_owned()) };
+        let account = by.account_to_change(self.account.as_ref()).await?;
+        let user = self.user.as_ref().map_or("", UserName::as_str);
+        let is_new = match store_new_key(by, &account.id, user, &pair).await {
+            Ok(()) => true,
+            Err(AdminError::Exists(_)) => require_same_key(by, &account.id, user, &pair).await.map(|()| false)?,
+            Err(error) => return Err(error),
+        };
+        // A program may have tried the id already, or an earlier key may have had it.
+        by.model.identities().forget(&pair.access_key);
+        Ok(KeyImported {
+            account_id: account.row.account.to_string(),
+            user_name: self.user.map(String::from),
+            access_key: pair.access_key,
+            is_new,
+        })
+    }
+}
+
+fn check(pair: ChosenPair<'_>) -> Result<(), AdminError> {
+    let fault = (pair.access_key_fault().map(|fault| format!("the access key {fault}")))
+        .or_else(|| pair.secret_fault().map(|fault| format!("the secret key {fault}")))
+        .or_else(|| pair.weakness().map(|weakness| format!("the secret key {weakness}: choose another one")));
+    fault.map_or(Ok(()), |fault| Err(AdminError::BadKeyPair(fault)))
+}
+
+/// Fails unless the stored key with the id of `pair` is active, and has this owner and this secret.
+async fn require_same_key(
+    by: &Administrator,
+    account: &CanonicalId,
+    user: &str,
+    pair: &KeyPair,
+) -> Result<(), AdminError> {
+    let stored = by.key(&pair.access_key).await?.key;
+    let has_secret = || {
+        let secret =
+            by.model.cluster_key().unwrap(SecretOwner::of_row(&pair.access_key, &stored), &stored.wrapped_secret);
+        secret.is_ok_and(|secret| secret.equals(&pair.secret))
+    };
+    let how = if stored.account != *account || stored.user != user || stored.expires.is_some() {
+        "and belongs to another account or user: choose another id"
+    } else if !has_secret() {
+        "with another secret: choose another id, or run `cairn admin key delete` first"
+    } else if stored.state != AccessKeyState::Active {
+        // A script that runs at every start must not undo a revocation.
+        "but is disabled: `cairn admin key enable` lets it work again"
+    } else {
+        return Ok(());
+    };
+    Err(AdminError::KeyDiffers { id: pair.access_key.clone(), how })
+}

@@ -1,0 +1,373 @@
+//! The operations of the admin API on KMS keys (the keys of the key management service). No answer contains a key's
+//! secret bytes. In a request, `account: None` means the administrator's own account.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cairn_catalog::rows::{KmsKey, KmsKeyState};
+use cairn_model::admin::{
+    AccountReference, AdminError, AdminOperation, Administrator, EnabledState, Entity, KmsKeyName, LISTED_MAX, Perform,
+};
+use cairn_model::kms::{FoundKey, KeyId, KeyName};
+use cairn_model::limits::KEY_DELETION_DAYS;
+use cairn_types::UnixMillis;
+use serde::{Deserialize, Serialize};
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CreateKmsKey {
+    /// The account that will own the key.
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+    /// Free-form text.
+    pub description: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListKmsKeys {
+    pub account: Option<AccountReference>,
+    /// The list begins after this key name. Empty for the first page.
+    pub after: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShowKmsKey {
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetKmsKeyState {
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+    pub state: EnabledState,
+}
+
+/// Adds a version with new secret bytes to a KMS key. Data that was encrypted with older versions stays readable.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RotateKmsKey {
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+}
+
+/// Grants or revokes another account's permission to use a key.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShareKmsKey {
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+    pub with: AccountReference,
+    pub allow: bool,
+}
+
+/// Deletes a key. Everything encrypted with the key is lost for good.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteKmsKey {
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+    /// Left out by the programs that were written for an earlier release.
+    #[serde(default = "after_longest_wait")]
+    pub when: KmsKeyDeletion,
+}
+
+fn after_longest_wait() -> KmsKeyDeletion {
+    KmsKeyDeletion::AfterDays(*KEY_DELETION_DAYS.end())
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+#[serde(rename_all = "snake_case")]
+pub enum KmsKeyDeletion {
+    /// After 7 to 30 days. Until then the key cannot be used, and the deletion can be cancelled.
+    AfterDays(u32),
+    /// Immediately. The string must repeat the key's name, as a confirmation.
+    Now(String),
+}
+
+/// Cancels the scheduled deletion of a key.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CancelKmsKeyDeletion {
+    pub account: Option<AccountReference>,
+    pub name: KmsKeyName,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum KmsState {
+    Active,
+    /// The key cannot be used until it is enabled again.
+    Disabled,
+    /// The key cannot be used until its deletion is cancelled.
+    PendingDeletion,
+    /// The key is deleted. This state appears only in the response to an immediate deletion.
+    Deleted,
+}
+
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+pub struct KmsKeyInfo {
+    /// The key's short name. Only the owning account can use this name in requests.
+    pub key_name: String,
+    /// The key's ARN. Other accounts must name the key by its ARN.
+    pub arn: String,
+    pub state: KmsState,
+    /// The newest version, which encrypts new data.
+    pub version: u64,
+    /// When the newest version was created, in ISO 8601.
+    pub rotated: String,
+    pub description: String,
+    /// The 12-digit ids of other accounts that may use the key.
+    pub shared_with: Vec<String>,
+    /// When the key will be deleted, in ISO 8601; `None` if no deletion is scheduled.
+    pub delete_at: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct KmsKeyList {
+    pub keys: Vec<KmsKeyInfo>,
+    pub more: bool,
+}
+
+impl AdminOperation for CreateKmsKey {
+    const PATH: &'static str = "kms/create";
+    type Answer = KmsKeyInfo;
+}
+
+impl AdminOperation for ListKmsKeys {
+    const PATH: &'static str = "kms/list";
+    type Answer = KmsKeyList;
+}
+
+impl AdminOperation for ShowKmsKey {
+    const PATH: &'static str = "kms/show";
+    type Answer = KmsKeyInfo;
+}
+
+impl AdminOperation for SetKmsKeyState {
+    const PATH: &'static str = "kms/set-state";
+    type Answer = KmsKeyInfo;
+}
+
+impl AdminOperation for RotateKmsKey {
+    const PATH: &'static str = "kms/rotate";
+    type Answer = KmsKeyInfo;
+}
+
+impl AdminOperation for ShareKmsKey {
+    const PATH: &'static str = "kms/share";
+    type Answer = KmsKeyInfo;
+}
+
+impl AdminOperation for DeleteKmsKey {
+    const PATH: &'static str = "kms/delete";
+    type Answer = KmsKeyInfo;
+}
+
+impl AdminOperation for CancelKmsKeyDeletion {
+    const PATH: &'static str = "kms/cancel-deletion";
+    type Answer = KmsKeyInfo;
+}
+
+impl KmsState {
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Disabled => "disabled",
+            Self::PendingDeletion => "pending deletion",
+            Self::Deleted => "deleted",
+        }
+    }
+
+    fn of(key: &KmsKey) -> Self {
+        match (key.delete_at, key.state) {
+            (Some(_), _) => Self::PendingDeletion,
+            (None, KmsKeyState::Enabled) => Self::Active,
+            (None, KmsKeyState::Disabled) => Self::Disabled,
+        }
+    }
+}
+
+impl KmsKeyInfo {
+    fn of(by: &Administrator, found: &FoundKey) -> Self {
+        let FoundKey { id, key, .. } = found;
+        let newest = key.versions.last();
+        Self {
+            key_name: id.name.to_string(),
+            arn: id.arn(&by.model.settings().region),
+            state: KmsState::of(key),
+            version: newest.map_or(0, |version| version.number),
+            rotated: newest.map(|version| version.created.to_string()).unwrap_or_default(),
+            description: key.description.clone(),
+            shared_with: key.shared_with.iter().map(ToString::to_string).collect(),
+            delete_at: key.delete_at.map(|at| at.to_string()),
+        }
+    }
+}
+
+async fn key_id(
+    by: &Administrator,
+    account: Option<&AccountReference>,
+    name: &KmsKeyName,
+) -> Result<KeyId, AdminError> {
+    let name = KeyName::parse(name.as_str()).ok_or_else(|| AdminError::NotFound(Entity::KmsKey(name.to_string())))?;
+    Ok(KeyId { account: by.account(account).await?.row.account, name })
+}
+
+/// Like `key_id`, but fails if the account can be changed only in another region.
+async fn key_to_change(
+    by: &Administrator,
+    account: Option<&AccountReference>,
+    name: &KmsKeyName,
+) -> Result<KeyId, AdminError> {
+    by.account_to_change(account).await?;
+    key_id(by, account, name).await
+}
+
+async fn shown(by: &Administrator, id: &KeyId) -> Result<KmsKeyInfo, AdminError> {
+    Ok(KmsKeyInfo::of(by, &by.keys().find(id).await?))
+}
+
+#[async_trait]
+impl Perform for CreateKmsKey {
+    fn about(&self) -> String {
+        Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
+        by.keys().create(&id, &self.description).await?;
+        shown(by, &id).await
+    }
+}
+
+#[async_trait]
+impl Perform for ListKmsKeys {
+    fn about(&self) -> String {
+        Entity::KmsKey("*".to_owned()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyList, AdminError> {
+        let account = by.account(self.account.as_ref()).await?.row.account;
+        let page = by.keys().list(account, &self.after, LISTED_MAX).await?;
+        Ok(KmsKeyList { keys: page.keys.iter().map(|found| KmsKeyInfo::of(by, found)).collect(), more: page.more })
+    }
+}
+
+#[async_trait]
+impl Perform for ShowKmsKey {
+    fn about(&self) -> String {
+        Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        shown(by, &key_id(by, self.account.as_ref(), &self.name).await?).await
+    }
+}
+
+#[async_trait]
+impl Perform for SetKmsKeyState {
+    fn about(&self) -> String {
+        format!("{}: {}", Entity::KmsKey(self.name.to_string()).of(self.account.as_ref()), self.state.word())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
+        let state = match self.state {
+            EnabledState::Active => KmsKeyState::Enabled,
+            EnabledState::Disabled => KmsKeyState::Disabled,
+        };
+        by.keys().set_state(&id, state).await?;
+        shown(by, &id).await
+    }
+}
+
+#[async_trait]
+impl Perform for RotateKmsKey {
+    fn about(&self) -> String {
+        Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
+        by.keys().rotate(&id).await?;
+        shown(by, &id).await
+    }
+}
+
+#[async_trait]
+impl Perform for ShareKmsKey {
+    fn about(&self) -> String {
+        let key = Entity::KmsKey(self.name.to_string()).of(self.account.as_ref());
+        let verb = if self.allow { "shared" } else { "no longer shared" };
+        format!("{key}, {verb} with account '{}'", self.with)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
+        let with = by.account(Some(&self.with)).await?.row.account;
+        match self.allow {
+            true => by.keys().share(&id, with).await?,
+            false => by.keys().unshare(&id, with).await?,
+        }
+        shown(by, &id).await
+    }
+}
+
+#[async_trait]
+impl Perform for DeleteKmsKey {
+    fn about(&self) -> String {
+        let key = Entity::KmsKey(self.name.to_string()).of(self.account.as_ref());
+        match &self.when {
+            KmsKeyDeletion::AfterDays(days) => format!("{key}, after {days} days"),
+            KmsKeyDeletion::Now(_) => format!("{key}, at once"),
+        }
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        let id = key_id(by, self.account.as_ref(), &self.name).await?;
+        // An account that exists in two regions can normally be changed only in one of them, its home. The exception: a
+        // disabled key may be deleted immediately in either region. The reason: after an immediate deletion in the home
+        // region, the other region's copy of the key is disabled, but not deleted.
+        let is_left_over = matches!(self.when, KmsKeyDeletion::Now(_))
+            && by.keys().find(&id).await.is_ok_and(|found| found.key.state == KmsKeyState::Disabled);
+        if !is_left_over {
+            by.account_to_change(self.account.as_ref()).await?;
+        }
+        match self.when {
+            KmsKeyDeletion::AfterDays(days) if KEY_DELETION_DAYS.contains(&days) => {
+                let wait = Duration::from_secs(u64::from(days) * 24 * 60 * 60);
+                let at = UnixMillis(by.model.context().clock.wall().0 + wait.as_millis() as u64);
+                by.keys().schedule_deletion(&id, Some(at)).await?;
+                shown(by, &id).await
+            }
+            KmsKeyDeletion::AfterDays(_) => {
+                Err(AdminError::Protected("choose a wait of 7 to 30 days, or delete the key at once"))
+            }
+            KmsKeyDeletion::Now(repeated) if repeated == self.name.as_str() => {
+                let info = shown(by, &id).await?;
+                by.keys().delete(&id).await?;
+                Ok(KmsKeyInfo { state: KmsState::Deleted, delete_at: None, ..info })
+            }
+            KmsKeyDeletion::Now(_) => Err(AdminError::Protected(
+                "to delete a key at once, repeat its name. All data encrypted with the key is then lost for good",
+            )),
+        }
+    }
+}
+
+#[async_trait]
+impl Perform for CancelKmsKeyDeletion {
+    fn about(&self) -> String {
+        Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
+        let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
+        by.keys().schedule_deletion(&id, None).await?;
+        shown(by, &id).await
+    }
+}

@@ -1,0 +1,115 @@
+//! Reads the body of a request, and gives up on clients that are too slow.
+
+use std::error::Error;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context as PollContext, Poll, ready};
+
+use bytes::Bytes;
+use cairn_s3::{S3Error, S3ErrorCode};
+use http_body::Body;
+use hyper::body::Incoming;
+
+use crate::connections::UnauthenticatedSender;
+
+/// The bytes of a request's body as they arrive. Before the first poll, nothing is read and no `100 Continue` is sent.
+pub struct RequestBody {
+    incoming: Incoming,
+    /// A handle that marks the connection as idle while we wait for the body. At the connection limit, the gateway
+    /// closes the connection that has been idle longest. `None` once the sender is authenticated.
+    unauthenticated_sender: Option<UnauthenticatedSender>,
+    /// Whether reading was aborted because the connection limit is reached and this connection must make room for
+    /// a new one.
+    is_evicted: bool,
+    bytes: u64,
+    is_finished: bool,
+}
+
+impl RequestBody {
+    pub fn new(incoming: Incoming, unauthenticated_sender: Option<UnauthenticatedSender>) -> Self {
+        let is_finished = incoming.is_end_stream();
+        Self { incoming, unauthenticated_sender, is_evicted: false, bytes: 0, is_finished }
+    }
+
+    /// Notes that the sender is authenticated. From now on, waiting for the body does not count as idle. So the
+    /// connection is not closed to make room for a new one.
+    #[inline]
+    pub fn note_authenticated(&mut self) {
+        self.unauthenticated_sender = None;
+    }
+
+    /// Returns whether the connection must close at once, because the connection limit is reached and a new client is
+    /// waiting.
+    #[inline]
+    pub fn is_evicted(&self) -> bool {
+        self.is_evicted
+    }
+
+    /// Returns whether the whole body was read. Also `true` if the request has no body.
+    #[inline]
+    pub fn is_finished(&self) -> bool {
+        self.is_finished
+    }
+
+    /// Returns the number of bytes read, including the framing of signed chunks.
+    #[inline]
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Returns the next bytes, or `None` at the end.
+    ///
+    /// # Errors
+    /// - `RequestTimeout` if the client stopped sending.
+    /// - `RequestTimeout` if the client is not authenticated, and its connection must close to make room for another.
+    /// - `IncompleteBody` if the client disconnected.
+    pub fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
+        loop {
+            if self.is_finished {
+                return Poll::Ready(None);
+            }
+            let polled = Pin::new(&mut self.incoming).poll_frame(context);
+            match (&self.unauthenticated_sender, &polled) {
+                (Some(unauthenticated_sender), Poll::Pending) => {
+                    ready!(unauthenticated_sender.poll_wait(context));
+                    self.is_evicted = true;
+                    return Poll::Ready(Some(Err(S3ErrorCode::RequestTimeout.into())));
+                }
+                (Some(unauthenticated_sender), Poll::Ready(_)) => unauthenticated_sender.resume(),
+                (None, _) => {}
+            }
+            match ready!(polled) {
+                None => self.is_finished = true,
+                Some(Err(error)) => return Poll::Ready(Some(Err(cut(&error)))),
+                Some(Ok(frame)) => {
+                    // Skip HTTP trailers. The trailers of S3 are inside an `aws-chunked` body, so they arrive as data.
+                    if let Ok(data) = frame.into_data() {
+                        self.bytes += data.len() as u64;
+                        self.is_finished = self.incoming.is_end_stream();
+                        return Poll::Ready(Some(Ok(data)));
+                    }
+                }
+            }
+        }
+    }
+
+    /// The async form of [`RequestBody::poll_next`].
+    ///
+    /// # Cancel safety
+    /// Cancel-safe.
+    pub async fn next(&mut self) -> Option<Result<Bytes, S3Error>> {
+        std::future::poll_fn(|context| self.poll_next(context)).await
+    }
+}
+
+/// Returns the S3 error for a body that ended early: `RequestTimeout` after a timeout, otherwise `IncompleteBody`.
+fn cut(error: &hyper::Error) -> S3Error {
+    let mut cause: Option<&(dyn Error + 'static)> = Some(error);
+    while let Some(inner) = cause {
+        if inner.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::TimedOut) {
+            return S3ErrorCode::RequestTimeout.into();
+        }
+        cause = inner.source();
+    }
+    S3ErrorCode::IncompleteBody.into()
+}

@@ -1,0 +1,50 @@
+//! The traits of an operation, and the types that several operations share.
+
+use async_trait::async_trait;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::administrator::Administrator;
+use super::error::AdminError;
+
+/// An administrative operation. The implementing type holds the parameters.
+pub trait AdminOperation: Serialize + DeserializeOwned + Send {
+    /// The end of the path: `NOUN/VERB`.
+    const PATH: &'static str;
+
+    type Answer: Serialize + DeserializeOwned + Send;
+}
+
+/// The server's side of an [`AdminOperation`].
+#[async_trait]
+pub trait Perform: AdminOperation {
+    /// Describes the operation's target for the log, such as "user 'ann'". Never returns a secret.
+    fn about(&self) -> String;
+
+    /// Returns the id of the access key that the operation created, for the log.
+    fn created_key(_: &Self::Answer) -> Option<&str> {
+        None
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Self::Answer, AdminError>;
+}
+
+/// An empty answer: the operation succeeded.
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Done {}
+
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "kebab-case")]
+pub enum EnabledState {
+    Active,
+    Disabled,
+}
+
+impl EnabledState {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::Disabled => "disabled",
+        }
+    }
+}

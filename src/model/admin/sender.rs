@@ -1,0 +1,27 @@
+//! The inputs and the result of authenticating an administrator.
+
+use cairn_s3::address::Addressing;
+use cairn_s3::auth::AuthSettings;
+
+use super::names::AccountReference;
+
+/// The settings that decide whether the signature of a request is valid.
+#[derive(Clone, Debug)]
+pub struct SignatureRules {
+    pub addressing: Addressing,
+    pub auth: AuthSettings,
+}
+
+/// The authenticated sender of a request.
+pub struct ProvenSender {
+    pub account: AccountReference,
+    /// Names the access key or the certificate that came with the request, for the log.
+    pub credential: String,
+}
+
+impl ProvenSender {
+    pub fn new(account: &str, credential: String) -> Self {
+        let account = AccountReference::parse(account).expect("the name or id of an existing account is valid");
+        Self { account, credential }
+    }
+}

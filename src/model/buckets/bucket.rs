@@ -1,0 +1,223 @@
+//! A bucket with its configuration, decoded for use by requests.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use cairn_catalog::query::BucketFound;
+use cairn_catalog::rows::{BucketSettings, BucketState, VersioningMode};
+use cairn_objects::BucketView;
+use cairn_policy::BucketAccess;
+use cairn_replication::homes::{WRITER_DOCUMENT, WriterDocument};
+use cairn_replication::rules::{self, ReplicationRoute, Rules};
+use cairn_s3::configuration::{Payer, VersioningConfiguration, VersioningExclusions};
+use cairn_s3::cors::CorsConfiguration;
+use cairn_s3::encryption::BucketEncryption;
+use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
+use cairn_s3::operation::BucketConfiguration;
+use cairn_types::record::Record;
+use cairn_types::{BucketId, ConfigVersion, VersionId};
+
+use super::access::{Compiled, Unreadable};
+
+/// A bucket as the root shard returned it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Bucket {
+    pub id: BucketId,
+    /// The owner and the compiled access configuration.
+    pub access: BucketAccess,
+    pub payer: Payer,
+    /// The part of the configuration that cannot be read. If there is one, all access is refused.
+    pub fault: Option<Unreadable>,
+    pub region: String,
+    pub config_version: ConfigVersion,
+    pub settings: BucketSettings,
+    /// The default encryption of new objects. If it cannot be read, all writes are refused.
+    pub encryption: Result<BucketEncryption, Unreadable>,
+    /// The default retention of new objects. If it cannot be read, all writes are refused.
+    pub retention: Result<Option<DefaultRetention>, Unreadable>,
+    /// Says which region takes client writes. If it cannot be read, all writes are refused.
+    pub writer: Result<WriterDocument, Unreadable>,
+    /// The object keys that are excluded from versioning. If the stored list cannot be read, no key is excluded.
+    exclusions: Option<Arc<VersioningExclusions>>,
+    /// The stored configuration documents, each with the name of its sub-resource, such as `cors`.
+    pub documents: Vec<(String, Bytes)>,
+    /// Whether the bucket is being deleted.
+    pub is_closing: bool,
+    /// The CORS rules, parsed on first use.
+    cors: OnceLock<Option<CorsConfiguration>>,
+    /// The replication rules by destination, decoded on first use.
+    routes: OnceLock<Vec<ReplicationRoute>>,
+}
+
+impl Bucket {
+    pub fn of(found: BucketFound) -> Self {
+        let BucketFound { bucket, row, documents, .. } = found;
+        let encryption = encryption_of(&documents);
+        let retention = retention_of(&row.settings, &documents);
+        for error in [encryption.as_ref().err(), retention.as_ref().err()].into_iter().flatten() {
+            let (error, bucket) = (error.to_string(), row.name.as_str());
+            tracing::error!(
+                error,
+                bucket,
+                "writes to a bucket are refused, because this configuration cannot be read; set it again"
+            );
+        }
+        let Compiled { access, payer, fault } = Compiled::of(&row, &documents);
+        Self {
+            id: bucket,
+            access,
+            payer,
+            fault,
+            region: row.region,
+            config_version: row.config_version,
+            settings: row.settings,
+            encryption,
+            retention,
+            writer: writer_of(&documents),
+            exclusions: exclusions_of(&documents),
+            documents,
+            is_closing: row.state == BucketState::Deleting,
+            cors: OnceLock::new(),
+            routes: OnceLock::new(),
+        }
+    }
+
+    /// Returns the attributes of the bucket that are needed to call shards and `cairn-objects`.
+    pub fn view(&self) -> BucketView {
+        BucketView {
+            id: self.id,
+            config_version: self.config_version,
+            versioning: self.settings.versioning,
+            exclusions: self.exclusions.clone(),
+            object_lock: self.settings.object_lock,
+            requester: None,
+            checked: Vec::new(),
+        }
+    }
+
+    /// Returns the version id to show to the client; `None` if the bucket never had versioning.
+    pub fn shown_id(&self, id: VersionId) -> Option<VersionId> {
+        match self.settings.versioning {
+            VersioningMode::Off => None,
+            VersioningMode::Enabled | VersioningMode::Suspended | VersioningMode::Excluded => Some(id),
+        }
+    }
+
+    /// Returns the version id to show to the client after an upload. Returns `None` if versioning is off or suspended,
+    /// or if the bucket excludes the object's key from versioning.
+    pub fn shown_new_id(&self, id: VersionId) -> Option<VersionId> {
+        match self.settings.versioning {
+            VersioningMode::Off | VersioningMode::Suspended | VersioningMode::Excluded => None,
+            VersioningMode::Enabled => Some(id).filter(|id| *id != VersionId::Null),
+        }
+    }
+
+    /// Returns whether the bucket has CORS rules, even if they cannot be read.
+    #[inline]
+    pub fn has_cors_rules(&self) -> bool {
+        self.document(BucketConfiguration::Cors.parameter()).is_some()
+    }
+
+    /// Returns the CORS rules, if there are any.
+    pub fn cors(&self) -> Option<&CorsConfiguration> {
+        let read = || {
+            let document = self.document(BucketConfiguration::Cors.parameter())?;
+            CorsConfiguration::parse(document)
+                .inspect_err(|error| {
+                    tracing::error!(
+                        error = error.to_string(),
+                        bucket = self.access.names().name.as_str(),
+                        "the CORS rules of a bucket cannot be read, so no other origin is allowed; set them again"
+                    );
+                })
+                .ok()
+        };
+        self.cors.get_or_init(read).as_ref()
+    }
+
+    #[inline]
+    pub fn has_replication_rules(&self) -> bool {
+        self.document(rules::DOCUMENT).is_some()
+    }
+
+    /// Returns the enabled replication rules by destination. Unreadable rules count as absent, so that objects stay
+    /// readable. The objects then show no replication status.
+    pub fn routes(&self) -> &[ReplicationRoute] {
+        self.routes.get_or_init(|| match Rules::of_documents(&self.documents) {
+            Ok(rules) => rules.routes(),
+            Err(error) => {
+                let bucket = self.access.names().name.as_str();
+                tracing::error!(%error, bucket, "a bucket is not replicated, because its rules cannot be read");
+                Vec::new()
+            }
+        })
+    }
+
+    /// Returns the stored document of a sub-resource, such as `cors`.
+    #[inline]
+    pub fn document(&self, name: &str) -> Option<&Bytes> {
+        document_of(&self.documents, name)
+    }
+}
+
+fn document_of<'a>(documents: &'a [(String, Bytes)], name: &str) -> Option<&'a Bytes> {
+    documents.iter().find(|(known, _)| known == name).map(|(_, document)| document)
+}
+
+fn encryption_of(documents: &[(String, Bytes)]) -> Result<BucketEncryption, Unreadable> {
+    match document_of(documents, BucketConfiguration::Encryption.parameter()) {
+        None => Ok(BucketEncryption::default()),
+        Some(document) => BucketEncryption::parse(document)
+            .map_err(|error| Unreadable::new("encryption configuration", &error.message)),
+    }
+}
+
+fn writer_of(documents: &[(String, Bytes)]) -> Result<WriterDocument, Unreadable> {
+    let document = document_of(documents, WRITER_DOCUMENT).cloned().unwrap_or_default();
+    WriterDocument::decode(document).map_err(|error| Unreadable::new("writing region", &error))
+}
+
+fn exclusions_of(documents: &[(String, Bytes)]) -> Option<Arc<VersioningExclusions>> {
+    let document = document_of(documents, BucketConfiguration::Versioning.parameter())?;
+    Some(Arc::new(VersioningConfiguration::parse(document).ok()?.exclusions))
+}
+
+fn retention_of(
+    settings: &BucketSettings,
+    documents: &[(String, Bytes)],
+) -> Result<Option<DefaultRetention>, Unreadable> {
+    match document_of(documents, BucketConfiguration::ObjectLock.parameter()) {
+        Some(document) if settings.object_lock => match ObjectLockConfiguration::parse(document) {
+            Ok(configuration) => Ok(configuration.default_retention),
+            Err(error) => Err(Unreadable::new("object lock configuration", &error.message)),
+        },
+        Some(_) | None => Ok(None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use cairn_catalog::query::BucketFound;
+    use cairn_catalog::rows::{BucketRow, BucketSettings};
+    use cairn_s3::encryption::{BucketEncryption, DefaultEncryption};
+
+    use super::Bucket;
+
+    fn bucket(documents: &[(&str, String)]) -> Bucket {
+        let settings = BucketSettings { object_lock: true, ..BucketSettings::default() };
+        let row = BucketRow { settings, ..BucketRow::default() };
+        let documents = documents.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from(text.clone()))).collect();
+        Bucket::of(BucketFound { row, documents, ..BucketFound::default() })
+    }
+
+    #[test]
+    fn unreadable_defaults_for_new_objects_are_not_ignored() {
+        let unruled = bucket(&[]);
+        assert_eq!((unruled.encryption, unruled.retention), (Ok(BucketEncryption::default()), Ok(None)));
+        let broken = bucket(&[("encryption", "<Newer/>".to_owned()), ("object-lock", "<Newer/>".to_owned())]);
+        assert!(broken.encryption.is_err() && broken.retention.is_err());
+        let rule = BucketEncryption { default: Some(DefaultEncryption::Managed), ..BucketEncryption::default() };
+        assert_eq!(bucket(&[("encryption", rule.to_xml())]).encryption, Ok(rule));
+    }
+}

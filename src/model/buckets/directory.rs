@@ -1,0 +1,148 @@
+//! Looks up buckets by name, with a cache.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use cairn_catalog::query::{BucketFound, FindBucket};
+use cairn_catalog::reply::Refusal;
+use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_runtime::Instant;
+use cairn_s3::address::Namespace;
+use cairn_types::BucketName;
+use cairn_types::planted::Bug;
+use parking_lot::RwLock;
+
+use super::Bucket;
+use crate::limits::BUCKETS_KEPT_MAX;
+
+/// A bucket's name and the namespace in which it is unique.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct QualifiedName {
+    pub namespace: Namespace,
+    pub name: BucketName,
+}
+
+/// How current a bucket's configuration must be when a request begins.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Freshness {
+    /// A cached configuration is enough: the request goes to a shard, which rejects an outdated configuration version.
+    Cached,
+    /// The configuration must be looked up after the request began, because no shard will check its version.
+    Current,
+}
+
+/// A logical timestamp: the number of bucket lookups started so far. Used to tell whether a cached bucket was looked up
+/// after a request began.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Moment(u64);
+
+impl Moment {
+    /// The moment before all lookups. With this moment, `Buckets::find` accepts any cached bucket.
+    pub const ANY_CACHED: Self = Self(0);
+}
+
+/// Finds buckets in memory or in the root shard.
+pub struct Buckets {
+    metadata: MetadataClient,
+    kept: RwLock<BTreeMap<QualifiedName, Kept>>,
+    /// Number of lookups begun so far.
+    lookups: AtomicU64,
+}
+
+struct Kept {
+    bucket: Arc<Bucket>,
+    /// The sequence number of the last lookup that returned this configuration. It is compared with a `Moment`.
+    lookup: AtomicU64,
+}
+
+impl Buckets {
+    pub(crate) fn new(metadata: MetadataClient) -> Self {
+        Self { metadata, kept: RwLock::default(), lookups: AtomicU64::new(0) }
+    }
+
+    #[inline]
+    pub fn moment(&self) -> Moment {
+        Moment(self.lookups.load(Ordering::SeqCst))
+    }
+
+    /// Returns the bucket as it was at the moment `since` or later; `None` if it does not exist. Uses the cached entry
+    /// if that is recent enough, and otherwise asks the root shard.
+    pub async fn find(
+        &self,
+        name: &QualifiedName,
+        since: Moment,
+        deadline: Instant,
+    ) -> Result<Option<Arc<Bucket>>, MetadataError> {
+        let is_new_enough = |known: &&Kept| known.lookup.load(Ordering::SeqCst) >= since.0;
+        if let Some(known) = self.kept.read().get(name).filter(is_new_enough) {
+            return Ok(Some(Arc::clone(&known.bucket)));
+        }
+        let lookup = self.lookups.fetch_add(1, Ordering::SeqCst);
+        let query = FindBucket {
+            namespace: name.namespace.as_str().to_owned(),
+            name: name.name.as_str().to_owned(),
+            ..FindBucket::default()
+        };
+        match self.metadata.query(Route::ROOT, query, deadline).await {
+            Ok(found) => Ok(Some(self.keep(name, *found, lookup))),
+            Err(MetadataError::Refused(Refusal::NoSuchBucket)) => {
+                self.forget(name);
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Removes a bucket from the cache.
+    #[inline]
+    pub fn forget(&self, name: &QualifiedName) {
+        self.kept.write().remove(name);
+    }
+
+    fn keep(&self, name: &QualifiedName, found: BucketFound, lookup: u64) -> Arc<Bucket> {
+        // If two lookups race, keep the newer configuration.
+        let (id, version) = (found.bucket, found.row.config_version);
+        let known_in = |kept: &BTreeMap<QualifiedName, Kept>| {
+            let known =
+                kept.get(name).filter(|known| known.bucket.id == id && known.bucket.config_version >= version)?;
+            known.lookup.fetch_max(lookup, Ordering::SeqCst);
+            Some(Arc::clone(&known.bucket))
+        };
+        if let Some(known) = known_in(&self.kept.read()) {
+            return known;
+        }
+        // Decode the configuration without holding the lock. Then check again, because another lookup might have stored
+        // it meanwhile.
+        let found = Bucket::of(found);
+        let mut kept = self.kept.write();
+        if let Some(known) = known_in(&kept) {
+            return known;
+        }
+        let bucket = Arc::new(refreshed(kept.get(name).map(|known| &known.bucket), found));
+        if kept.len() >= BUCKETS_KEPT_MAX && !kept.contains_key(name) {
+            // The cache rarely fills up. Clearing it costs only one new lookup for each bucket in use.
+            kept.clear();
+        }
+        kept.insert(name.clone(), Kept { bucket: Arc::clone(&bucket), lookup: AtomicU64::new(lookup) });
+        bucket
+    }
+}
+
+/// Returns the bucket to cache, which is normally `found`. A test can switch on the deliberate bug
+/// [`Bug::ConfigurationNeverRefreshed`], to show that the simulator notices it. This function then returns the old
+/// configuration with the new version number.
+fn refreshed(known: Option<&Arc<Bucket>>, found: Bucket) -> Bucket {
+    let is_planted = Bug::ConfigurationNeverRefreshed.is_planted();
+    match known.filter(|known| is_planted && known.id == found.id) {
+        Some(known) => {
+            let mut stale = Bucket::clone(known);
+            stale.config_version = found.config_version;
+            stale
+        }
+        None => found,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,15 @@
+//! A cache of buckets and their configuration.
+//!
+//! # Invariants
+//! A request uses a cached configuration only if the request calls a shard. The shard checks the configuration's
+//! version (invariants C7 and E5 in `docs/architecture.md`). The shard refuses the request if the version is outdated,
+//! or if the bucket is being deleted. A missing bucket is not cached. Policies are compiled once for each version of a
+//! bucket's configuration.
+
+mod access;
+mod bucket;
+mod directory;
+
+pub use access::Unreadable;
+pub use bucket::Bucket;
+pub use directory::{Buckets, Freshness, Moment, QualifiedName};

@@ -1,0 +1,381 @@
+//! Stores the keys of the key management service (KMS) in the root shard, as named documents of the account `root`. In
+//! this file, "key" means a KMS key, and its "material" is the 32 secret bytes that each version of the key has.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
+use cairn_catalog::query::{FindAccount, FindIdentityDocument, ListIdentityDocuments, TypedQuery};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{AliasKind, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row};
+use cairn_encryption::{UnwrapError, WrappingKey};
+use cairn_metadata::{MetadataError, Route, WriterSession};
+use cairn_runtime::select::select;
+use cairn_runtime::{Context, Instant, boxed};
+use cairn_types::{AccountId, CanonicalId, UnixMillis};
+use tokio::sync::OnceCell;
+use zeroize::Zeroizing;
+
+use super::{KeyError, KeyId, KeySettings};
+use crate::cluster_key::ClusterKey;
+use crate::limits::{CATALOG_WAIT_MAX, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED};
+
+/// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
+pub const ROOT_ACCOUNT: &str = "root";
+
+/// Creates, changes and finds keys.
+pub struct KeyCatalog {
+    context: Context,
+    session: WriterSession,
+    /// Encrypts the material of keys.
+    wrapping: WrappingKey,
+    root: OnceCell<CanonicalId>,
+}
+
+/// A key as it was read from the catalog. `version` is the version of its row, not of the key. A later write uses
+/// `version` to check that the row has not changed.
+pub struct FoundKey {
+    pub id: KeyId,
+    pub key: KmsKey,
+    version: u64,
+}
+
+/// A page of keys, in the order of account number and name.
+pub struct KeyPage {
+    pub keys: Vec<FoundKey>,
+    pub more: bool,
+}
+
+impl KeyCatalog {
+    pub(crate) fn new(context: Context, session: WriterSession, cluster_key: &ClusterKey) -> Self {
+        Self { context, session, wrapping: cluster_key.wrapping("kms"), root: OnceCell::new() }
+    }
+
+    /// Creates a key with new material.
+    ///
+    /// # Errors
+    /// [`KeyError::Exists`].
+    #[boxed]
+    pub async fn create(&self, id: &KeyId, description: &str) -> Result<(), KeyError> {
+        let versions = vec![self.new_version(id, 1)];
+        let key =
+            KmsKey { state: KmsKeyState::Enabled, versions, description: description.to_owned(), ..KmsKey::default() };
+        // An old key with this name may be past its deletion time and still have a row. The new key replaces that row.
+        let check = match self.read(id).await {
+            Ok(found) if self.is_due(&found.key) => VersionCheck::Is(found.version),
+            Ok(_) => return Err(KeyError::Exists(id.to_string())),
+            Err(KeyError::NotFound(_)) => VersionCheck::Absent,
+            Err(error) => return Err(error),
+        };
+        self.put(id, check, Some(&key)).await.map_err(|error| match error {
+            KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_))) => KeyError::Exists(id.to_string()),
+            other => other,
+        })
+    }
+
+    /// Lists the account's keys whose names sort after `after`. Keys that are due for deletion are listed until their
+    /// rows are removed.
+    #[boxed]
+    pub async fn list(&self, account: AccountId, after: &str, max: u32) -> Result<KeyPage, KeyError> {
+        let mut page = self.list_all(&format!("{account}/{after}"), max).await?;
+        let found = page.keys.len();
+        page.keys.retain(|found| found.id.account == account);
+        // The listing is sorted by account. So if the page reached another account's keys, this account has no more
+        // keys.
+        page.more &= page.keys.len() == found;
+        Ok(page)
+    }
+
+    /// Lists the keys of all accounts, starting after the document name `after`. Includes keys that are due for
+    /// deletion.
+    async fn list_all(&self, after: &str, max: u32) -> Result<KeyPage, KeyError> {
+        let account = self.root().await?;
+        let query = ListIdentityDocuments {
+            account,
+            kind: KMS_KEY_KIND.to_owned(),
+            after: after.to_owned(),
+            max,
+            ..ListIdentityDocuments::default()
+        };
+        let page = self.ask(query).await?;
+        let found = |(name, row): (String, IdentityDocumentRow)| {
+            let id = KeyId::of_document(&name).ok_or_else(|| KeyError::Row(name.clone()))?;
+            found_key(id, row)
+        };
+        Ok(KeyPage { keys: page.entries.into_iter().map(found).collect::<Result<_, _>>()?, more: page.more })
+    }
+
+    /// Returns the settings of all keys of an account, by name. Leaves out the account's default key if it was never
+    /// changed, because every region creates that key by itself.
+    #[boxed]
+    pub async fn settings_of(&self, account: AccountId) -> Result<BTreeMap<String, KeySettings>, KeyError> {
+        let (mut all, mut after) = (BTreeMap::new(), String::new());
+        loop {
+            let page = self.list(account, &after, KEYS_LISTED).await?;
+            for found in page.keys {
+                after = found.id.name.to_string();
+                if !self.is_due(&found.key) {
+                    all.insert(after.clone(), KeySettings::of(found.key));
+                }
+            }
+            if !page.more {
+                all.retain(|name, settings| !settings.is_implicit(name));
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Gives a key the settings that it has in another region. Creates the key and its missing versions with new
+    /// material. A new deletion date must be about a week away or more; an earlier date is postponed. So the other
+    /// region cannot destroy the key at once (see `keep_waiting_period`). Fails if the key is changed meanwhile.
+    #[boxed]
+    pub async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
+        let (check, stored) = match self.read(id).await {
+            Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), KmsKey::default()),
+            Ok(found) => (VersionCheck::Is(found.version), found.key),
+            Err(KeyError::NotFound(_)) => (VersionCheck::Absent, KmsKey::default()),
+            Err(error) => return Err(error),
+        };
+        let (mut wanted, mut versions) = (wanted.clone(), stored.versions);
+        wanted.keep_waiting_period(stored.delete_at, self.context.clock.wall());
+        versions.extend((versions.len() as u64 + 1..=wanted.versions).map(|number| self.new_version(id, number)));
+        let KeySettings { state, description, shared_with, delete_at, .. } = wanted;
+        let key = KmsKey { state, versions, description, shared_with, delete_at, ..KmsKey::default() };
+        self.put(id, check, Some(&key)).await
+    }
+
+    /// Enables or disables a key.
+    #[boxed]
+    pub async fn set_state(&self, id: &KeyId, state: KmsKeyState) -> Result<(), KeyError> {
+        self.change(id, |key| {
+            refuse_pending(id, key)?;
+            key.state = state;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Gives a key new material. Data that was encrypted with older material stays readable.
+    #[boxed]
+    pub async fn rotate(&self, id: &KeyId) -> Result<(), KeyError> {
+        self.change(id, |key| {
+            refuse_pending(id, key)?;
+            if key.versions.len() >= KEY_VERSIONS_MAX {
+                return Err(KeyError::TooManyVersions(id.to_string()));
+            }
+            let number = key.versions.last().map_or(0, |version| version.number) + 1;
+            key.versions.push(self.new_version(id, number));
+            Ok(())
+        })
+        .await
+    }
+
+    /// Lets another account use a key.
+    #[boxed]
+    pub async fn share(&self, id: &KeyId, with: AccountId) -> Result<(), KeyError> {
+        self.change(id, |key| {
+            if key.shared_with.contains(&with) || with == id.account {
+                return Ok(());
+            }
+            if key.shared_with.len() >= KEY_SHARES_MAX {
+                return Err(KeyError::TooManyShares(id.to_string()));
+            }
+            key.shared_with.push(with);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Stops another account from using a key. If the account's own objects were encrypted with the key, it can no
+    /// longer read them.
+    #[boxed]
+    pub async fn unshare(&self, id: &KeyId, with: AccountId) -> Result<(), KeyError> {
+        self.change(id, |key| {
+            key.shared_with.retain(|account| *account != with);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Schedules the deletion of a key, or cancels it if `at` is `None`. After cancelling, the key is enabled or
+    /// disabled as it was before.
+    #[boxed]
+    pub async fn schedule_deletion(&self, id: &KeyId, at: Option<UnixMillis>) -> Result<(), KeyError> {
+        self.change(id, |key| {
+            key.delete_at = at;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Removes a key at once. Everything encrypted with the key is lost for good.
+    #[boxed]
+    pub async fn delete(&self, id: &KeyId) -> Result<(), KeyError> {
+        self.put(id, VersionCheck::Any, None).await.map_err(|error| named(error, id))
+    }
+
+    /// Removes a key that is due for deletion, unless it was changed after it was read. Returns whether this call
+    /// removed the key.
+    async fn delete_due(&self, found: &FoundKey) -> Result<bool, KeyError> {
+        match self.put(&found.id, VersionCheck::Is(found.version), None).await {
+            // The deletion was cancelled at the last moment, or another gateway has removed the key.
+            Err(KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_) | Refusal::NoSuchEntity))) => {
+                Ok(false)
+            }
+            result => result.map(|_| true),
+        }
+    }
+
+    /// Returns whether the scheduled deletion time of a key has passed. Such a key no longer exists for clients, even
+    /// if its row is still stored.
+    fn is_due(&self, key: &KmsKey) -> bool {
+        key.delete_at.is_some_and(|at| at <= self.context.clock.wall())
+    }
+
+    /// Returns a key, unless it is due for deletion.
+    #[boxed]
+    pub async fn find(&self, id: &KeyId) -> Result<FoundKey, KeyError> {
+        let found = self.read(id).await?;
+        if self.is_due(&found.key) { Err(KeyError::NotFound(id.to_string())) } else { Ok(found) }
+    }
+
+    async fn read(&self, id: &KeyId) -> Result<FoundKey, KeyError> {
+        let account = self.root().await?;
+        let query = FindIdentityDocument {
+            account,
+            kind: KMS_KEY_KIND.to_owned(),
+            name: id.document_name(),
+            ..FindIdentityDocument::default()
+        };
+        let row = self.ask(query).await.map_err(|error| named(error, id))?;
+        found_key(id.clone(), *row)
+    }
+
+    /// Decrypts the material of one version of a key.
+    pub(super) fn open(&self, id: &KeyId, version: &KmsKeyVersion) -> Result<WrappingKey, KeyError> {
+        let number = version.number.to_be_bytes();
+        let opened =
+            self.wrapping.unwrap(&about(&id.document_name(), &number), &version.wrapped).map_err(KeyError::Unwrap)?;
+        let key = <[u8; 32]>::try_from(opened.as_slice()).map_err(|_| KeyError::Unwrap(UnwrapError::Form))?;
+        Ok(WrappingKey::new(Zeroizing::new(key)))
+    }
+
+    fn new_version(&self, id: &KeyId, number: u64) -> KmsKeyVersion {
+        let entropy = &self.context.entropy;
+        let material = Zeroizing::new(entropy.bytes::<32>());
+        let wrapped = self.wrapping.wrap(
+            &about(&id.document_name(), &number.to_be_bytes()),
+            entropy.bytes(),
+            material.as_slice(),
+        );
+        KmsKeyVersion { number, wrapped, created: self.context.clock.wall(), ..KmsKeyVersion::default() }
+    }
+
+    /// Reads a key, edits it and writes it back. Starts again if the key was changed in between, so that no change is
+    /// lost.
+    async fn change(
+        &self,
+        id: &KeyId,
+        mut edit: impl FnMut(&mut KmsKey) -> Result<(), KeyError> + Send,
+    ) -> Result<(), KeyError> {
+        loop {
+            let FoundKey { mut key, version, .. } = self.find(id).await?;
+            edit(&mut key)?;
+            match self.put(id, VersionCheck::Is(version), Some(&key)).await {
+                Err(KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_)))) => {}
+                result => return result,
+            }
+        }
+    }
+
+    async fn put(&self, id: &KeyId, check: VersionCheck, key: Option<&KmsKey>) -> Result<(), KeyError> {
+        let command = PutIdentityDocument {
+            account: self.root().await?,
+            kind: KMS_KEY_KIND.to_owned(),
+            name: id.document_name(),
+            check,
+            document: key.map(Row::to_value),
+            ..PutIdentityDocument::default()
+        };
+        let put = self.session.submit(Route::ROOT, command, self.deadline()).await;
+        put.map(|_| ()).map_err(KeyError::Catalog)
+    }
+
+    async fn ask<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, KeyError> {
+        self.session.client().query(Route::ROOT, query, self.deadline()).await.map_err(KeyError::Catalog)
+    }
+
+    /// Returns the id of the account `root`, under which all keys are stored. The id is looked up only once, because
+    /// this account is created with the cluster and cannot be deleted.
+    async fn root(&self) -> Result<CanonicalId, KeyError> {
+        let find = || async {
+            let kind = AliasKind::Name;
+            let query = FindAccount { kind, name: ROOT_ACCOUNT.to_owned(), ..FindAccount::default() };
+            let found = self.ask(query).await?;
+            Ok(found.id)
+        };
+        self.root.get_or_try_init(find).await.cloned()
+    }
+
+    fn deadline(&self) -> Instant {
+        self.context.clock.now() + CATALOG_WAIT_MAX
+    }
+}
+
+/// Returns the associated data for encrypting a key's material. Decryption needs the same data, so material that is
+/// copied to another key or version cannot be decrypted.
+fn about<'a>(document_name: &'a str, number: &'a [u8]) -> [&'a [u8]; 3] {
+    [b"cairn kms key", document_name.as_bytes(), number]
+}
+
+fn found_key(id: KeyId, row: IdentityDocumentRow) -> Result<FoundKey, KeyError> {
+    let key = KmsKey::from_value(row.document).map_err(|_| KeyError::Row(id.to_string()))?;
+    Ok(FoundKey { id, key, version: row.version })
+}
+
+/// Refuses to change a key that is scheduled for deletion. Otherwise an administrator might think that enabling or
+/// rotating the key cancels the deletion.
+fn refuse_pending(id: &KeyId, key: &KmsKey) -> Result<(), KeyError> {
+    if key.delete_at.is_some() { Err(KeyError::PendingDeletion(id.to_string())) } else { Ok(()) }
+}
+
+/// Turns the catalog's refusal `NoSuchEntity` into `KeyError::NotFound` with the key's name.
+fn named(error: KeyError, id: &KeyId) -> KeyError {
+    match error {
+        KeyError::Catalog(MetadataError::Refused(Refusal::NoSuchEntity)) => KeyError::NotFound(id.to_string()),
+        other => other,
+    }
+}
+
+/// Periodically removes keys that are due for deletion, until the process stops. Several gateways may do so at once.
+pub(crate) async fn delete_due_keys(context: Context, catalog: Arc<KeyCatalog>) {
+    let rounds = async {
+        loop {
+            context.clock.sleep(KEY_DELETION_PAUSE).await;
+            if let Err(error) = delete_once(&catalog).await {
+                tracing::warn!(
+                    %error,
+                    "KMS keys that are due for deletion could not be removed; the next round tries again"
+                );
+            }
+        }
+    };
+    // `delete_once` can safely be cancelled at any point: a later call removes the remaining keys.
+    select(context.tasks.shutdown_requested(), rounds).await;
+}
+
+async fn delete_once(catalog: &KeyCatalog) -> Result<(), KeyError> {
+    let mut after = String::new();
+    loop {
+        let page = catalog.list_all(&after, KEYS_LISTED).await?;
+        for found in page.keys.iter().filter(|found| catalog.is_due(&found.key)) {
+            if catalog.delete_due(found).await? {
+                tracing::info!(key = %found.id, "a KMS key was deleted as scheduled");
+            }
+        }
+        match page.keys.last() {
+            Some(last) if page.more => after = last.id.document_name(),
+            _ => return Ok(()),
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! The key management service (KMS). It keeps named keys, which encrypt the data keys of objects (SSE-KMS, DSSE-KMS).
+//!
+//! # Invariants
+//! The material (the secret bytes) of a KMS key is stored encrypted with the cluster key, and never leaves this module
+//! (X5 in `docs/architecture.md`). A key can be used only by its owner, and by the accounts that it is shared with
+//! (X3).
+//!
+//! When a key is disabled, deleted or scheduled for deletion, it stops working at most
+//! [`KEY_FRESH_MAX`](crate::limits::KEY_FRESH_MAX) after the change. While the root shard does not answer, a cached key
+//! is used until its age reaches [`KEY_STALE_MAX`](crate::limits::KEY_STALE_MAX).
+//!
+//! # Not here
+//! The encryption of bodies with data keys (`cairn-objects`), the choice of a key for a request (`crate::encryption`).
+
+mod built_in;
+mod catalog;
+mod key_name;
+mod service;
+mod settings;
+
+pub(crate) use built_in::BuiltInKeys;
+pub(crate) use catalog::delete_due_keys;
+pub use catalog::{FoundKey, KeyCatalog, KeyPage, ROOT_ACCOUNT};
+pub use key_name::{KeyId, KeyName};
+pub use service::KeyError;
+pub(crate) use service::{KeyService, WrappedKey};
+pub use settings::KeySettings;

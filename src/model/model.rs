@@ -1,0 +1,154 @@
+//! The `Model` type, from which a process builds its gateway, its admin API and its replicator.
+
+use std::sync::Arc;
+
+use cairn_metadata::MetadataClient;
+use cairn_objects::Objects;
+use cairn_replication::link::Link;
+use cairn_replication::regions::Regions;
+use cairn_replication::{Replication, ReplicationParts};
+use cairn_runtime::{Context, OnExit};
+use cairn_s3::auth::SigningKeyCache;
+use cairn_types::ClusterId;
+
+use crate::account_names::AccountNames;
+use crate::buckets::Buckets;
+use crate::cluster_key::ClusterKey;
+use crate::encryption::Vault;
+use crate::identity::Identities;
+use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
+use crate::replication_host::{HostParts, ModelHost};
+use crate::settings::ModelSettings;
+
+pub struct Components {
+    pub context: Context,
+    pub cluster: ClusterId,
+    /// Stores and reads objects. Its metadata session is also used to submit bucket changes.
+    pub objects: Objects,
+    /// Encrypts the secrets that are stored in the cluster's metadata.
+    pub cluster_key: ClusterKey,
+}
+
+/// Builds the link over which replication calls other regions. A process passes `cairn_regions::http_link`.
+pub type MakeLink = fn(&Components, Regions) -> Arc<dyn Link>;
+
+/// The identities, keys, buckets and objects of a cluster. Clones are cheap and share all caches.
+#[derive(Clone)]
+pub struct Model(Arc<Core>);
+
+struct Core {
+    context: Context,
+    objects: Objects,
+    settings: ModelSettings,
+    cluster_key: Arc<ClusterKey>,
+    identities: Identities,
+    key_catalog: Arc<KeyCatalog>,
+    vault: Arc<Vault>,
+    buckets: Arc<Buckets>,
+    replication: Replication,
+    account_names: AccountNames,
+    signing_keys: SigningKeyCache,
+}
+
+impl Model {
+    /// Builds the model and starts the background task that deletes KMS keys when they are due.
+    pub fn new(components: Components, settings: ModelSettings, make_link: MakeLink) -> Self {
+        let regions = Regions::new(components.context.clone(), components.objects.metadata().clone());
+        let link = make_link(&components, regions.clone());
+        let Components { context, cluster, objects, cluster_key } = components;
+        let metadata = objects.metadata().clone();
+        let cluster_key = Arc::new(cluster_key);
+        let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
+        let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
+        let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
+        let deletions = delete_due_keys(context.clone(), Arc::clone(&key_catalog));
+        context.tasks.spawn("key deletions", OnExit::Report, deletions);
+        let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key));
+        let buckets = Arc::new(Buckets::new(metadata.clone()));
+        let host = Arc::new(ModelHost::new(HostParts {
+            context: context.clone(),
+            metadata,
+            vault: Arc::clone(&vault),
+            buckets: Arc::clone(&buckets),
+            encrypt_all: settings.encrypt_all,
+        }));
+        let parts =
+            ReplicationParts { context: context.clone(), objects: objects.clone(), cluster, regions, link, host };
+        Self(Arc::new(Core {
+            cluster_key,
+            identities,
+            key_catalog,
+            vault,
+            buckets,
+            replication: Replication::new(parts),
+            account_names: AccountNames::default(),
+            signing_keys: SigningKeyCache::default(),
+            context,
+            objects,
+            settings,
+        }))
+    }
+
+    #[inline]
+    pub fn context(&self) -> &Context {
+        &self.0.context
+    }
+
+    #[inline]
+    pub fn objects(&self) -> &Objects {
+        &self.0.objects
+    }
+
+    #[inline]
+    pub fn metadata(&self) -> &MetadataClient {
+        self.0.objects.metadata()
+    }
+
+    #[inline]
+    pub fn settings(&self) -> &ModelSettings {
+        &self.0.settings
+    }
+
+    #[inline]
+    pub fn cluster_key(&self) -> &ClusterKey {
+        &self.0.cluster_key
+    }
+
+    #[inline]
+    pub fn identities(&self) -> &Identities {
+        &self.0.identities
+    }
+
+    /// Creates, changes and finds KMS keys.
+    #[inline]
+    pub fn key_catalog(&self) -> &KeyCatalog {
+        &self.0.key_catalog
+    }
+
+    /// Creates and decrypts the keys with which objects are encrypted.
+    #[inline]
+    pub fn vault(&self) -> &Vault {
+        &self.0.vault
+    }
+
+    #[inline]
+    pub fn buckets(&self) -> &Buckets {
+        &self.0.buckets
+    }
+
+    /// The parts that replication needs: the linked regions, the link, and the buckets of all clusters.
+    #[inline]
+    pub fn replication(&self) -> &Replication {
+        &self.0.replication
+    }
+
+    #[inline]
+    pub fn account_names(&self) -> &AccountNames {
+        &self.0.account_names
+    }
+
+    #[inline]
+    pub fn signing_keys(&self) -> &SigningKeyCache {
+        &self.0.signing_keys
+    }
+}

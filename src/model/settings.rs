@@ -1,0 +1,39 @@
+//! The settings that apply to identities, keys and buckets.
+
+use std::net::SocketAddr;
+
+#[derive(Clone, Debug)]
+pub struct ModelSettings {
+    /// The S3 region of the cluster, such as `us-east-1`.
+    pub region: String,
+    pub encrypt_all: EncryptAll,
+    /// The addresses of this process's S3 port. Other regions use them, unless the administrator names other endpoints.
+    pub own_addresses: Vec<SocketAddr>,
+}
+
+impl ModelSettings {
+    /// Returns the default settings for a region.
+    pub fn new(region: &str) -> Self {
+        Self { region: region.to_owned(), encrypt_all: EncryptAll::default(), own_addresses: Vec::new() }
+    }
+}
+
+/// Whether to encrypt objects if neither the request nor the bucket asks for it.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum EncryptAll {
+    /// Encrypt them with SSE-S3.
+    On,
+    #[default]
+    Off,
+}
+
+/// Which clients may send customer-provided encryption keys (SSE-C) without TLS.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum InsecureSseC {
+    /// All clients.
+    Always,
+    /// Clients with a loopback address.
+    #[default]
+    OnLoopback,
+    Never,
+}

@@ -1,0 +1,332 @@
+//! Operations on the links with other regions.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_model::Model;
+use cairn_model::admin::{AccountReference, AdminError, AdminOperation, Administrator, Done, Entity, Perform};
+use cairn_replication::link::{LinkError, empty_body};
+use cairn_replication::regions::{Contact, Links, Region};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use crate::admin::failover::carry_accounts;
+use crate::limits::{INVITATION_LIFETIME_MAX, LINK_ENDPOINTS_MAX, LINK_PROBE_MAX, REGION_NAME_BYTES_MAX};
+use crate::link::{self, CheckedContact, HELLO, JoinError, OwnContact, Token};
+
+/// The addresses at which a cluster can be reached.
+#[derive(Serialize, Deserialize, Default)]
+#[serde(deny_unknown_fields)]
+pub struct Endpoints {
+    /// URLs of the S3 port, or of load balancers in front of it.
+    pub urls: Vec<String>,
+    /// The CA certificates, in PEM, with which to verify a load balancer that terminates TLS.
+    pub ca: Option<String>,
+}
+
+/// Makes a token with which one other cluster can join this one.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct InviteRegion {
+    /// The name that the joining region will have here. The default is its S3 region name.
+    pub name: Option<String>,
+    /// The addresses at which the joining region will reach this cluster. The default is the addresses of this gateway.
+    pub endpoints: Endpoints,
+    pub valid_for_seconds: u64,
+}
+
+/// The answer to `InviteRegion`. Has no `Debug`, because the token holds a secret.
+#[derive(Serialize, Deserialize)]
+pub struct RegionInvited {
+    pub token: String,
+    /// When the token expires, in ISO 8601.
+    pub expires: String,
+    pub endpoints: Vec<String>,
+}
+
+/// Links this cluster with the cluster that has made the token. Can be repeated.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct JoinRegion {
+    pub token: String,
+    /// The name that the inviting region will have here.
+    pub name: String,
+    /// The addresses at which the inviting region will reach this cluster. The default is the addresses of this
+    /// gateway.
+    pub endpoints: Endpoints,
+    /// Accounts of this cluster to *carry* to the inviting region. They then exist in both regions, with their users,
+    /// keys and policies.
+    pub accounts: Vec<AccountReference>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct RegionJoined {
+    pub name: String,
+    pub cluster: String,
+    pub s3_region: String,
+    pub endpoints: Vec<String>,
+    /// The name that the other region uses for this cluster.
+    pub known_there_as: String,
+    /// Whether this cluster has got a new region number, because both clusters had the same number. The region number
+    /// is part of every version id, and tells which cluster wrote the version.
+    pub renumbered: bool,
+    pub accounts: Vec<String>,
+}
+
+/// Lists the linked regions, and calls each of them once to test the link.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListRegions {}
+
+#[derive(Serialize, Deserialize)]
+pub struct RegionList {
+    /// The id of this cluster.
+    pub cluster: String,
+    /// The region number of this cluster.
+    pub number: u16,
+    pub regions: Vec<RegionInfo>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct RegionInfo {
+    pub name: String,
+    pub cluster: String,
+    pub s3_region: String,
+    pub endpoints: Vec<String>,
+    /// When the region was linked, in ISO 8601.
+    pub linked: String,
+    pub bytes_per_second: Option<u64>,
+    pub requests_per_second: Option<u64>,
+    /// `connected`, or the kind of failure, such as `key-refused`.
+    pub state: String,
+    /// Explains a failure.
+    pub problem: Option<String>,
+    /// The duration of one call. It includes connecting, if there was no open connection.
+    pub round_trip_ms: Option<u64>,
+}
+
+/// Changes this cluster's settings for a linked region. `None` keeps a setting.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetRegion {
+    pub name: String,
+    pub new_name: Option<String>,
+    /// The addresses at which this cluster reaches the region.
+    pub endpoints: Option<Endpoints>,
+    /// Limit on the bytes that are sent to the region. 0 removes the limit.
+    pub bytes_per_second: Option<u64>,
+    /// Limit on the requests that are sent to the region. 0 removes the limit.
+    pub requests_per_second: Option<u64>,
+}
+
+/// Removes the link with a region. Calls from that region are refused from then on.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveRegion {
+    pub name: String,
+}
+
+impl AdminOperation for InviteRegion {
+    const PATH: &'static str = "region/invite";
+    type Answer = RegionInvited;
+}
+
+impl AdminOperation for JoinRegion {
+    const PATH: &'static str = "region/join";
+    type Answer = RegionJoined;
+}
+
+impl AdminOperation for ListRegions {
+    const PATH: &'static str = "region/list";
+    type Answer = RegionList;
+}
+
+impl AdminOperation for SetRegion {
+    const PATH: &'static str = "region/set";
+    type Answer = RegionInfo;
+}
+
+impl AdminOperation for RemoveRegion {
+    const PATH: &'static str = "region/remove";
+    type Answer = Done;
+}
+
+#[async_trait]
+impl Perform for InviteRegion {
+    fn about(&self) -> String {
+        self.name.clone().map(|name| Entity::Region(name).to_string()).unwrap_or_default()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RegionInvited, AdminError> {
+        self.name.as_deref().map(check_name).transpose()?;
+        let lifetime = Duration::from_secs(self.valid_for_seconds);
+        if lifetime.is_zero() || lifetime > INVITATION_LIFETIME_MAX {
+            let most = INVITATION_LIFETIME_MAX.as_secs();
+            return Err(AdminError::Refused(format!("a token can be valid for 1 to {most} seconds")));
+        }
+        let own = own_contact(&by.model, self.endpoints)?;
+        let (token, expires) = link::invite(&by.model, own, self.name.as_deref(), lifetime).await?;
+        Ok(RegionInvited { token: token.to_text(), expires: expires.to_string(), endpoints: token.contact.endpoints })
+    }
+}
+
+#[async_trait]
+impl Perform for JoinRegion {
+    fn about(&self) -> String {
+        Entity::Region(self.name.clone()).to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RegionJoined, AdminError> {
+        check_name(&self.name)?;
+        let damaged = "this is not a whole token: copy it again from the output of `cairn admin region invite`";
+        let token = Token::parse(&self.token).ok_or_else(|| AdminError::Refused(damaged.to_owned()))?;
+        let own = own_contact(&by.model, self.endpoints)?;
+        // Look up the accounts first, so that a mistyped name fails before anything is changed.
+        for account in &self.accounts {
+            by.account(Some(account)).await?;
+        }
+        let joined = Box::pin(link::join(&by.model, &token, &self.name, own)).await?;
+        if !self.accounts.is_empty() {
+            let carried = carry_accounts(by, &joined.region, &self.accounts).await;
+            carried.map_err(|error| error.after(format!("region '{}' was linked", self.name)))?;
+        }
+        Ok(RegionJoined {
+            name: joined.region.name,
+            cluster: joined.region.cluster.to_string(),
+            s3_region: joined.region.s3_region,
+            endpoints: joined.region.contact.endpoints,
+            known_there_as: joined.given_name,
+            renumbered: joined.is_renumbered,
+            accounts: self.accounts.iter().map(ToString::to_string).collect(),
+        })
+    }
+}
+
+#[async_trait]
+impl Perform for ListRegions {
+    fn about(&self) -> String {
+        String::new()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RegionList, AdminError> {
+        let replication = by.model.replication();
+        let all = replication.regions.all_now().await?;
+        Ok(RegionList {
+            cluster: replication.cluster.to_string(),
+            number: link::own_number(&by.model).await?.0,
+            regions: join_all(all.iter().map(|region| probe(&by.model, region))).await,
+        })
+    }
+}
+
+#[async_trait]
+impl Perform for SetRegion {
+    fn about(&self) -> String {
+        Entity::Region(self.name.clone()).to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RegionInfo, AdminError> {
+        let (regions, session) = (&by.model.replication().regions, by.model.objects().session());
+        let region = regions.change(session, |links| self.apply(links)).await?;
+        Ok(probe(&by.model, &region).await)
+    }
+}
+
+impl SetRegion {
+    fn apply(&self, links: &mut Links) -> Result<Region, AdminError> {
+        if let Some(new_name) = self.new_name.as_ref().filter(|new_name| **new_name != self.name) {
+            check_name(new_name)?;
+            if links.named(new_name).is_some() {
+                return Err(AdminError::Exists(Entity::Region(new_name.clone())));
+            }
+        }
+        let index = position_of(links, &self.name)?;
+        let region = &mut links.regions[index];
+        if let Some(Endpoints { urls, ca }) = &self.endpoints {
+            region.contact = Contact {
+                endpoints: link::endpoint_urls(urls).map_err(AdminError::Refused)?,
+                balancer_cas: link::pinned_cas(ca.as_deref()).map_err(AdminError::Refused)?,
+                ..region.contact.clone()
+            };
+            CheckedContact::of(&region.contact, region.cluster).map_err(AdminError::Refused)?;
+        }
+        let limit = |new: Option<u64>, old: Option<u64>| new.or(old).filter(|limit| *limit > 0);
+        region.bytes_per_second = limit(self.bytes_per_second, region.bytes_per_second);
+        region.requests_per_second = limit(self.requests_per_second, region.requests_per_second);
+        region.name = self.new_name.clone().unwrap_or_else(|| self.name.clone());
+        Ok(region.clone())
+    }
+}
+
+#[async_trait]
+impl Perform for RemoveRegion {
+    fn about(&self) -> String {
+        Entity::Region(self.name.clone()).to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let remove = |links: &mut Links| {
+            let index = position_of(links, &self.name)?;
+            links.regions.remove(index);
+            Ok(Done {})
+        };
+        by.model.replication().regions.change(by.model.objects().session(), remove).await
+    }
+}
+
+impl From<JoinError> for AdminError {
+    fn from(error: JoinError) -> Self {
+        match error {
+            JoinError::Refused(text) => Self::Refused(text),
+            JoinError::Link(error) => Self::Link(error),
+            JoinError::Metadata(error) => Self::Catalog(error),
+        }
+    }
+}
+
+fn position_of(links: &Links, name: &str) -> Result<usize, AdminError> {
+    let index = links.regions.iter().position(|region| region.name == name);
+    index.ok_or_else(|| AdminError::no_such_region(name, links.regions.iter()))
+}
+
+fn check_name(name: &str) -> Result<(), AdminError> {
+    if link::is_region_name(name) {
+        return Ok(());
+    }
+    Err(AdminError::Refused(format!(
+        "{name:?} is not a name for a region: use 1 to {REGION_NAME_BYTES_MAX} characters of a-z, 0-9 and -"
+    )))
+}
+
+fn own_contact(model: &Model, given: Endpoints) -> Result<OwnContact, AdminError> {
+    let mut urls = given.urls;
+    if urls.is_empty() {
+        let addresses = model.settings().own_addresses.iter().take(LINK_ENDPOINTS_MAX);
+        urls.extend(addresses.map(|address| format!("https://{address}")));
+    }
+    Ok(OwnContact {
+        endpoints: link::endpoint_urls(&urls).map_err(AdminError::Refused)?,
+        balancer_cas: link::pinned_cas(given.ca.as_deref()).map_err(AdminError::Refused)?,
+    })
+}
+
+/// Calls a region once to test the link, and returns the region's entry for the list of regions.
+async fn probe(model: &Model, region: &Region) -> RegionInfo {
+    let clock = &model.context().clock;
+    let began = clock.now();
+    let call = model.replication().link.call(region.cluster, HELLO, Bytes::new(), empty_body());
+    let failure = clock.within(LINK_PROBE_MAX, call).await.unwrap_or(Err(LinkError::TimedOut)).err();
+    RegionInfo {
+        name: region.name.clone(),
+        cluster: region.cluster.to_string(),
+        s3_region: region.s3_region.clone(),
+        endpoints: region.contact.endpoints.clone(),
+        linked: region.linked.to_string(),
+        bytes_per_second: region.bytes_per_second,
+        requests_per_second: region.requests_per_second,
+        state: failure.as_ref().map_or("connected", LinkError::word).to_owned(),
+        problem: failure.as_ref().map(ToString::to_string),
+        round_trip_ms: failure.is_none().then(|| (clock.now() - began).as_millis() as u64),
+    }
+}

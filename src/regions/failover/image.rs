@@ -1,0 +1,225 @@
+//! The image of an account: everything about the account that is copied to the other region, in a form that is the same
+//! in both regions.
+//!
+//! An image holds the secrets of access keys unencrypted. It must never be logged or stored.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_catalog::query::{
+    FindAccount, ListAccessKeys, ListAccountUsers, ListBuckets, ListIdentityDocuments, ListedBucket, NamedAccount,
+    TypedQuery,
+};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{AccessKeyRow, AccountRow, BucketAddress, POLICY_KIND, UserRow, VersioningMode};
+use cairn_metadata::{MetadataError, Route};
+use cairn_model::SecretOwner;
+use cairn_model::buckets::{Bucket, Moment, QualifiedName};
+use cairn_model::failover::is_copy;
+use cairn_model::kms::KeySettings;
+use cairn_model::limits::BUCKETS_PER_QUERY;
+use cairn_s3::address::Namespace;
+use cairn_types::record::{Record, record};
+use cairn_types::{CanonicalId, ShardId};
+use sha2::{Digest, Sha256};
+
+use super::configuration::{BucketImage, is_tied_to};
+use super::{HomeError, PeerRegion, run_all};
+use crate::limits::IDENTITIES_PER_QUERY;
+
+record! {
+    /// Everything about an account that is copied to the other region. Each row's `version` is set to 0, because the
+    /// regions count their row versions separately.
+    pub struct Image {
+        /// Absent if the account does not exist. Everything else is then empty too.
+        1 => pub account: Option<AccountRow>,
+        2 => pub users: BTreeMap<String, UserRow>,
+        3 => pub keys: BTreeMap<String, KeyImage>,
+        4 => pub policies: BTreeMap<String, Bytes>,
+        5 => pub kms_keys: BTreeMap<String, KeySettings>,
+        6 => pub buckets: BTreeMap<String, BucketImage>,
+    }
+}
+
+record! {
+    pub struct KeyImage {
+        /// Without the wrapped secret and the time of the last use.
+        1 => pub row: AccessKeyRow,
+        2 => pub secret: Bytes,
+    }
+}
+
+/// The versions of the rows that an image was read from.
+#[derive(Default)]
+pub(super) struct RowVersions {
+    pub(super) account: Option<u64>,
+    pub(super) users: BTreeMap<String, u64>,
+    pub(super) keys: BTreeMap<String, u64>,
+    pub(super) policies: BTreeMap<String, u64>,
+}
+
+/// An account as this region has it.
+#[derive(Default)]
+pub(super) struct StoredAccount {
+    pub(super) image: Image,
+    pub(super) versions: RowVersions,
+}
+
+/// Says whether this region has the original of the account (it is the account's home) or the copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Side {
+    Original,
+    Copy,
+}
+
+impl Image {
+    pub(super) fn digest(&self) -> Bytes {
+        Bytes::copy_from_slice(&Sha256::digest(self.encode()))
+    }
+}
+
+impl PeerRegion {
+    /// Reads an account. The rows are read one after the other, so the result might include one part of a concurrent
+    /// change and miss the rest.
+    pub(super) async fn read_account(&self, id: &CanonicalId, side: Side) -> Result<StoredAccount, HomeError> {
+        let mut stored = StoredAccount::default();
+        let Some(found) = self.find_account(FindAccount { id: id.clone(), ..FindAccount::default() }).await? else {
+            return Ok(stored);
+        };
+        let row = found.row;
+        if row.administrator {
+            return Err(HomeError::Refused(format!(
+                "account '{}' is an administrator, and is never carried to another region",
+                row.name
+            )));
+        }
+        self.read_users(id, &mut stored).await?;
+        self.read_keys(id, &mut stored).await?;
+        self.read_policies(id, &mut stored).await?;
+        stored.image.kms_keys = self.model.key_catalog().settings_of(row.account).await?;
+        stored.image.buckets = self.read_buckets(id, &row, side).await?;
+        stored.versions.account = Some(row.version);
+        stored.image.account = Some(AccountRow { version: 0, ..row });
+        Ok(stored)
+    }
+
+    pub(super) async fn find_account(&self, query: FindAccount) -> Result<Option<NamedAccount>, HomeError> {
+        match self.query(query).await {
+            Ok(found) => Ok(Some(*found)),
+            Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn read_users(&self, id: &CanonicalId, stored: &mut StoredAccount) -> Result<(), HomeError> {
+        loop {
+            let list = next_page(id, "", &stored.image.users);
+            let page = self.query(ListAccountUsers(list)).await?;
+            for user in page.entries {
+                stored.versions.users.insert(user.name.clone(), user.row.version);
+                stored.image.users.insert(user.name, UserRow { version: 0, ..user.row });
+            }
+            if !page.more {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn read_policies(&self, id: &CanonicalId, stored: &mut StoredAccount) -> Result<(), HomeError> {
+        loop {
+            let list = next_page(id, POLICY_KIND, &stored.image.policies);
+            let page = self.query(list).await?;
+            for (name, row) in page.entries {
+                stored.versions.policies.insert(name.clone(), row.version);
+                stored.image.policies.insert(name, row.document);
+            }
+            if !page.more {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads the access keys of the account itself and of the users in `stored`.
+    async fn read_keys(&self, id: &CanonicalId, stored: &mut StoredAccount) -> Result<(), HomeError> {
+        // The empty user name stands for the account itself.
+        let holders = std::iter::once(String::new()).chain(stored.image.users.keys().cloned());
+        let reads = holders.map(|user| self.keys_of(id, user)).collect();
+        for (key, row) in run_all(reads).await?.into_iter().flatten() {
+            let secret = self.model.cluster_key().unwrap(SecretOwner::of_row(&key, &row), &row.wrapped_secret);
+            // A key with an undecryptable secret is useless, so give it an empty secret. An error here would stop the
+            // copying of the whole account, including the revocations of other keys.
+            let secret = secret.map(|secret| Bytes::copy_from_slice(secret.expose().as_bytes())).unwrap_or_default();
+            stored.versions.keys.insert(key.clone(), row.version);
+            let row = AccessKeyRow { wrapped_secret: Bytes::new(), last_used: None, version: 0, ..row };
+            stored.image.keys.insert(key, KeyImage { row, secret, ..KeyImage::default() });
+        }
+        Ok(())
+    }
+
+    async fn keys_of(&self, id: &CanonicalId, user: String) -> Result<Vec<(String, AccessKeyRow)>, HomeError> {
+        let list = ListAccessKeys { account: id.clone(), user, max: IDENTITIES_PER_QUERY, ..ListAccessKeys::default() };
+        let page = self.query(list).await?;
+        Ok(page.entries)
+    }
+
+    /// Reads the bucket configurations that are copied between the regions: the originals or the copies, as `side`
+    /// says.
+    async fn read_buckets(
+        &self,
+        id: &CanonicalId,
+        account: &AccountRow,
+        side: Side,
+    ) -> Result<BTreeMap<String, BucketImage>, HomeError> {
+        let mut buckets = BTreeMap::new();
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let (namespace, owner) = (account.namespace.clone(), Some(id.clone()));
+            let list = ListBuckets { namespace, owner, after, max: BUCKETS_PER_QUERY, ..ListBuckets::default() };
+            let page = self.query(list).await?;
+            for listed in &page.entries {
+                if listed.row.settings.versioning == VersioningMode::Off {
+                    continue;
+                }
+                let Some(bucket) = self.cached_bucket(listed).await? else { continue };
+                let name = listed.row.name.as_str().to_owned();
+                let twin =
+                    BucketAddress { cluster: self.cluster, namespace: account.namespace.clone(), name: name.clone() };
+                let travels = if side == Side::Original { is_tied_to(&bucket, &twin) } else { is_copy(&bucket) };
+                if travels && bucket.access.owner == *id {
+                    buckets.insert(name, BucketImage::of(&bucket.settings, &bucket.documents));
+                }
+            }
+            next = page.next;
+        }
+        Ok(buckets)
+    }
+
+    /// Returns a listed bucket with its documents. An unchanged bucket comes from the gateway's cache.
+    async fn cached_bucket(&self, listed: &ListedBucket) -> Result<Option<Arc<Bucket>>, HomeError> {
+        let unexpected = MetadataError::UnexpectedAnswer { shard: ShardId::ROOT };
+        let namespace = Namespace::parse(&listed.row.namespace).map_err(|_| HomeError::Catalog(unexpected))?;
+        let (name, buckets) = (QualifiedName { namespace, name: listed.row.name.clone() }, self.model.buckets());
+        match buckets.find(&name, Moment::ANY_CACHED, self.deadline()).await? {
+            Some(known) if known.id != listed.bucket || known.config_version < listed.row.config_version => {
+                Ok(buckets.find(&name, buckets.moment(), self.deadline()).await?)
+            }
+            known => Ok(known),
+        }
+    }
+
+    async fn query<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, MetadataError> {
+        self.model.metadata().query(Route::ROOT, query, self.deadline()).await
+    }
+}
+
+/// Returns the query for the users or documents that follow those in `known`.
+fn next_page<T>(account: &CanonicalId, kind: &str, known: &BTreeMap<String, T>) -> ListIdentityDocuments {
+    ListIdentityDocuments {
+        account: account.clone(),
+        kind: kind.to_owned(),
+        after: known.keys().next_back().cloned().unwrap_or_default(),
+        max: IDENTITIES_PER_QUERY,
+        ..ListIdentityDocuments::default()
+    }
+}
