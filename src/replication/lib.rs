@@ -18,7 +18,6 @@ pub mod rules;
 pub mod ship;
 pub mod site;
 pub mod status;
-pub mod testing;
 pub mod throttle;
 
 pub use replication::{Replication, ReplicationParts};

@@ -13,6 +13,7 @@ use cairn_types::s3::{ObjectOwnership, StorageClass, VersionSelector};
 use cairn_types::{CanonicalId, VersionOrder};
 use futures::TryStreamExt;
 
+use super::fakes::BLOCKED_ACL;
 use super::support::{Bucket, World, changed, created, in_two_regions, rule_to, shared_account};
 use crate::homes::{Partner, WRITER_DOCUMENT, WriterDocument};
 use crate::limits::{CALL_ENTRIES_MAX, LINK_STALL_MAX};
@@ -24,7 +25,6 @@ use crate::site::calls::{
     SiteAnswer, SiteCall, Verdict, VersionItem,
 };
 use crate::site::{Acceptance, SERVICE, SiteRefusal};
-use crate::testing::BLOCKED_ACL;
 
 fn versioned() -> BucketSettings {
     BucketSettings { versioning: VersioningMode::Enabled, ..BucketSettings::default() }

@@ -2,6 +2,7 @@
 
 mod admission;
 mod defaults;
+mod fakes;
 mod replicator;
 mod rules;
 mod second_copies;

@@ -14,6 +14,7 @@ use cairn_types::planted::Bug;
 use cairn_types::{MIB, ShardId, UnixMillis};
 use futures::TryStreamExt;
 
+use super::fakes::BLOCKED_ACL;
 use super::replicator::{put_many, start_replicator, status};
 use super::shipping::{get_encrypted, put_encrypted, put_in_parts};
 use super::support::{Bucket, World, body, created, in_two_regions, rule_to, shared_account};
@@ -25,7 +26,6 @@ use crate::rules::NewRule;
 use crate::ship::{ShipOutcome, Side};
 use crate::site::{Announced, VersionName, announced};
 use crate::status::RouteState;
-use crate::testing::BLOCKED_ACL;
 
 const SECOND: Duration = Duration::from_secs(1);
 const PLAIN: ComparisonOptions = ComparisonOptions { deep: false, repair: false, fetch_back: false };

@@ -29,11 +29,11 @@ use cairn_types::s3::{Precondition, VersionSelector};
 use cairn_types::{AccountId, BucketName, CanonicalId, DiskId, Epoch, MIB, NodeId, ObjectKey};
 use futures::{TryStreamExt, stream};
 
+use super::fakes::{MemoryNetwork, SimpleHost};
 use crate::regions::{Region, Regions};
 use crate::rules::{self, NewRule};
 use crate::ship::{Change, ChangeKind, Shipper};
 use crate::site::{self, Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
-use crate::testing::{MemoryNetwork, SimpleHost};
 use crate::throttle::Throttle;
 use crate::{Replication, ReplicationParts};
 

@@ -25,7 +25,7 @@ use cairn_types::{ClusterId, MIB, NodeId};
 use super::link::Wan;
 use crate::regions::Regions;
 use crate::replicator::Replicator;
-use crate::testing::SimpleHost;
+use crate::tests::fakes::SimpleHost;
 use crate::tests::support::{Cluster, INLINE, add_shared_account, shared_account, start_only_disk};
 use crate::{Replication, ReplicationParts};
 

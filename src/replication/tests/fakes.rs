@@ -26,16 +26,16 @@ use crate::site::{
 
 /// Connects clusters of one process. Clones share all state.
 #[derive(Clone)]
-pub struct MemoryNetwork {
+pub(crate) struct MemoryNetwork {
     clock: Clock,
     state: Arc<Mutex<NetworkState>>,
 }
 
 /// Counts the calls that a network has carried so far, and the bytes of their bodies in both directions.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct LinkTraffic {
-    pub calls: u64,
-    pub body_bytes: u64,
+pub(crate) struct LinkTraffic {
+    pub(crate) calls: u64,
+    pub(crate) body_bytes: u64,
 }
 
 #[derive(Default)]
@@ -54,38 +54,38 @@ struct MemoryLink {
 }
 
 impl MemoryNetwork {
-    pub fn new(clock: Clock) -> Self {
+    pub(crate) fn new(clock: Clock) -> Self {
         Self { clock, state: Arc::default() }
     }
 
     /// Returns the link with which the cluster `from` calls the others.
-    pub fn link(&self, from: ClusterId) -> Arc<dyn Link> {
+    pub(crate) fn link(&self, from: ClusterId) -> Arc<dyn Link> {
         Arc::new(MemoryLink { network: self.clone(), from })
     }
 
     /// Lets `service` answer the calls to the service `name` of `cluster`.
-    pub fn serve(&self, cluster: ClusterId, name: &'static str, service: Arc<dyn LinkService>) {
+    pub(crate) fn serve(&self, cluster: ClusterId, name: &'static str, service: Arc<dyn LinkService>) {
         self.state.lock().services.insert((cluster, name), service);
     }
 
     /// Cuts or restores all connections. A cut also breaks the calls that are under way.
-    pub fn cut(&self, is_cut: bool) {
+    pub(crate) fn cut(&self, is_cut: bool) {
         let mut state = self.state.lock();
         (state.is_cut, state.cut_at) = (is_cut, None);
     }
 
     /// Cuts all connections once they have carried this many further bytes of bodies.
-    pub fn cut_after(&self, bytes: u64) {
+    pub(crate) fn cut_after(&self, bytes: u64) {
         let mut state = self.state.lock();
         state.cut_at = Some(state.traffic.body_bytes + bytes);
     }
 
     /// Sets the time that a call needs in each direction.
-    pub fn set_delay(&self, delay: Duration) {
+    pub(crate) fn set_delay(&self, delay: Duration) {
         self.state.lock().delay = delay;
     }
 
-    pub fn traffic(&self) -> LinkTraffic {
+    pub(crate) fn traffic(&self) -> LinkTraffic {
         self.state.lock().traffic
     }
 
@@ -136,10 +136,10 @@ impl Link for MemoryLink {
 }
 
 /// The one ACL that a [`SimpleHost`] refuses.
-pub const BLOCKED_ACL: &[u8] = b"public";
+pub(crate) const BLOCKED_ACL: &[u8] = b"public";
 
 /// A host whose buckets have no policies, and which wraps every data key with one key.
-pub struct SimpleHost {
+pub(crate) struct SimpleHost {
     /// The accounts of this cluster. An account's 12-digit id is its position here, counted from 1.
     accounts: Vec<CanonicalId>,
     carried: Mutex<BTreeSet<CanonicalId>>,
@@ -153,7 +153,7 @@ pub struct SimpleHost {
 
 impl SimpleHost {
     /// Creates the host of a cluster. Each cluster gets its own wrapping key.
-    pub fn new(cluster: ClusterId, accounts: Vec<CanonicalId>) -> Self {
+    pub(crate) fn new(cluster: ClusterId, accounts: Vec<CanonicalId>) -> Self {
         let mut secret = [0; 32];
         secret[..16].copy_from_slice(&cluster.0);
         Self {
@@ -169,27 +169,27 @@ impl SimpleHost {
     }
 
     /// Sets the default encryption of all buckets.
-    pub fn set_default_encryption(&self, mode: Option<EncryptionMode>) {
+    pub(crate) fn set_default_encryption(&self, mode: Option<EncryptionMode>) {
         *self.default_encryption.lock() = mode;
     }
 
     /// Sets the default retention of all buckets that have object lock.
-    pub fn set_default_retention(&self, retention: Option<DefaultRetention>) {
+    pub(crate) fn set_default_retention(&self, retention: Option<DefaultRetention>) {
         *self.default_retention.lock() = retention;
     }
 
     /// While `refuses` is set, all buckets refuse new versions. The reason that they give is the version's encryption.
-    pub fn refuse_bodies(&self, refuses: bool) {
+    pub(crate) fn refuse_bodies(&self, refuses: bool) {
         self.refuses_bodies.store(refuses, Ordering::Relaxed);
     }
 
     /// Sets the time that the search for an account takes.
-    pub fn set_delay(&self, clock: Clock, delay: Duration) {
+    pub(crate) fn set_delay(&self, clock: Clock, delay: Duration) {
         *self.delay.lock() = Some((clock, delay));
     }
 
     /// Shares an account with all regions.
-    pub fn carry(&self, account: CanonicalId) {
+    pub(crate) fn carry(&self, account: CanonicalId) {
         self.carried.lock().insert(account);
     }
 }
