@@ -10,7 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use cairn_s3::auth::SigningKey;
-use cairn_types::civil_from_unix_days;
+use cairn_types::UnixMillis;
 use sha2::{Digest, Sha256};
 
 use crate::target::BenchTarget;
@@ -143,12 +143,11 @@ impl Signer {
 
 impl Stamp {
     fn at(second: u64, target: &BenchTarget) -> Self {
-        let (year, month, day) = civil_from_unix_days(second / 86_400);
-        let rest = second % 86_400;
-        let date = format!("{year:04}{month:02}{day:02}");
-        let date_time = format!("{date}T{:02}{:02}{:02}Z", rest / 3_600, rest / 60 % 60, rest % 60);
-        let key = SigningKey::derive(&target.secret_key, &date, &target.region, "s3");
-        Self { second, date_time, scope: format!("{date}/{}/s3/aws4_request", target.region), key }
+        let date_time = UnixMillis(second * 1_000).to_basic_iso();
+        let (date, _) = date_time.split_once('T').expect("a T follows the date");
+        let key = SigningKey::derive(&target.secret_key, date, &target.region, "s3");
+        let scope = format!("{date}/{}/s3/aws4_request", target.region);
+        Self { second, date_time, scope, key }
     }
 }
 

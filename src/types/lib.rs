@@ -38,5 +38,5 @@ pub use label::Label;
 pub use names::{BucketName, KEY_BYTES_MAX, NameError, ObjectKey};
 pub use node_state::NodeState;
 pub use principal::{AccountId, CanonicalId};
-pub use time::{UnixMillis, civil_from_unix_days};
+pub use time::UnixMillis;
 pub use version::{VersionId, VersionIdError, VersionOrder};

@@ -3,7 +3,13 @@
 use std::fmt;
 use std::time::Duration;
 
+use time::UtcDateTime;
+
 use crate::record::{Field, FieldError, Reader, Writer};
+
+/// The Gregorian calendar repeats after 400 years, which have 146,097 days.
+const CYCLE_YEARS: u64 = 400;
+const CYCLE_SECONDS: u64 = 146_097 * 86_400;
 
 /// Milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
@@ -19,15 +25,19 @@ impl UnixMillis {
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_millis(self.0.saturating_sub(earlier.0))
     }
+
+    /// Formats in the basic form of ISO 8601, as signatures show times: `20261120T190000Z`.
+    pub fn to_basic_iso(self) -> String {
+        let CalendarTime { year, month, day, hour, minute, second } = CalendarTime::of(self);
+        format!("{year:04}{month:02}{day:02}T{hour:02}{minute:02}{second:02}Z")
+    }
 }
 
 impl fmt::Display for UnixMillis {
     /// Writes ISO 8601 with milliseconds, as S3's XML shows times: `2026-11-20T19:00:00.000Z`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seconds, millis) = (self.0 / 1_000, self.0 % 1_000);
-        let (day, rest) = (seconds / 86_400, seconds % 86_400);
-        let (year, month, day) = civil_from_unix_days(day);
-        let (hour, minute, second) = (rest / 3_600, rest / 60 % 60, rest % 60);
+        let CalendarTime { year, month, day, hour, minute, second } = CalendarTime::of(*self);
+        let millis = self.0 % 1_000;
         write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
     }
 }
@@ -47,17 +57,25 @@ impl Field for UnixMillis {
     }
 }
 
-/// Converts days since 1970-01-01 into year, month (1–12) and day of the month (1–31), in the proleptic Gregorian
-/// calendar. The formulas come from Howard Hinnant's "chrono-compatible low-level date algorithms".
-pub fn civil_from_unix_days(days: u64) -> (u64, u64, u64) {
-    let shifted = days + 719_468;
-    let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    (year_of_era + era * 400 + u64::from(month <= 2), month, day)
+/// A date and time in UTC. Its year may exceed 9999, the last year of the crate `time`.
+struct CalendarTime {
+    year: u64,
+    month: u8,
+    day: u8,
+    hour: u8,
+    minute: u8,
+    second: u8,
+}
+
+impl CalendarTime {
+    fn of(time: UnixMillis) -> Self {
+        let (cycles, rest) = (time.seconds() / CYCLE_SECONDS, time.seconds() % CYCLE_SECONDS);
+        let time = UtcDateTime::from_unix_timestamp(rest.cast_signed()).expect("the first cycle ends in 2370");
+        let (year, month, day) = time.to_calendar_date();
+        let (hour, minute, second) = time.as_hms();
+        let year = u64::from(year.unsigned_abs()) + cycles * CYCLE_YEARS;
+        Self { year, month: month.into(), day, hour, minute, second }
+    }
 }
 
 #[cfg(test)]
@@ -69,5 +87,19 @@ mod tests {
         assert_eq!(UnixMillis(0).to_string(), "1970-01-01T00:00:00.000Z");
         assert_eq!(UnixMillis(951_782_400_123).to_string(), "2000-02-29T00:00:00.123Z");
         assert_eq!(UnixMillis(1_795_201_199_999).to_string(), "2026-11-20T18:59:59.999Z");
+    }
+
+    #[test]
+    fn times_in_the_far_future_are_printed() {
+        for (millis, text) in [
+            (12_622_780_799_999, "2369-12-31T23:59:59.999Z"),
+            (12_622_780_800_000, "2370-01-01T00:00:00.000Z"),
+            (253_402_300_799_999, "9999-12-31T23:59:59.999Z"),
+            (253_402_300_800_000, "10000-01-01T00:00:00.000Z"),
+            (u64::MAX, "584556019-04-03T14:25:51.615Z"),
+        ] {
+            assert_eq!(UnixMillis(millis).to_string(), text);
+        }
+        assert_eq!(UnixMillis(u64::MAX).to_basic_iso(), "5845560190403T142551Z");
     }
 }

@@ -1,6 +1,8 @@
 //! Parses and compares times in conditions.
 
-use cairn_types::civil_from_unix_days;
+use std::str::FromStr;
+
+use time::{Date, Month};
 
 use crate::context::Value;
 
@@ -27,7 +29,7 @@ impl Instant {
             Some((date, time)) => (date, Some(time)),
             None => (text, None),
         };
-        let midnight = i128::from(unix_days(date, time.is_some())?) * 86_400_000;
+        let midnight = i128::from(parse_date(date, time.is_some())?.midnight().as_utc().unix_timestamp()) * 1_000;
         let millis = midnight + time.map_or(Some(0), millis_of_day)?;
         u64::try_from(millis).ok().map(Self)
     }
@@ -57,11 +59,11 @@ fn in_strict_form(text: &str) -> Option<String> {
     Some(format!("{date}T{}{zone}", clock.trim_end()))
 }
 
-/// Returns the days from 1970-01-01 to a date. If `is_whole` is set, year, month and day must all be present. This is
-/// required when a time follows the date.
-fn unix_days(date: &str, is_whole: bool) -> Option<u64> {
+/// Parses a date from 1970 on. If `is_whole` is set, year, month and day must all be present. This is required when a
+/// time follows the date.
+fn parse_date(date: &str, is_whole: bool) -> Option<Date> {
     let parts = date.split('-').collect::<Vec<_>>();
-    let (year, month, day) = match (parts.as_slice(), is_whole) {
+    let (year, month, day): (i32, u8, u8) = match (parts.as_slice(), is_whole) {
         ([year], false) => (digits(year, 4)?, 1, 1),
         ([year, month], false) => (digits(year, 4)?, digits(month, 2)?, 1),
         ([year, month, day], _) => (digits(year, 4)?, digits(month, 2)?, digits(day, 2)?),
@@ -70,16 +72,7 @@ fn unix_days(date: &str, is_whole: bool) -> Option<u64> {
     if year < 1970 {
         return None;
     }
-    // The result lies between `first` and `last`. A binary search with the inverse function `civil_from_unix_days`
-    // finds it, or shows that the date does not exist.
-    let first = (year - 1970) * 365 + (month.checked_sub(1)?) * 28;
-    let last = (year - 1970) * 366 + month * 31;
-    let (mut low, mut high) = (first, last + 1);
-    while low < high {
-        let middle = low + (high - low) / 2;
-        if civil_from_unix_days(middle) < (year, month, day) { low = middle + 1 } else { high = middle }
-    }
-    (civil_from_unix_days(low) == (year, month, day)).then_some(low)
+    Date::from_calendar_date(year, Month::try_from(month).ok()?, day).ok()
 }
 
 /// Parses `19:00Z`, `19:00:30Z` or `19:00:30.5Z`. An offset such as `+01:00` may replace the `Z`.
@@ -111,11 +104,11 @@ fn clock_part(text: &str, max: u64) -> Option<u64> {
 
 /// Parses the digits after the point. Digits after the third are ignored.
 fn millis_of_fraction(text: &str) -> Option<u64> {
-    digits(text, text.len()).filter(|_| (1..=9).contains(&text.len()))?;
+    digits::<u64>(text, text.len()).filter(|_| (1..=9).contains(&text.len()))?;
     digits(&format!("{text:0<3}")[..3], 3)
 }
 
-fn digits(text: &str, count: usize) -> Option<u64> {
+fn digits<T: FromStr>(text: &str, count: usize) -> Option<T> {
     let is_number = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| text.parse().ok())?
 }
@@ -152,6 +145,8 @@ mod tests {
             ("2026-11-20 19:00:30 UTC", midnight + 68_430_000),
             ("2026-11-20 00:30:00 +0100", midnight - 1_800_000),
             ("2026-11-20 00:30-01", midnight + 5_400_000),
+            ("2000-02-29", 951_782_400_000),
+            ("9999-12-31T23:59:59-01:00", 253_402_304_399_000),
             ("1970", 0),
             ("1970-02", 31 * 86_400_000),
             ("0", 0),
@@ -165,6 +160,13 @@ mod tests {
             "2026-02-30",
             "2026-13-01",
             "1969-12-31",
+            "1969-12-31T23:30-01:00",
+            "1970-01-01T00:30+01:00",
+            "2016-12-31T23:59:60Z",
+            "2100-02-29",
+            "2026-00",
+            "2026-1-1",
+            "10000-01-01",
             "2026-11T00:00Z",
             "2026-11-20T24:00Z",
             "2026-11-20T00:00",

@@ -1,6 +1,7 @@
 //! The signing time stated in a request.
 
-use cairn_types::{UnixMillis, civil_from_unix_days};
+use cairn_types::UnixMillis;
+use time::{Date, Month};
 
 use crate::header::parse_date;
 
@@ -19,19 +20,16 @@ impl RequestTime {
         UnixMillis(self.seconds * 1_000)
     }
 
-    /// Reads `YYYYMMDDTHHMMSSZ`.
+    /// Reads `YYYYMMDDTHHMMSSZ`. Refuses leap seconds and times before 1970.
     pub(super) fn parse_iso(text: &str) -> Option<Self> {
         let bytes: &[u8; 16] = text.as_bytes().try_into().ok()?;
         if bytes[8] != b'T' || bytes[15] != b'Z' {
             return None;
         }
-        let (year, month, day) = (digits(&bytes[..4])?, digits(&bytes[4..6])?, digits(&bytes[6..8])?);
-        let (hour, minute, second) = (digits(&bytes[9..11])?, digits(&bytes[11..13])?, digits(&bytes[13..15])?);
-        let days = unix_days(year, month, day)?;
-        if hour > 23 || minute > 59 || second > 59 {
-            return None;
-        }
-        Some(Self { seconds: days * 86_400 + hour * 3_600 + minute * 60 + second })
+        let pair = |at: usize| u8::try_from(digits(&bytes[at..at + 2])?).ok();
+        let date = Date::from_calendar_date(digits(&bytes[..4])?, Month::try_from(pair(4)?).ok()?, pair(6)?).ok()?;
+        let time = date.with_hms(pair(9)?, pair(11)?, pair(13)?).ok()?.as_utc();
+        Some(Self { seconds: time.unix_timestamp().try_into().ok()? })
     }
 
     /// Reads a value of `x-amz-date` or `Date`. A date at or before the Unix epoch is treated as missing.
@@ -41,33 +39,12 @@ impl RequestTime {
 
     /// Formats as `YYYYMMDDTHHMMSSZ`.
     pub(super) fn to_iso(self) -> String {
-        let (year, month, day) = civil_from_unix_days(self.seconds / 86_400);
-        let rest = self.seconds % 86_400;
-        let (hour, minute, second) = (rest / 3_600, rest / 60 % 60, rest % 60);
-        format!("{year:04}{month:02}{day:02}T{hour:02}{minute:02}{second:02}Z")
+        self.to_millis().to_basic_iso()
     }
 }
 
-fn digits(text: &[u8]) -> Option<u64> {
-    text.iter().try_fold(0, |number, byte| byte.is_ascii_digit().then(|| number * 10 + u64::from(byte - b'0')))
-}
-
-/// Returns the days from 1970-01-01 to a date of the Gregorian calendar. `None` if the date does not exist or lies
-/// before 1970.
-fn unix_days(year: u64, month: u64, day: u64) -> Option<u64> {
-    if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-        return None;
-    }
-    // This is Howard Hinnant's algorithm `days_from_civil`. Its years begin in March, so that a leap day comes last. An
-    // era has 400 years, or 146,097 days. There are 719,468 days from 0000-03-01 to 1970-01-01.
-    let shifted_year = if month <= 2 { year - 1 } else { year };
-    let shifted_month = (month + 9) % 12;
-    let (era, year_of_era) = (shifted_year / 400, shifted_year % 400);
-    let day_of_year = (153 * shifted_month + 2) / 5 + day - 1;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    let days = era * 146_097 + day_of_era - 719_468;
-    // A date that does not exist, such as 31 February, fails the round trip.
-    (civil_from_unix_days(days) == (year, month, day)).then_some(days)
+fn digits(text: &[u8]) -> Option<i32> {
+    text.iter().try_fold(0, |number, byte| byte.is_ascii_digit().then(|| number * 10 + i32::from(byte - b'0')))
 }
 
 #[cfg(test)]
@@ -116,5 +93,32 @@ mod tests {
         fn any_text_is_read_without_panic(text in any::<String>()) {
             RequestTime::parse(&text);
         }
+    }
+
+    #[test]
+    fn the_first_and_the_last_second_are_read() {
+        assert_eq!(RequestTime::parse("19700101T000000Z"), Some(RequestTime { seconds: 0 }));
+        assert_eq!(RequestTime::parse("99991231T235959Z"), Some(RequestTime { seconds: 253_402_300_799 }));
+    }
+
+    #[test]
+    fn the_iso_form_is_strict() {
+        for bad in [
+            "19691231T235959Z",
+            "00000101T000000Z",
+            "20161231T235960Z",
+            "21000229T000000Z",
+            "20130001T000000Z",
+            "20130500T000000Z",
+            "+0130524T000000Z",
+            "+20130524T000000Z",
+        ] {
+            assert_eq!(RequestTime::parse_iso(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_leap_second_is_read_as_the_second_before() {
+        assert_eq!(RequestTime::parse("20161231T235960Z"), Some(RequestTime { seconds: 1_483_228_799 }));
     }
 }
