@@ -2,50 +2,33 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
+
 use crate::context::Value;
 
 /// A range of addresses with the same first bits, such as `10.0.0.0/8` or `2001:db8::/32`, or a single address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Network {
-    base: IpAddr,
-    prefix_bits: u32,
-}
+pub(crate) struct Network(IpNet);
 
 impl Network {
     /// Returns `None` if `text` is not a valid network. Bits of the address after the prefix are ignored, as on AWS.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (base, prefix) = match text.split_once('/') {
-            Some((base, prefix)) => (base, Some(prefix)),
-            None => (text, None),
-        };
-        let base = base.parse::<IpAddr>().ok()?;
-        let bits_max = if base.is_ipv4() { 32 } else { 128 };
-        let prefix_bits = match prefix {
-            None => bits_max,
-            Some(text) if text.bytes().all(|byte| byte.is_ascii_digit()) => text.parse().ok()?,
-            Some(_) => return None,
-        };
-        (prefix_bits <= bits_max).then_some(Self { base, prefix_bits })
+        // The parser of `IpNet` would refuse a single address, and a prefix such as `/008`.
+        let Some((base, prefix)) = text.split_once('/') else { return Some(Self(text.parse::<IpAddr>().ok()?.into())) };
+        if !prefix.bytes().all(|byte| byte.is_ascii_digit()) {
+            return None;
+        }
+        IpNet::new(base.parse().ok()?, prefix.parse().ok()?).ok().map(Self)
     }
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
-        // XOR leaves the bits that differ, and the shift drops those after the prefix. For `/0` the shift would
-        // overflow, so `unwrap_or(0)` makes every address of the same IP version match.
-        match (self.base, address) {
-            (IpAddr::V4(base), IpAddr::V4(address)) => {
-                (base.to_bits() ^ address.to_bits()).checked_shr(32 - self.prefix_bits).unwrap_or(0) == 0
-            }
-            (IpAddr::V6(base), IpAddr::V6(address)) => {
-                (base.to_bits() ^ address.to_bits()).checked_shr(128 - self.prefix_bits).unwrap_or(0) == 0
-            }
-            _ => false,
-        }
+        self.0.contains(&address)
     }
 
     /// Returns whether S3 treats the network like the whole internet. It does so if the prefix is shorter than `/8` for
     /// IPv4, or `/32` for IPv6.
     pub(crate) fn is_very_broad(&self) -> bool {
-        self.prefix_bits < if self.base.is_ipv4() { 8 } else { 32 }
+        self.0.prefix_len() < if self.0.addr().is_ipv4() { 8 } else { 32 }
     }
 }
 
@@ -83,5 +66,16 @@ mod tests {
         {
             assert_eq!(Network::parse(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn only_the_prefix_may_have_leading_zeros() {
+        assert!(holds("10.1.2.3/0008", "10.0.0.0"));
+        assert_eq!(Network::parse("010.0.0.0/8"), None);
+    }
+
+    #[test]
+    fn a_network_of_mapped_addresses_contains_no_client() {
+        assert!(!holds("::ffff:10.0.0.0/104", "10.0.0.1") && !holds("::ffff:10.0.0.0/104", "::ffff:10.0.0.1"));
     }
 }
