@@ -2,22 +2,25 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+/// Every byte but the unreserved characters of a URL, `A-Z a-z 0-9 - . _ ~`.
+pub(crate) const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+const ESCAPED_IN_LISTINGS: &AsciiSet = &ESCAPED.remove(b'/').remove(b'*');
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("'%' without two hexadecimal digits")]
 pub struct PercentError;
 
 /// Decodes the `%XX` of a path. `+` stays a plus.
 pub fn percent_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
-    if text.contains('%') { decode(text.as_bytes(), b'+').map(Cow::Owned) } else { Ok(Cow::Borrowed(text.as_bytes())) }
+    if text.contains('%') { decode(text, b'+').map(Cow::Owned) } else { Ok(Cow::Borrowed(text.as_bytes())) }
 }
 
 /// Decodes the value of a query or form, where `+` is a space.
 pub(crate) fn form_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
-    if text.contains(['%', '+']) {
-        decode(text.as_bytes(), b' ').map(Cow::Owned)
-    } else {
-        Ok(Cow::Borrowed(text.as_bytes()))
-    }
+    if text.contains(['%', '+']) { decode(text, b' ').map(Cow::Owned) } else { Ok(Cow::Borrowed(text.as_bytes())) }
 }
 
 /// Encodes a key, prefix, delimiter or marker in a listing with `encoding-type=url`.
@@ -25,48 +28,33 @@ pub(crate) fn form_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
 /// AWS writes a space as `+`, but test suites of S3 expect `%20`. We write `%20` because every decoder reads it as a
 /// space, whereas `+` works only with form decoders. A plus is always `%2B`. Like AWS, we leave `/` and `*` unencoded.
 pub fn encode_key(text: &str) -> Cow<'_, str> {
-    let kept = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~' | b'/' | b'*');
-    if text.bytes().all(kept) {
+    let pieces = utf8_percent_encode(text, ESCAPED_IN_LISTINGS);
+    let length = pieces.clone().map(str::len).sum();
+    if length == text.len() {
         return Cow::Borrowed(text);
     }
-    let mut encoded = String::with_capacity(text.len() + 16);
-    for byte in text.bytes() {
-        if kept(byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push('%');
-            encoded.push(hex_letter(byte >> 4));
-            encoded.push(hex_letter(byte & 15));
-        }
-    }
+    let mut encoded = String::with_capacity(length);
+    encoded.extend(pieces);
     Cow::Owned(encoded)
 }
 
+/// Refuses a broken escape such as `%zz`, which the decoder of `percent_encoding` would pass on as text.
+pub(crate) fn check_escapes(text: &str) -> Result<(), PercentError> {
+    let has_digits = |rest: &str| rest.as_bytes().get(..2).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit));
+    if text.split('%').skip(1).all(has_digits) { Ok(()) } else { Err(PercentError) }
+}
+
 /// Decodes each `%XX`, and replaces each `+` with the byte `plus`.
-fn decode(text: &[u8], plus: u8) -> Result<Vec<u8>, PercentError> {
+fn decode(text: &str, plus: u8) -> Result<Vec<u8>, PercentError> {
+    check_escapes(text)?;
     let mut decoded = Vec::with_capacity(text.len());
-    let mut bytes = text.iter().copied();
-    while let Some(byte) = bytes.next() {
-        decoded.push(match byte {
-            b'%' => hex_value(bytes.next())? << 4 | hex_value(bytes.next())?,
-            b'+' => plus,
-            other => other,
-        });
+    for (index, piece) in text.split('+').enumerate() {
+        if index > 0 {
+            decoded.push(plus);
+        }
+        decoded.extend(percent_decode_str(piece));
     }
     Ok(decoded)
-}
-
-fn hex_value(digit: Option<u8>) -> Result<u8, PercentError> {
-    match digit {
-        Some(digit @ b'0'..=b'9') => Ok(digit - b'0'),
-        Some(digit @ b'a'..=b'f') => Ok(digit - b'a' + 10),
-        Some(digit @ b'A'..=b'F') => Ok(digit - b'A' + 10),
-        _ => Err(PercentError),
-    }
-}
-
-fn hex_letter(nibble: u8) -> char {
-    char::from_digit(u32::from(nibble), 16).expect("a nibble is below 16").to_ascii_uppercase()
 }
 
 #[cfg(test)]
@@ -89,7 +77,7 @@ mod tests {
 
     #[test]
     fn a_broken_escape_is_refused() {
-        for text in ["%", "%2", "%zz", "a%2", "%%20", "%+1"] {
+        for text in ["%", "%2", "%zz", "a%2", "%%20", "%+1", "%2%20", "%20%", "%aé"] {
             assert_eq!(percent_decode(text), Err(PercentError), "{text}");
         }
     }
@@ -103,6 +91,8 @@ mod tests {
             ("a*b~c", "a*b~c"),
             ("\u{1}é", "%01%C3%A9"),
             ("/", "/"),
+            ("%25", "%2525"),
+            ("", ""),
         ] {
             assert_eq!(encode_key(raw), encoded);
         }

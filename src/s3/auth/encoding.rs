@@ -2,124 +2,85 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::{AsciiSet, percent_decode_str, percent_encode, utf8_percent_encode};
+
+use crate::address::{ESCAPED, check_escapes};
 use crate::error::{S3Error, S3ErrorCode};
 
-const HEX: &[u8; 16] = b"0123456789ABCDEF";
+const ESCAPED_IN_PATHS: &AsciiSet = &ESCAPED.remove(b'/');
 
 /// Encodes every byte but `A-Z a-z 0-9 - . _ ~`.
 pub fn uri_encode(text: &[u8]) -> String {
-    let mut out = String::with_capacity(text.len() + text.len() / 2);
-    text.iter().for_each(|byte| push_encoded(&mut out, *byte));
-    out
+    encode(text, ESCAPED)
 }
 
 /// Encodes like [`uri_encode`], but keeps slashes: for the path of a key.
 pub fn uri_encode_path(text: &[u8]) -> String {
-    let mut out = String::with_capacity(text.len() + text.len() / 2);
-    for byte in text {
-        match byte {
-            b'/' => out.push('/'),
-            other => push_encoded(&mut out, *other),
-        }
-    }
-    out
+    encode(text, ESCAPED_IN_PATHS)
 }
 
 /// Converts a received path to the encoding for signatures. For example, both `/a$b` and `/%61%24b` become `/a%24b`.
 /// Only for a slash does it matter whether the client escaped it: `%2F` stays `%2F`.
 pub(super) fn canonical_path(raw: &str) -> Result<Cow<'_, str>, S3Error> {
-    encoded_once(raw, EncodedSlash::Kept)
+    encoded_once(raw, ESCAPED)
 }
 
 /// Does the same as [`canonical_path`], but turns an encoded slash (`%2F`) into `/`. Some clients sign a key in this
 /// form.
 pub(super) fn canonical_path_of_slashes(raw: &str) -> Result<Cow<'_, str>, S3Error> {
-    encoded_once(raw, EncodedSlash::Decoded)
+    encoded_once(raw, ESCAPED_IN_PATHS)
 }
 
-/// The ways to handle an encoded slash.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum EncodedSlash {
-    Kept,
-    Decoded,
-}
-
-fn encoded_once(raw: &str, slash: EncodedSlash) -> Result<Cow<'_, str>, S3Error> {
+/// Decodes the text between the slashes of a path, and encodes the bytes in `escaped`.
+fn encoded_once<'a>(raw: &'a str, escaped: &'static AsciiSet) -> Result<Cow<'a, str>, S3Error> {
     if raw.is_empty() {
         return Ok(Cow::Borrowed("/"));
     }
-    if raw.bytes().all(|byte| is_unreserved(byte) || byte == b'/') {
+    if is_plain(raw, ESCAPED_IN_PATHS) {
         return Ok(Cow::Borrowed(raw));
     }
-    let mut out = String::with_capacity(raw.len() + 16);
-    for unit in units(raw) {
-        match unit? {
-            Unit::Plain(b'/') => out.push('/'),
-            Unit::Escaped(b'/') if slash == EncodedSlash::Decoded => out.push('/'),
-            Unit::Plain(byte) | Unit::Escaped(byte) => push_encoded(&mut out, byte),
-        }
-    }
-    Ok(Cow::Owned(out))
+    recode(raw, '/', "/", escaped).map(Cow::Owned)
 }
 
 /// Returns the canonical form of a name or value in a received query, where a plus stands for a space.
 pub(super) fn canonical_component(raw: &str) -> Result<Cow<'_, str>, S3Error> {
-    if raw.bytes().all(is_unreserved) {
+    if is_plain(raw, ESCAPED) {
         return Ok(Cow::Borrowed(raw));
     }
-    let mut out = String::with_capacity(raw.len() + 16);
-    for unit in units(raw) {
-        match unit? {
-            Unit::Plain(b'+') => out.push_str("%20"),
-            Unit::Plain(byte) | Unit::Escaped(byte) => push_encoded(&mut out, byte),
-        }
-    }
-    Ok(Cow::Owned(out))
+    recode(raw, '+', "%20", ESCAPED).map(Cow::Owned)
 }
 
 /// Percent-decodes a query name or value that `canonical_component` has returned.
 pub(super) fn decode_component(canonical: &str) -> Vec<u8> {
-    let bytes = units(canonical).flatten().map(|unit| match unit {
-        Unit::Plain(byte) | Unit::Escaped(byte) => byte,
-    });
-    bytes.collect()
+    let mut out = Vec::with_capacity(canonical.len());
+    out.extend(percent_decode_str(canonical));
+    out
 }
 
-/// One byte of a URL, and how it was written: as itself or as `%XX`.
-enum Unit {
-    Plain(u8),
-    Escaped(u8),
+fn encode(text: &[u8], escaped: &'static AsciiSet) -> String {
+    let mut out = String::with_capacity(text.len() + text.len() / 2);
+    out.extend(percent_encode(text, escaped));
+    out
 }
 
-fn units(raw: &str) -> impl Iterator<Item = Result<Unit, S3Error>> {
-    let mut bytes = raw.bytes();
-    std::iter::from_fn(move || match bytes.next()? {
-        b'%' => {
-            let pair = bytes.next().and_then(hex_digit).zip(bytes.next().and_then(hex_digit));
-            let unit = pair.map(|(high, low)| Unit::Escaped(high << 4 | low));
-            Some(unit.ok_or_else(|| S3Error::new(S3ErrorCode::InvalidURI)))
+/// Returns whether `text` is free of the bytes in `escaped`.
+fn is_plain(text: &str, escaped: &'static AsciiSet) -> bool {
+    !utf8_percent_encode(text, escaped).any(|piece| piece.starts_with('%'))
+}
+
+/// Writes `replacement` for each `separator`. Decodes the text between them, and encodes the bytes in `escaped`.
+fn recode(raw: &str, separator: char, replacement: &str, escaped: &'static AsciiSet) -> Result<String, S3Error> {
+    check_escapes(raw).map_err(|_| S3Error::new(S3ErrorCode::InvalidURI))?;
+    let mut out = String::with_capacity(raw.len() + 16);
+    for (index, piece) in raw.split(separator).enumerate() {
+        if index > 0 {
+            out.push_str(replacement);
         }
-        byte => Some(Ok(Unit::Plain(byte))),
-    })
-}
-
-fn hex_digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
-}
-
-fn is_unreserved(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
-}
-
-fn push_encoded(out: &mut String, byte: u8) {
-    if is_unreserved(byte) {
-        out.push(char::from(byte));
-        return;
+        for byte in percent_decode_str(piece) {
+            out.extend(percent_encode(&[byte], escaped));
+        }
     }
-    let digit = |nibble: u8| char::from(HEX[usize::from(nibble)]);
-    out.push('%');
-    out.push(digit(byte >> 4));
-    out.push(digit(byte & 15));
+    Ok(out)
 }
 
 #[cfg(test)]
@@ -141,6 +102,7 @@ mod tests {
             ("/%61%7e", "/a~"),
             ("/a%2fb", "/a%2Fb"),
             ("/a%252Fb", "/a%252Fb"),
+            ("/é%ff/", "/%C3%A9%FF/"),
             ("/a+b", "/a%2Bb"),
             ("//a/../b", "//a/../b"),
         ] {
@@ -155,7 +117,7 @@ mod tests {
 
     #[test]
     fn broken_escapes_are_refused() {
-        for bad in ["/%", "/%4", "/%zz", "/a%g0"] {
+        for bad in ["/%", "/%4", "/%zz", "/a%g0", "/%2/0", "/%+20", "/%%20", "/%aé"] {
             assert_eq!(canonical_path(bad).expect_err(bad).code, S3ErrorCode::InvalidURI, "{bad}");
             assert_eq!(canonical_component(bad).expect_err(bad).code, S3ErrorCode::InvalidURI, "{bad}");
         }
