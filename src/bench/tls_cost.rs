@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use cairn_tls::{Authority, CertificateFiles, CertificateOrder, Identity, Role};
-use cairn_types::{GIB, KIB, MIB};
+use cairn_tls::{Authority, CertificateFiles, CertificateOrder, Identity};
+use cairn_types::{GIB, KIB, MIB, Role};
 use tempfile::TempDir;
 
 use crate::arguments::TlsArguments;

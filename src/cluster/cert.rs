@@ -14,8 +14,8 @@ use cairn_node::register;
 use cairn_runtime::Instant;
 use cairn_text::braces;
 use cairn_text::output::table;
-use cairn_tls::{AUTHORITIES_FILE, CertificateFacts, CertificateOrder, Identity, Role, Serial};
-use cairn_types::UnixMillis;
+use cairn_tls::{AUTHORITIES_FILE, CertificateFacts, CertificateOrder, Identity, Serial};
+use cairn_types::{Role, UnixMillis};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::cert_directory::{CertificateDirectory, LIFETIME_DEFAULT, OPERATOR};

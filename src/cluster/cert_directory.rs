@@ -20,8 +20,9 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use cairn_directories::credentials::write_private;
 use cairn_tls::{
     AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateFacts, CertificateOrder, Identity, KEY_FILE, PemFile,
-    Role, Serial,
+    Serial,
 };
+use cairn_types::Role;
 
 const CURRENT: &str = "ca/current.pem";
 const NEXT: &str = "ca/next.pem";

@@ -9,8 +9,7 @@ use cairn_metadata::{Directory, MetadataClient, RemoteMetadata};
 use cairn_node::{Survey, Trust};
 use cairn_rpc::{CallError, Peer};
 use cairn_runtime::Context;
-use cairn_tls::Role;
-use cairn_types::Address;
+use cairn_types::{Address, Role};
 use clap::{Arg, ArgAction, ArgMatches, value_parser};
 
 /// Longest wait for the first answer of a metadata node.

@@ -11,7 +11,7 @@ use cairn_directories as directories;
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials;
 use cairn_node::format0;
-use cairn_tls::Role;
+use cairn_types::Role;
 
 use super::Contacts;
 use super::cert_directory::{CertificateDirectory, OPERATOR};

@@ -24,13 +24,13 @@ impl Role {
     }
 
     /// Returns the role that the certificate of such a process must name. `cairn server` has no certificate.
-    pub fn in_certificate(self) -> Option<cairn_tls::Role> {
+    pub fn in_certificate(self) -> Option<cairn_types::Role> {
         match self {
             Self::Server => None,
-            Self::Metadata => Some(cairn_tls::Role::Metadata),
-            Self::Storage => Some(cairn_tls::Role::Storage),
+            Self::Metadata => Some(cairn_types::Role::Metadata),
+            Self::Storage => Some(cairn_types::Role::Storage),
             // A replicator reads and writes objects, so it needs the same rights as a gateway.
-            Self::Gateway | Self::Replicator => Some(cairn_tls::Role::Gateway),
+            Self::Gateway | Self::Replicator => Some(cairn_types::Role::Gateway),
         }
     }
 

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, anyhow};
 use cairn_cluster::LIFETIME_DEFAULT;
 use cairn_directories::credentials::write_private;
-use cairn_tls::{AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Identity, KEY_FILE, Role};
+use cairn_tls::{AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Identity, KEY_FILE};
+use cairn_types::Role;
 use clap::{ArgAction, ArgMatches, Command};
 
 use super::api::Api;

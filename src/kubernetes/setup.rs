@@ -17,7 +17,8 @@ use cairn_directories::CLUSTER_KEY_FILE;
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{self, RootPairSource, Secret};
 use cairn_model::ClusterKey;
-use cairn_tls::{AUTHORITIES_FILE, Authority, Role};
+use cairn_tls::{AUTHORITIES_FILE, Authority};
+use cairn_types::Role;
 use clap::{ArgMatches, Command, value_parser};
 use serde_json::{Value, json};
 

@@ -15,8 +15,7 @@ use cairn_directories::release;
 use cairn_metadata::{Directory, MetadataClient, identity_of};
 use cairn_model::ClusterKey;
 use cairn_runtime::Context;
-use cairn_tls::Role;
-use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState};
+use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState, Role};
 
 use super::process::{Process, Stop};
 use super::restore_watch::{Registration, last_restore};

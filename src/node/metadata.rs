@@ -18,8 +18,7 @@ use cairn_repair::{Healer, HealerSettings};
 use cairn_rpc::{Router, serve_grpc};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, Tasks};
-use cairn_tls::Role;
-use cairn_types::{NodeId, NodeState};
+use cairn_types::{NodeId, NodeState, Role};
 use parking_lot::Mutex;
 
 use super::examine::in_directory;

@@ -7,7 +7,8 @@ use anyhow::Result;
 use cairn_admin_listener::Readiness;
 use cairn_rpc::Security;
 use cairn_runtime::Context;
-use cairn_tls::{Credentials, Role};
+use cairn_tls::Credentials;
+use cairn_types::Role;
 
 use super::members::RunningMembers;
 use super::trust::Trust;

@@ -13,7 +13,7 @@ use cairn_directories::release;
 use cairn_metadata::SessionOwner;
 use cairn_model::{Components, Model, ModelSettings};
 use cairn_regions::{LinkedRegions, http_link};
-use cairn_tls::Role;
+use cairn_types::Role;
 
 use super::gateway::{Joined, Joining};
 use super::process::{Process, Stop};

@@ -3,7 +3,7 @@
 //! `src/metadata/service/rights.rs`.
 
 use cairn_rpc::{Method, MethodRight};
-use cairn_tls::Role::{self, Gateway, Metadata, Operator, Storage};
+use cairn_types::Role::{self, Gateway, Metadata, Operator, Storage};
 
 pub(super) const METHOD_RIGHTS: &[MethodRight] = &[
     // A removed metadata node may still call the next two methods. It needs them to learn that it was removed.

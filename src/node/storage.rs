@@ -16,7 +16,7 @@ use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::production::KvBudget;
 use cairn_runtime::{Context, OnExit};
 use cairn_storage::{FragmentService, StorageDirectory, StorageHandler};
-use cairn_tls::Role;
+use cairn_types::Role;
 
 use super::catch_up::CatchUp;
 use super::directory_use::{ExaminedDirectory, node_claim};

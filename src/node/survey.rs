@@ -180,8 +180,8 @@ fn drop_refused(answers: Vec<Answer>) -> BTreeMap<Address, NodeStatus> {
 #[cfg(test)]
 mod tests {
     use cairn_metadata::ShardStatus;
-    use cairn_tls::{Identity, Role};
-    use cairn_types::UnixMillis;
+    use cairn_tls::Identity;
+    use cairn_types::{Role, UnixMillis};
 
     use super::{Answer, CertificateFacts, NodeId, NodeStatus, credible};
 

@@ -15,8 +15,8 @@ use cairn_metadata::{MetadataClient, known_peers};
 use cairn_rpc::{GrpcTransport, Security, Transport};
 use cairn_runtime::select::{select, select3};
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_tls::{Credentials, Identity, Refusals, Role};
-use cairn_types::NodeId;
+use cairn_tls::{Credentials, Identity, Refusals};
+use cairn_types::{NodeId, Role};
 
 use super::examine::in_directory;
 use super::rights::METHOD_RIGHTS;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use cairn_runtime::net::BoxStream;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Instant};
-use cairn_tls::{CertificateFacts, CertifiedPeer, Credentials, ExpectedName, Identity, Role, Untrusted};
-use cairn_types::{Address, ErrorKind, NodeId};
+use cairn_tls::{CertificateFacts, CertifiedPeer, Credentials, ExpectedName, Identity, Untrusted};
+use cairn_types::{Address, ErrorKind, NodeId, Role};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

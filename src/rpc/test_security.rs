@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use cairn_runtime::Context;
-use cairn_tls::{
-    AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Credentials, Identity, KEY_FILE, Role,
-};
+use cairn_tls::{AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Credentials, Identity, KEY_FILE};
+use cairn_types::Role;
 
 use crate::{MethodRight, Security};
 

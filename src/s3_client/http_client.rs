@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use cairn_tls::{ADMIN_HOST_NAME, CertificateFacts, Credentials, Refusals, Role, https_client_config};
+use cairn_tls::{ADMIN_HOST_NAME, CertificateFacts, Credentials, Refusals, https_client_config};
+use cairn_types::Role;
 use http::Uri;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use cairn_types::Role;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     PKCS_ECDSA_P256_SHA256, SerialNumber,
@@ -12,7 +13,7 @@ use rustls::pki_types::CertificateDer;
 use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
-use crate::certificate::{CertificateFacts, Identity, Role, Untrusted};
+use crate::certificate::{CertificateFacts, Identity, Untrusted};
 use crate::limits::{AUTHORITY_LIFETIME, CLOCK_SKEW_MAX};
 
 const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE-----";

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use cairn_runtime::net::BoxStream;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit, gauges};
-use cairn_types::{NodeId, UnixMillis};
+use cairn_types::{NodeId, Role, UnixMillis};
 use parking_lot::RwLock;
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -21,7 +21,7 @@ use rustls::version::TLS13;
 use rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::certificate::{CertificateFacts, DOMAIN, Identity, Role, Serial, Untrusted, expiry_of};
+use crate::certificate::{CertificateFacts, DOMAIN, Identity, Serial, Untrusted, expiry_of};
 use crate::files::{Followed, PemFile, TlsError};
 use crate::limits::{EXPIRY_CHECK_INTERVAL, SEND_BUFFER_BYTES};
 use crate::verify::{Refusals, TrustedAuthorities, expect_holder};

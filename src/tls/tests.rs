@@ -3,13 +3,13 @@
 use std::io;
 use std::time::Duration;
 
-use cairn_types::{Address, ClusterId, UnixMillis};
+use cairn_types::{Address, ClusterId, Role, UnixMillis};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384};
 use tempfile::TempDir;
 
 use crate::{
     AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, CertifiedPeer, Credentials, ExpectedName,
-    Identity, IssueError, KEY_FILE, KnownPeers, Refusals, Role, Serial, Untrusted,
+    Identity, IssueError, KEY_FILE, KnownPeers, Refusals, Serial, Untrusted,
 };
 
 /// Stands for one process: its certificate files, and the credentials that were read from them.

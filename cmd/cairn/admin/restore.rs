@@ -18,8 +18,8 @@ use cairn_metadata::{BackupHeader, Restore, RestoredMember, read_identity};
 use cairn_node::register;
 use cairn_runtime::Context;
 use cairn_runtime::production::OpenDiskError;
-use cairn_tls::{Identity, Role};
-use cairn_types::NodeId;
+use cairn_tls::Identity;
+use cairn_types::{NodeId, Role};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::backup::{file, file_argument};

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use cairn_s3::auth::SecretKey;
-use cairn_tls::{CERTIFICATE_FILE, Credentials, PemFile, Role};
+use cairn_tls::{CERTIFICATE_FILE, Credentials, PemFile};
+use cairn_types::Role;
 use serde::Deserialize;
 
 use self::clients::{GatewayClient, Outcome, StorageClient, certificate_of};

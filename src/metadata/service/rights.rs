@@ -10,10 +10,10 @@ use cairn_catalog::command::{Command, CommandBody, RegisterDisk, RegisterNode};
 use cairn_catalog::query::{Members, Query, Roster};
 use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_rpc::{Caller, Failure};
-use cairn_tls::Role::{Gateway, Metadata, Operator, Storage};
-use cairn_tls::{Identity, KnownPeers, Refusals, Role, Untrusted};
+use cairn_tls::{Identity, KnownPeers, Refusals, Untrusted};
+use cairn_types::Role::{Gateway, Metadata, Operator, Storage};
 use cairn_types::record::Record;
-use cairn_types::{ErrorKind, NodeId, NodeState, SessionId};
+use cairn_types::{ErrorKind, NodeId, NodeState, Role, SessionId};
 
 use crate::limits::{DISKS_PER_NAME_MAX, REGISTRATION_BYTES_MAX, REQUESTED_DISK_ID_MAX};
 

@@ -25,9 +25,9 @@ use cairn_s3::configuration::{RequestPayment, parse_public_access_block};
 use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::{BucketEncryption, DefaultEncryption};
 use cairn_s3::lock::ObjectLockConfiguration;
-use cairn_tls::{Identity, Role};
+use cairn_tls::Identity;
 use cairn_types::record::{Record, Unknown, record};
-use cairn_types::{AccountId, BucketId, Epoch, Geometry, GroupId, NodeId, NodeState};
+use cairn_types::{AccountId, BucketId, Epoch, Geometry, GroupId, NodeId, NodeState, Role};
 
 use super::copy::{ShardRows, decode, put, read, read_all};
 use super::keys::Keys;

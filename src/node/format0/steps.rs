@@ -9,7 +9,7 @@ use anyhow::Result;
 use cairn_directories::METADATA;
 use cairn_directories::credentials;
 use cairn_runtime::files;
-use cairn_tls::Role;
+use cairn_types::Role;
 
 use super::root_rows::NamedNode;
 

@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_runtime::{Context, Instant, OnExit, gauges};
-use cairn_tls::Role;
-use cairn_types::ErrorKind;
+use cairn_types::{ErrorKind, Role};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;

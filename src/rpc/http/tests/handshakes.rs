@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
-use cairn_tls::{Authority, Role};
+use cairn_tls::Authority;
+use cairn_types::Role;
 
 use super::support::{Scripted, call};
 use crate::limits::CONNECT_WAIT_MAX;
