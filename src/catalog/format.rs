@@ -5,7 +5,6 @@
 
 use cairn_types::{FormatNumber, ShardId};
 
-use crate::command::CommandBody;
 use crate::keys::format_key;
 use crate::rows::{FormatRow, ReleaseInfo};
 use crate::state::{CatalogRead, ReadError, read_row};
@@ -92,80 +91,4 @@ pub fn first_release_of(format: FormatNumber) -> Option<ReleaseInfo> {
 pub fn format_of(state: &impl CatalogRead, shard: ShardId) -> Result<FormatRow, ReadError> {
     Ok(read_row(state, &format_key(shard))?
         .unwrap_or_else(|| FormatRow { format: FIRST_FORMAT, ..FormatRow::default() }))
-}
-
-impl CommandBody {
-    /// Returns the format that introduced the command. A shard with an older format must never have the command in its
-    /// log, because members of the older release cannot decode it.
-    pub fn format(&self) -> FormatNumber {
-        match self {
-            Self::Noop
-            | Self::Fence(_)
-            | Self::RecordGeneration(_)
-            | Self::ResolveBlobs(_)
-            | Self::PublishVersion(_)
-            | Self::ReplaceMetadata(_)
-            | Self::DeleteObject(_)
-            | Self::UpdateVersion(_)
-            | Self::AppendObject(_)
-            | Self::RenameObject(_)
-            | Self::CreateUpload(_)
-            | Self::PublishPart(_)
-            | Self::CompleteUpload(_)
-            | Self::AbortUpload(_)
-            | Self::Arrive(_)
-            | Self::ArriveRemoval(_)
-            | Self::BeginArrivingUpload(_)
-            | Self::ArrivePart(_)
-            | Self::AbortArrivingUpload(_)
-            | Self::ForgetRemoval(_)
-            | Self::RecordConfiguration(_)
-            | Self::SealBucket(_)
-            | Self::ForgetBuckets(_)
-            | Self::SetRange(_)
-            | Self::GarbageDone(_)
-            | Self::UnrollGarbage(_)
-            | Self::ClearDegraded(_)
-            | Self::AddReader(_)
-            | Self::RemoveReader(_)
-            | Self::OpenGap(_)
-            | Self::NoteComparison(_)
-            | Self::AdvanceReader(_)
-            | Self::CutFeed(_)
-            | Self::SetRegionNumber(_)
-            | Self::ReportReplicator(_)
-            | Self::PutRegionDocument(_)
-            | Self::MarkDegraded(_)
-            | Self::ReplaceBlob(_)
-            | Self::InitCluster(_)
-            | Self::RegisterNode(_)
-            | Self::SetNodeState(_)
-            | Self::RegisterDisk(_)
-            | Self::SetDiskState(_)
-            | Self::SetMaps(_)
-            | Self::NoteDisks(_)
-            | Self::HoldNode(_)
-            | Self::RevokeCertificate(_)
-            | Self::FinishRestore
-            | Self::OpenSession(_)
-            | Self::RenewSession(_)
-            | Self::CloseSession(_)
-            | Self::FenceSessions(_)
-            | Self::CreateBucket(_)
-            | Self::SetBucketDocument(_)
-            | Self::SetBucketState(_)
-            | Self::FinishDeleteBucket(_)
-            | Self::PutAccount(_)
-            | Self::PutUser(_)
-            | Self::DeleteUser(_)
-            | Self::PutAccessKey(_)
-            | Self::DeleteAccessKey(_)
-            | Self::PutIdentityDocument(_)
-            | Self::DeleteAccount(_)
-            | Self::RaiseFormat(_)
-            | Self::RequireRelease(_) => FIRST_FORMAT,
-            Self::NoteRemoval(_) => SHARED_REMOVALS_FORMAT,
-            Self::StandIn => STAND_IN_FORMAT,
-        }
-    }
 }

@@ -25,7 +25,7 @@ use crate::state::{CatalogRead, ReadError, decode_row};
 
 /// Raises the format number. The number never falls. If this member's release does not know the new format, returns an
 /// error that stops the process.
-pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, to: FormatNumber) -> Result<(), Halt> {
+pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, &to: &FormatNumber) -> Result<(), Halt> {
     draft.shard.release.check_knows(to)?;
     let row = format_of(draft.state, draft.shard.shard)?;
     if to > row.format {

@@ -81,7 +81,7 @@ pub fn apply(
     index: LogIndex,
     command: &Command,
 ) -> Result<Applied, ReadError> {
-    shard.release.check_knows(command.body.format())?;
+    shard.release.check_knows(command.body.rules().format)?;
     let admitted = match session::admit(state, shard, command)? {
         Admission::Run(row) => row,
         Admission::Answer(reply) => return Ok(Applied { writes: Vec::new(), reply: *reply }),

@@ -26,7 +26,7 @@ pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) ->
 
 /// Sets the region number that new versions get. The root shard stores no versions, and keeps the number in the row of
 /// the cluster.
-pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, region: RegionNumber) -> Result<(), Halt> {
+pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, &region: &RegionNumber) -> Result<(), Halt> {
     if region == RegionNumber(0) {
         return refuse(Refusal::OutOfBounds);
     }
@@ -51,7 +51,7 @@ pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, Re
 }
 
 /// Builds the `ShardContext` of a shard from `state`. The caller must build the context again after each command for
-/// which [`CommandBody::changes_context`](crate::command::CommandBody::changes_context) returns true.
+/// which [`CommandRules::changes_context`](crate::command::CommandRules::changes_context) is true.
 pub fn context_of(state: &impl CatalogRead, shard: ShardId, release: Release) -> Result<ShardContext, ReadError> {
     let row = if shard == ShardId::ROOT { ShardRow::default() } else { shard_row(state, shard)? };
     let range = row.range.unwrap_or_else(RangeRow::none).key_range();

@@ -14,7 +14,8 @@
 use cairn_types::{RequestNumber, SessionId};
 
 use super::draft::Draft;
-use crate::command::{Command, CommandBody};
+use super::halt::Halt;
+use crate::command::{Command, SessionRule};
 use crate::keys::{ShardContext, horizon_key, reply_key, session_key};
 use crate::limits::REPLIES_PER_SESSION_MAX;
 use crate::reply::{Refusal, Reply};
@@ -35,7 +36,7 @@ pub(super) enum Admission {
 /// retry gets the stored reply. A new request runs, unless the shard already keeps too many replies for the session.
 pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Command) -> Result<Admission, ReadError> {
     let refused = |refusal| Ok(Admission::Answer(Box::new(Reply::Refused(refusal))));
-    let rule = session_rule(&command.body);
+    let rule = command.body.rules().session;
     if command.session == SessionId(0) {
         return match rule {
             SessionRule::Required => refused(Refusal::SessionRequired),
@@ -99,84 +100,7 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, floor: RequestNum
     draft.put(session_key(shard, session), &row);
 }
 
-/// Whether a command must come from a session. A shard detects retries only for commands that have a session.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum SessionRule {
-    /// A retry would take effect again, so the command needs a session.
-    Required,
-    /// Applying the command twice is harmless, so a session is optional.
-    Optional,
-    /// The command must be sent without a session, because it removes sessions and could remove its own. Applying it
-    /// twice is harmless.
-    Forbidden,
-}
-
-fn session_rule(body: &CommandBody) -> SessionRule {
-    match body {
-        CommandBody::Fence(_) | CommandBody::CloseSession(_) | CommandBody::FenceSessions(_) => SessionRule::Forbidden,
-        CommandBody::Noop
-        | CommandBody::RecordGeneration(_)
-        | CommandBody::SealBucket(_)
-        | CommandBody::SetRange(_)
-        | CommandBody::ForgetBuckets(_)
-        | CommandBody::GarbageDone(_)
-        | CommandBody::UnrollGarbage(_)
-        | CommandBody::ClearDegraded(_)
-        | CommandBody::MarkDegraded(_)
-        | CommandBody::AddReader(_)
-        | CommandBody::RemoveReader(_)
-        | CommandBody::OpenGap(_)
-        | CommandBody::NoteComparison(_)
-        | CommandBody::AdvanceReader(_)
-        | CommandBody::CutFeed(_)
-        | CommandBody::SetRegionNumber(_)
-        | CommandBody::ReportReplicator(_)
-        | CommandBody::InitCluster(_)
-        | CommandBody::RegisterNode(_)
-        | CommandBody::SetNodeState(_)
-        | CommandBody::RegisterDisk(_)
-        | CommandBody::SetDiskState(_)
-        | CommandBody::NoteDisks(_)
-        | CommandBody::HoldNode(_)
-        | CommandBody::SetMaps(_)
-        | CommandBody::RevokeCertificate(_)
-        | CommandBody::FinishRestore
-        | CommandBody::RequireRelease(_)
-        | CommandBody::RaiseFormat(_)
-        | CommandBody::StandIn
-        | CommandBody::OpenSession(_)
-        | CommandBody::RenewSession(_)
-        | CommandBody::SetBucketState(_)
-        | CommandBody::FinishDeleteBucket(_) => SessionRule::Optional,
-        CommandBody::ResolveBlobs(_)
-        | CommandBody::PublishVersion(_)
-        | CommandBody::ReplaceMetadata(_)
-        | CommandBody::DeleteObject(_)
-        | CommandBody::UpdateVersion(_)
-        | CommandBody::AppendObject(_)
-        | CommandBody::RenameObject(_)
-        | CommandBody::CreateUpload(_)
-        | CommandBody::PublishPart(_)
-        | CommandBody::CompleteUpload(_)
-        | CommandBody::AbortUpload(_)
-        | CommandBody::Arrive(_)
-        | CommandBody::ArriveRemoval(_)
-        | CommandBody::BeginArrivingUpload(_)
-        | CommandBody::ArrivePart(_)
-        | CommandBody::AbortArrivingUpload(_)
-        | CommandBody::ForgetRemoval(_)
-        | CommandBody::NoteRemoval(_)
-        | CommandBody::RecordConfiguration(_)
-        | CommandBody::ReplaceBlob(_)
-        | CommandBody::PutRegionDocument(_)
-        | CommandBody::CreateBucket(_)
-        | CommandBody::SetBucketDocument(_)
-        | CommandBody::PutAccount(_)
-        | CommandBody::DeleteAccount(_)
-        | CommandBody::PutUser(_)
-        | CommandBody::DeleteUser(_)
-        | CommandBody::PutAccessKey(_)
-        | CommandBody::DeleteAccessKey(_)
-        | CommandBody::PutIdentityDocument(_) => SessionRule::Required,
-    }
+/// Applies `Noop`. The sender only wants to know whether [`admit`] accepts the session.
+pub(super) fn noop<S: CatalogRead>(_draft: &mut Draft<'_, S>) -> Result<(), Halt> {
+    Ok(())
 }

@@ -9,6 +9,7 @@
 use cairn_types::record::{Reader, Record, Writer};
 
 use super::draft::Draft;
+use super::halt::Halt;
 use crate::format::{Release, STAND_IN_FORMAT};
 use crate::keys::{Table, shard_prefix};
 use crate::rows::VersionRow;
@@ -29,8 +30,9 @@ pub(super) fn add_field<S: CatalogRead>(draft: &Draft<'_, S>, version: &mut Vers
 }
 
 /// Applies the new command, which writes the new row.
-pub(super) fn write_row<S: CatalogRead>(draft: &mut Draft<'_, S>) {
+pub(super) fn write_row<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<(), Halt> {
     draft.put(shard_prefix(Table::StandIn, draft.shard.shard).into(), &());
+    Ok(())
 }
 
 fn writes_early(release: Release) -> bool {

@@ -4,8 +4,7 @@ use cairn_types::record::record;
 use cairn_types::s3::VersionSelector;
 use cairn_types::{CanonicalId, ObjectKey, VersionOrder};
 
-use super::body::CommandBody;
-use super::object::{AclChange, KeyScope, TagsChange};
+use super::object::{AclChange, TagsChange};
 use crate::rows::VersionRow;
 
 record! {
@@ -33,21 +32,5 @@ impl CheckedObject {
             && self.tags.as_ref().is_none_or(|seen| seen.tags == version.meta.tags)
             && self.acl.as_ref().is_none_or(|seen| seen.acl == version.meta.acl)
             && self.order.is_none_or(|seen| seen == version.order)
-    }
-}
-
-impl CommandBody {
-    /// Returns the scope and the checked objects of a command by which a client creates, changes or removes a version.
-    pub(crate) fn checked_objects(&self) -> Option<(&KeyScope, &[CheckedObject])> {
-        match self {
-            Self::PublishVersion(command) => Some((&command.scope, &command.checked)),
-            Self::ReplaceMetadata(command) => Some((&command.scope, &command.checked)),
-            Self::AppendObject(command) => Some((&command.scope, &command.checked)),
-            Self::RenameObject(command) => Some((&command.scope, &command.checked)),
-            Self::CompleteUpload(command) => Some((&command.scope, &command.checked)),
-            Self::UpdateVersion(command) => Some((&command.scope, &command.checked)),
-            Self::DeleteObject(command) => Some((&command.scope, &command.checked)),
-            _ => None,
-        }
     }
 }

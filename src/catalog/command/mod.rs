@@ -3,12 +3,13 @@
 //! # Invariants
 //! E1: a command of a session takes effect at most once; a retry keeps its request number. The numeric tags of commands
 //! and fields are never reused. A leader proposes a command only if the shard has reached the format that introduced
-//! the command ([`CommandBody::format`]).
+//! the command ([`CommandRules::format`]).
 
 mod arrival;
 mod body;
 mod bucket;
 mod checked;
+mod declaration;
 mod feed;
 mod garbage;
 mod identity;
@@ -27,11 +28,14 @@ pub use arrival::{
     BeginArrivingUpload, ForgetRemoval, NoteRemoval, PartState, Replacements, SenderAccess,
 };
 pub use body::CommandBody;
+pub(crate) use body::call_handler;
 pub use bucket::{
     BucketScope, CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument,
     SetBucketState,
 };
 pub use checked::CheckedObject;
+pub use declaration::CommandRules;
+pub(crate) use declaration::{AppliedBy, SessionRule, commands};
 pub use feed::{
     AddReader, AdvanceReader, ClearedChange, ComparisonNote, CursorMove, CutFeed, Mended, NoteComparison, OpenGap,
     RemoveReader, SetAsideChange,

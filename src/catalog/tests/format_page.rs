@@ -142,7 +142,7 @@ fn declarations(source: &str) -> Vec<Declaration> {
     while let Some(line) = lines.next() {
         let kind = match line {
             "record! {" => Kind::Record,
-            "record_choice! {" => Kind::Choice,
+            "record_choice! {" | "commands! {" => Kind::Choice,
             "record_enum! {" => Kind::Number,
             _ => continue,
         };

@@ -150,7 +150,7 @@ impl Shard {
         deadline: Instant,
     ) -> Result<Reply, ServiceError> {
         self.must_lead()?;
-        if node.space.is_used_up() || (adds_data(&command.body) && self.must_writers_wait(node)) {
+        if node.space.is_used_up() || (command.body.rules().adds_data && self.must_writers_wait(node)) {
             return Err(ServiceError::Busy);
         }
         if let Some(refusal) = self.refusal_by_format(&command.body, deadline).await? {
@@ -179,7 +179,7 @@ impl Shard {
         {
             return Ok(Some(Refusal::ReleaseTooOld(self.node)));
         }
-        let needed = body.format();
+        let needed = body.rules().format;
         if needed == FIRST_FORMAT || needed <= self.applied_format().await? {
             return Ok(None);
         }
@@ -336,81 +336,6 @@ impl ReadRound {
 fn only_voter(membership: &Membership) -> Option<NodeId> {
     let [voters] = &membership.get_joint_config()[..] else { return None };
     voters.first().copied().filter(|_| voters.len() == 1)
-}
-
-/// Returns whether a command stores new data. Such commands wait while [`Shard::must_writers_wait`] says so. All other
-/// commands free space, finish work that has begun, or keep the cluster running.
-#[allow(clippy::too_many_lines, reason = "one line for each command, so that a new command cannot be forgotten")]
-fn adds_data(body: &CommandBody) -> bool {
-    match body {
-        CommandBody::PublishVersion(_)
-        | CommandBody::ReplaceMetadata(_)
-        | CommandBody::UpdateVersion(_)
-        | CommandBody::AppendObject(_)
-        | CommandBody::RenameObject(_)
-        | CommandBody::CreateUpload(_)
-        | CommandBody::PublishPart(_)
-        | CommandBody::Arrive(_)
-        | CommandBody::BeginArrivingUpload(_)
-        | CommandBody::ArrivePart(_)
-        | CommandBody::CreateBucket(_)
-        | CommandBody::SetBucketDocument(_) => true,
-        CommandBody::Noop
-        | CommandBody::Fence(_)
-        | CommandBody::RecordGeneration(_)
-        | CommandBody::ResolveBlobs(_)
-        | CommandBody::DeleteObject(_)
-        | CommandBody::CompleteUpload(_)
-        | CommandBody::AbortUpload(_)
-        | CommandBody::ArriveRemoval(_)
-        | CommandBody::AbortArrivingUpload(_)
-        | CommandBody::ForgetRemoval(_)
-        | CommandBody::NoteRemoval(_)
-        | CommandBody::RecordConfiguration(_)
-        | CommandBody::SealBucket(_)
-        | CommandBody::ForgetBuckets(_)
-        | CommandBody::SetRange(_)
-        | CommandBody::GarbageDone(_)
-        | CommandBody::UnrollGarbage(_)
-        | CommandBody::ClearDegraded(_)
-        | CommandBody::AddReader(_)
-        | CommandBody::RemoveReader(_)
-        | CommandBody::OpenGap(_)
-        | CommandBody::NoteComparison(_)
-        | CommandBody::AdvanceReader(_)
-        | CommandBody::CutFeed(_)
-        | CommandBody::SetRegionNumber(_)
-        | CommandBody::ReportReplicator(_)
-        | CommandBody::PutRegionDocument(_)
-        | CommandBody::MarkDegraded(_)
-        | CommandBody::ReplaceBlob(_)
-        | CommandBody::InitCluster(_)
-        | CommandBody::RegisterNode(_)
-        | CommandBody::SetNodeState(_)
-        | CommandBody::RegisterDisk(_)
-        | CommandBody::SetDiskState(_)
-        | CommandBody::SetMaps(_)
-        | CommandBody::NoteDisks(_)
-        | CommandBody::HoldNode(_)
-        | CommandBody::RevokeCertificate(_)
-        | CommandBody::FinishRestore
-        | CommandBody::OpenSession(_)
-        | CommandBody::RenewSession(_)
-        | CommandBody::CloseSession(_)
-        | CommandBody::FenceSessions(_)
-        | CommandBody::SetBucketState(_)
-        | CommandBody::FinishDeleteBucket(_)
-        | CommandBody::PutAccount(_)
-        | CommandBody::PutUser(_)
-        | CommandBody::DeleteUser(_)
-        | CommandBody::PutAccessKey(_)
-        | CommandBody::DeleteAccessKey(_)
-        | CommandBody::PutIdentityDocument(_)
-        | CommandBody::DeleteAccount(_)
-        | CommandBody::RaiseFormat(_)
-        | CommandBody::RequireRelease(_)
-        | CommandBody::StandIn => false,
-    }
 }
 
 /// Encodes a command with its timestamp. The log stores and replicates these bytes unchanged.

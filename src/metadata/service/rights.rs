@@ -1,7 +1,8 @@
 //! Says which process is allowed to send which command or query (docs/security.md). The caller's certificate states its
 //! name and its role: metadata, storage, gateway or operator.
 //!
-//! The `match` expressions are exhaustive, so a new command or query does not compile until it is given its rights.
+//! A command's roles are part of its declaration in `src/catalog/command/body.rs`. The `match` for queries is
+//! exhaustive, so a new query does not compile until it is given its rights.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -16,82 +17,6 @@ use cairn_types::record::Record;
 use cairn_types::{ErrorKind, NodeId, NodeState, Role, SessionId};
 
 use crate::limits::{DISKS_PER_NAME_MAX, REGISTRATION_BYTES_MAX, REQUESTED_DISK_ID_MAX};
-
-/// Returns the roles that may send a command.
-fn senders_of_command(body: &CommandBody) -> &'static [Role] {
-    match body {
-        CommandBody::Noop
-        | CommandBody::Fence(_)
-        | CommandBody::RecordGeneration(_)
-        | CommandBody::ForgetBuckets(_)
-        | CommandBody::NoteDisks(_)
-        | CommandBody::CutFeed(_)
-        | CommandBody::FenceSessions(_) => &[Metadata],
-        // The leader of the root shard finishes the deletion of a bucket if a gateway has crashed in the middle.
-        CommandBody::RecordConfiguration(_)
-        | CommandBody::SealBucket(_)
-        | CommandBody::SetBucketState(_)
-        | CommandBody::FinishDeleteBucket(_) => &[Metadata, Gateway],
-        CommandBody::PublishVersion(_)
-        | CommandBody::ReplaceMetadata(_)
-        | CommandBody::DeleteObject(_)
-        | CommandBody::UpdateVersion(_)
-        | CommandBody::AppendObject(_)
-        | CommandBody::RenameObject(_)
-        | CommandBody::CreateUpload(_)
-        | CommandBody::PublishPart(_)
-        | CommandBody::CompleteUpload(_)
-        | CommandBody::AbortUpload(_)
-        | CommandBody::Arrive(_)
-        | CommandBody::ArriveRemoval(_)
-        | CommandBody::BeginArrivingUpload(_)
-        | CommandBody::ArrivePart(_)
-        | CommandBody::AbortArrivingUpload(_)
-        | CommandBody::ForgetRemoval(_)
-        | CommandBody::NoteRemoval(_)
-        | CommandBody::GarbageDone(_)
-        | CommandBody::UnrollGarbage(_)
-        | CommandBody::AddReader(_)
-        | CommandBody::RemoveReader(_)
-        | CommandBody::OpenGap(_)
-        | CommandBody::NoteComparison(_)
-        | CommandBody::AdvanceReader(_)
-        | CommandBody::ReportReplicator(_)
-        | CommandBody::PutRegionDocument(_)
-        | CommandBody::ReplaceBlob(_)
-        | CommandBody::SetNodeState(_)
-        | CommandBody::SetDiskState(_)
-        | CommandBody::HoldNode(_)
-        | CommandBody::FinishRestore
-        | CommandBody::CreateBucket(_)
-        | CommandBody::SetBucketDocument(_)
-        | CommandBody::PutAccount(_)
-        | CommandBody::DeleteAccount(_)
-        | CommandBody::PutUser(_)
-        | CommandBody::DeleteUser(_)
-        | CommandBody::PutIdentityDocument(_)
-        | CommandBody::StandIn => &[Gateway],
-        // `cairn admin root-key` opens a session to replace an access key.
-        CommandBody::OpenSession(_)
-        | CommandBody::RenewSession(_)
-        | CommandBody::CloseSession(_)
-        | CommandBody::ResolveBlobs(_)
-        | CommandBody::PutAccessKey(_)
-        | CommandBody::DeleteAccessKey(_) => &[Gateway, Operator],
-        CommandBody::MarkDegraded(_) | CommandBody::ClearDegraded(_) => &[Storage, Gateway],
-        CommandBody::RegisterDisk(_) => &[Storage],
-        // An operator sets the region number when creating the cluster. A gateway changes the number if it links the
-        // cluster to another region and both have the same number.
-        CommandBody::SetRegionNumber(_) => &[Gateway, Operator],
-        CommandBody::RegisterNode(_) => &Role::ALL,
-        CommandBody::SetMaps(_) => &[Metadata, Gateway, Operator],
-        CommandBody::InitCluster(_)
-        | CommandBody::SetRange(_)
-        | CommandBody::RevokeCertificate(_)
-        | CommandBody::RaiseFormat(_)
-        | CommandBody::RequireRelease(_) => &[Operator],
-    }
-}
 
 /// Returns the roles that may send a query.
 fn senders_of_query(query: &Query) -> &'static [Role] {
@@ -148,7 +73,7 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
 
 pub(super) fn check_command(caller: &Caller, command: &Command) -> Result<(), Failure> {
     let body = &command.body;
-    caller.require_role(senders_of_command(body), format_args!("send the command {}", VariantName(body)))?;
+    caller.require_role(body.rules().roles, format_args!("send the command {}", VariantName(body)))?;
     if command.session != SessionId::default() {
         caller.require_role(&[Gateway, Operator], "use a session")?;
     }
