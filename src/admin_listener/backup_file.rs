@@ -1,4 +1,4 @@
-//! The file of a metadata backup: magic bytes and a version, then encrypted blocks (docs/formats/backup.md).
+//! The file of a metadata backup: magic bytes and a version, then encrypted blocks (docs/internals/formats/backup.md).
 //!
 //! The blocks are encrypted because the metadata contains the bodies of small objects and the names of all objects. The
 //! gateway encrypts them, with a key derived from the cluster key. The encryption also lets a reader detect damaged or

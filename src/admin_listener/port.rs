@@ -3,8 +3,9 @@
 //! # Invariants
 //! An admin port refuses plain HTTP unless it listens on a loopback address or was made with `for_public_page`.
 //!
-//! At most [`ADMIN_CONNECTIONS_MAX`] connections are open (invariant L2 in `docs/architecture.md`). At the limit, the
-//! port makes room by closing the connection that has been idle longest. So stalled clients cannot block health checks.
+//! At most [`ADMIN_CONNECTIONS_MAX`] connections are open (invariant L2 in `docs/internals/invariants.md`). At the
+//! limit, the port makes room by closing the connection that has been idle longest. So stalled clients cannot block
+//! health checks.
 
 use std::convert::Infallible;
 use std::io;

@@ -1,4 +1,4 @@
-//! Releases and their formats. `docs/formats/changing.md` explains how to add a field, a row or a command.
+//! Releases and their formats. `docs/internals/formats/changing.md` explains how to add a field, a row or a command.
 //!
 //! # Invariants
 //! E11: the writes of a command depend on the shard's format number, never on the release that applies the command.

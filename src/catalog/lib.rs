@@ -5,9 +5,9 @@
 //! # Invariants
 //! [`apply`](apply::apply) is deterministic: given the same rows, `ShardContext`, log index and command, every member
 //! computes the same writes and the same reply. A refusal is a reply, never an error. These invariants from
-//! `docs/architecture.md` depend on this crate: E1 (a command takes effect at most once), E2 (a run has one holder), E3
-//! (abandoned blobs are never added), E5 (later requests obey a recorded configuration), E8 (counters are exact), E9
-//! (a feed's reader is marked if it misses a change), E10 (tables are bounded) and C1–C6 (consistency).
+//! `docs/internals/invariants.md` depend on this crate: E1 (a command takes effect at most once), E2 (a run has one
+//! holder), E3 (abandoned blobs are never added), E5 (later requests obey a recorded configuration), E8 (counters are
+//! exact), E9 (a feed's reader is marked if it misses a change), E10 (tables are bounded) and C1–C6 (consistency).
 //!
 //! # Crash
 //! The caller writes the changes of one command and its log index in one batch. So a crash never leaves a command half

@@ -2,13 +2,13 @@
 //! with other keys.
 //!
 //! # Invariants
-//! The ids refer to `docs/architecture.md`.
+//! The ids refer to `docs/internals/invariants.md`.
 //!
 //! X4: a [`Sealer`] outputs only ciphertext. Each object has a random *data key* and a random *encryption id*, and each
 //! part has a random *salt*. A segment decrypts only with the values that it was encrypted with. The segment's number
-//! and its last-segment flag must match too (`docs/formats/encryption.md`, golden vectors in the tests). Bucket, object
-//! key and version are not inputs to the encryption. As long as every body has its own data key or salt, no nonce is
-//! used twice with the same encryption key.
+//! and its last-segment flag must match too (`docs/internals/formats/encryption.md`, golden vectors in the tests).
+//! Bucket, object key and version are not inputs to the encryption. As long as every body has its own data key or salt,
+//! no nonce is used twice with the same encryption key.
 //!
 //! X5: `Debug` never shows an encryption key, and encryption keys are wiped from memory when dropped.
 //!

@@ -6,7 +6,7 @@ use cairn_types::{ErrorKind, FragmentIndex, Geometry, HasKind};
 /// geometry, with `k` data cells and `m` parity cells.
 ///
 /// All implementations give the same bytes: Reed–Solomon over GF(2⁸) with the polynomial 0x11D.
-/// `docs/formats/erasure.md` defines the code's matrix. No call allocates memory.
+/// `docs/internals/formats/erasure.md` defines the code's matrix. No call allocates memory.
 pub trait Codec: Send + Sync {
     fn geometry(&self) -> Geometry;
 

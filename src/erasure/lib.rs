@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! The same blob id, geometry and bytes give the same fragments and digests on every machine and in every version
-//! (`docs/formats/erasure.md`, golden vectors in the tests). A cell matches its digest only at its own position,
-//! because the seed of its digest depends on blob, stripe and index.
+//! (`docs/internals/formats/erasure.md`, golden vectors in the tests). A cell matches its digest only at its own
+//! position, because the seed of its digest depends on blob, stripe and index.
 //!
 //! # Limits
 //! [`limits`]: cells of 64 KiB, blobs of at most 64 MiB. Nothing is allocated per stripe.

@@ -2,10 +2,10 @@
 //!
 //! # Invariants
 //! A fragment can have several records in the segments. Each record has a sequence number. The index points to the
-//! record with the highest number, which is called *live* (invariant S2 in `docs/architecture.md`). A *tombstone* is
-//! the record of a delete. It deletes the fragment's records with lower numbers. A copy made by compaction has the same
-//! number as its original. If two records have the same number, the one at the later position in the segments wins. So
-//! segments can be applied in any order, and a record can be applied twice.
+//! record with the highest number, which is called *live* (invariant S2 in `docs/internals/invariants.md`). A
+//! *tombstone* is the record of a delete. It deletes the fragment's records with lower numbers. A copy made by
+//! compaction has the same number as its original. If two records have the same number, the one at the later position
+//! in the segments wins. So segments can be applied in any order, and a record can be applied twice.
 //!
 //! A tombstone must be kept while any segment might still hold a record that the tombstone deletes. Otherwise a rebuild
 //! of the index would bring the deleted fragment back.

@@ -1,5 +1,5 @@
 //! Stores the fragments of one disk as records in segment files, and keeps an index of these records. Also compacts and
-//! scrubs the segments. Ids such as S1 name invariants in `docs/architecture.md`.
+//! scrubs the segments. Ids such as S1 name invariants in `docs/internals/invariants.md`.
 //!
 //! # Invariants
 //! - S1: an acknowledged fragment survives a crash; an unacknowledged fragment is either absent or complete.
@@ -20,7 +20,7 @@
 //! # Limits
 //! [`limits`].
 //!
-//! The file formats are described in `docs/formats/segments.md`.
+//! The file formats are described in `docs/internals/formats/segments.md`.
 
 mod applier;
 mod batch;

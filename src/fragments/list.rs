@@ -15,7 +15,8 @@ use crate::rows::{FragmentRow, decode};
 use crate::store::FragmentStore;
 
 record! {
-    /// An entry in the list of a disk's fragments. Storage nodes send it as it is (docs/formats/storage-messages.md).
+    /// An entry in the list of a disk's fragments. Storage nodes send it as it is
+    /// (docs/internals/formats/storage-messages.md).
     #[derive(Eq)]
     pub struct ListedFragment without unknown {
         /// The bucket, object key and run that the blob was written for.

@@ -1,8 +1,8 @@
 //! Scrub: reads every record of the disk and verifies it.
 //!
 //! # Invariants
-//! All damage is reported (invariant S6 in `docs/architecture.md`). If a header is damaged, the segment's bytes no
-//! longer show which fragments are affected. The scrub then asks the index which fragments are in the damaged range,
+//! All damage is reported (invariant S6 in `docs/internals/invariants.md`). If a header is damaged, the segment's bytes
+//! no longer show which fragments are affected. The scrub then asks the index which fragments are in the damaged range,
 //! and reads each of them separately. A damaged record is reported only if the fragment has no newer record.
 //!
 //! A read error may be transient, so a fragment counts as damaged only after a second read has failed too.

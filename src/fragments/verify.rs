@@ -1,9 +1,9 @@
 //! Reads fragments back and compares them with their digests.
 //!
 //! # Invariants
-//! A fragment is good only if every cell was read and matches its digest (invariant D6 in `docs/architecture.md`). A
-//! damaged fragment is marked in the index. It counts as missing until it is written again, but its good cells are
-//! still served.
+//! A fragment is good only if every cell was read and matches its digest (invariant D6 in
+//! `docs/internals/invariants.md`). A damaged fragment is marked in the index. It counts as missing until it is written
+//! again, but its good cells are still served.
 
 use bytes::Bytes;
 use cairn_erasure::cell_digest;

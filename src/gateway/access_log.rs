@@ -1,9 +1,9 @@
 //! The lines of the access log. `docs/operations.md` describes the fields.
 //!
 //! # Invariants
-//! No secret is logged (X5 in `docs/architecture.md`). A line has only the fields of `AccessLine`. The query, the
-//! headers and the form fields can contain signatures, tokens and SSE-C keys. So the log never copies a complete query,
-//! all headers or all form fields.
+//! No secret is logged (X5 in `docs/internals/invariants.md`). A line has only the fields of `AccessLine`. The query,
+//! the headers and the form fields can contain signatures, tokens and SSE-C keys. So the log never copies a complete
+//! query, all headers or all form fields.
 
 use std::fmt::Debug;
 use std::net::IpAddr;

@@ -2,7 +2,7 @@
 //!
 //! # Limits
 //! The reader holds only one piece of input and one piece of output, so its memory is bounded (X2 in
-//! `docs/architecture.md`). All unpacked bytes count against the size limit, including headers and padding.
+//! `docs/internals/invariants.md`). All unpacked bytes count against the size limit, including headers and padding.
 
 use std::io::Write;
 

@@ -13,7 +13,7 @@
 //! (the *catalog*), so any gateway can answer any request.
 //!
 //! # Invariants
-//! The ids refer to `docs/architecture.md`.
+//! The ids refer to `docs/internals/invariants.md`.
 //!
 //! X1: every bad request gets its exact error and changes nothing. X2: the memory that a client can occupy is bounded.
 //! X5: no secret and no signature is logged. X6: a revoked access key is refused within 5 s. C7: a write that another

@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //! There are never more connections than allowed, and idle clients cannot lock others out (L2 and X2 in
-//! `docs/architecture.md`). When the limit is reached, the connection that has been idle longest is closed. A
+//! `docs/internals/invariants.md`). When the limit is reached, the connection that has been idle longest is closed. A
 //! connection counts as idle until the request line and all headers of a request have arrived. It also counts as idle
 //! while it waits for an unauthenticated client to send the body.
 

@@ -6,7 +6,7 @@
 //! valid. A finished file ends with a *seal*: a flush without records, which says that nothing follows.
 //!
 //! # Invariants
-//! The ids refer to `docs/architecture.md`. S1: acknowledged records survive a crash; any other append survives
+//! The ids refer to `docs/internals/invariants.md`. S1: acknowledged records survive a crash; any other append survives
 //! completely or not at all. S3: recovery may be interrupted and repeated. S4: after a failed write or sync, no further
 //! append is acknowledged. S6: damage in a flush that is known to be synced is always reported. It is never mistaken
 //! for a write that a crash left unfinished (a *torn* write). A synced sector is overwritten only when its file is
@@ -27,7 +27,7 @@
 //! # Limits
 //! See [`limits`]. The queue of appends is bounded: if it is full, an append is refused as busy.
 //!
-//! The file format is described in `docs/formats/journal.md`.
+//! The file format is described in `docs/internals/formats/journal.md`.
 
 mod bytes_at;
 mod compose;

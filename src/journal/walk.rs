@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! An invalid header counts as the end of the file only if no valid header follows (invariant S6 in
-//! docs/architecture.md). A flush is written only after the previous flush is synced. So a later valid header proves
-//! that the invalid flush was synced. The damage must have happened after that sync.
+//! docs/internals/invariants.md). A flush is written only after the previous flush is synced. So a later valid header
+//! proves that the invalid flush was synced. The damage must have happened after that sync.
 //!
 //! The search for later headers looks only at sector starts, and accepts only headers with a valid digest. So payload
 //! bytes are never mistaken for a header.

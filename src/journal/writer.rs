@@ -5,8 +5,8 @@
 //! synced. Appends complete in the order in which they were queued.
 //!
 //! Two kinds of failure *fence* the journal: a failed write or sync of a file with records, and a failed sync of the
-//! directory. A fenced journal writes and acknowledges nothing more (invariant S4 in docs/architecture.md). Any other
-//! failure puts no record at risk, so only the affected append is refused.
+//! directory. A fenced journal writes and acknowledges nothing more (invariant S4 in docs/internals/invariants.md). Any
+//! other failure puts no record at risk, so only the affected append is refused.
 //!
 //! A lack of space never fences the journal. If it hits a write, the file is durably cut back to its last good flush
 //! before anything else is written. So the remains of the failed flush cannot mix with a later one.

@@ -6,9 +6,10 @@
 //! through a [`MetadataClient`]. Writers of objects use a [`WriterSession`], which numbers their commands and blobs.
 //!
 //! # Invariants
-//! The numbers refer to `docs/architecture.md`. R1–R8: the rules of Raft. E1: a command takes effect at most once, even
-//! if messages are lost. E4: each key is served by exactly one shard. E5: an acknowledged change of a bucket's
-//! configuration applies to every later request. E7: members that have applied the same log index have the same state.
+//! The numbers refer to `docs/internals/invariants.md`. R1–R8: the rules of Raft. E1: a command takes effect at most
+//! once, even if messages are lost. E4: each key is served by exactly one shard. E5: an acknowledged change of a
+//! bucket's configuration applies to every later request. E7: members that have applied the same log index have the
+//! same state.
 //!
 //! # Crash
 //! Acknowledged commands are synced in the logs of a majority. Rows are derived from the log, and their copy on disk

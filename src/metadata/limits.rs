@@ -272,7 +272,7 @@ pub const STOP_GRACE: Duration = Duration::from_secs(10);
 pub const HAND_OVER_ATTEMPTS_MAX: usize = 2;
 
 /// A member counts as stalled when one batch of entries takes this long to apply. A batch normally takes milliseconds.
-/// Short enough that a stalled leader is replaced within ten seconds (invariant L1 in docs/architecture.md).
+/// Short enough that a stalled leader is replaced within ten seconds (invariant L1 in docs/internals/invariants.md).
 pub const APPLY_STALL: Duration = Duration::from_secs(5);
 
 /// Interval at which a node checks whether it should hand its shards to other leaders, because it is stalled or short

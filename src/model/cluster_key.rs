@@ -5,7 +5,7 @@
 //! A secret is stored only in encrypted form. The encryption binds the secret to its access key id, account and user:
 //! decryption needs the same three values. So the secret cannot be decrypted if it is moved to another row, or if its
 //! row is given to another owner. [`ClusterKey`] is wiped from memory when dropped. It has no `Debug`, so it cannot be
-//! logged (X5 in `docs/architecture.md`). `docs/formats/secrets.md` describes the format.
+//! logged (X5 in `docs/internals/invariants.md`). `docs/internals/formats/secrets.md` describes the format.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Every bound of the model, with its reason. The *catalog* is the cluster's metadata. Ids such as X6 name invariants
-//! in `docs/architecture.md`.
+//! in `docs/internals/invariants.md`.
 
 use std::time::Duration;
 

@@ -285,7 +285,7 @@ async fn settle_root_pairs(
     let has_other_weak_pair = stored.active.iter().any(|other| Some(other) != given && other.weakness().is_some());
     match (config.root_pair_use, given) {
         // The message does not name the access key, which might equal the secret. Secrets must never be logged
-        // (invariant X5 in `docs/architecture.md`).
+        // (invariant X5 in `docs/internals/invariants.md`).
         (RootPairUse::EveryStart, Some(pair)) if stored.disabled.contains(pair) => bail!(
             "the configured root key pair was disabled, and a start never enables it again. Set MINIO_ROOT_USER and \
              MINIO_ROOT_PASSWORD to an active key pair of the root account, or choose a new password"

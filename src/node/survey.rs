@@ -1,4 +1,5 @@
-//! Asks metadata nodes for their status, and decides which answers to believe (docs/decisions/940-first-contacts.md).
+//! Asks metadata nodes for their status, and decides which answers to believe
+//! (docs/internals/design/trust.md#first-contacts).
 //!
 //! A starting process has no list of revoked certificates yet, so it might be talking to an attacker with a stolen
 //! certificate. Therefore each node reports its list, and the process compares the lists with the certificates that the

@@ -22,7 +22,7 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
         }
     }
     // The message leaves out the access key, which might be the same text as the secret. Secrets must never be logged
-    // (invariant X5 in docs/architecture.md).
+    // (invariant X5 in docs/internals/invariants.md).
     tracing::warn!(
         "INSECURE: THE ROOT SECRET IS EASY TO GUESS: it {weakness}. Anybody who reaches this server, also through a \
          published port or a proxy, can read and delete all data. Use this secret only for tests"

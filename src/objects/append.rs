@@ -2,9 +2,9 @@
 //! of blobs), which is added at the end.
 //!
 //! # Invariants
-//! The ETag, size and checksums describe the grown object (C1 in docs/architecture.md). They are computed from the
-//! version that was read, and the command names this version. If that version has been replaced by the time the command
-//! is applied, the shard refuses the command, and we read the object again.
+//! The ETag, size and checksums describe the grown object (C1 in docs/internals/invariants.md). They are computed from
+//! the version that was read, and the command names this version. If that version has been replaced by the time the
+//! command is applied, the shard refuses the command, and we read the object again.
 //! # Cancel safety
 //! Same as for [`Objects::put`].
 

@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //! The row of an encrypted body contains no checksum value in clear text, because checksums can reveal the plaintext
-//! (X4 in docs/architecture.md). For example, two CRC-64 values of a 16-byte body are enough to compute its bytes.
+//! (X4 in docs/internals/invariants.md). For example, two CRC-64 values of a 16-byte body are enough to compute its
+//! bytes.
 
 use bytes::Bytes;
 use cairn_catalog::command::PartState;

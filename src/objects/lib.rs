@@ -5,9 +5,9 @@
 //! [`Objects::open`] and then [`OpenVersion::stream`].
 //!
 //! # Invariants
-//! The labels are those of docs/architecture.md. D2: a version is published only when each of its blobs has enough
-//! durable fragments (the write floor). D3, L4: a write goes to a placement group with all disks up, if such a group
-//! exists. D6: returned bytes were verified. E6: all bytes of one stream belong to one version.
+//! The labels are those of docs/internals/invariants.md. D2: a version is published only when each of its blobs has
+//! enough durable fragments (the write floor). D3, L4: a write goes to a placement group with all disks up, if such a
+//! group exists. D6: returned bytes were verified. E6: all bytes of one stream belong to one version.
 //!
 //! # Crash
 //! Blobs that were staged but never published are not referenced by any row. The garbage collector deletes them when

@@ -3,7 +3,7 @@
 //!
 //! # Invariants
 //! Every blob of the version has enough durable fragments (the write floor) before the command is sent. So the object
-//! survives a power failure right after the acknowledgement (D2 in docs/architecture.md).
+//! survives a power failure right after the acknowledgement (D2 in docs/internals/invariants.md).
 //! # Crash
 //! If the command is never committed, no row references the fragments, and the garbage collector deletes them. After
 //! the commit, the version is visible and complete.

@@ -4,9 +4,9 @@
 //! disk would destroy them. Once re-encoded in 4 + 2, they survive the loss of any two disks.
 //!
 //! # Invariants
-//! The new blob has the bytes of the old one, checked against the old digest (D6 in docs/architecture.md). The new blob
-//! is durable with all of its fragments before it replaces the old one (D7). Reads in progress continue: they read the
-//! old blob, or find the new one in the version's list of blobs.
+//! The new blob has the bytes of the old one, checked against the old digest (D6 in docs/internals/invariants.md). The
+//! new blob is durable with all of its fragments before it replaces the old one (D7). Reads in progress continue: they
+//! read the old blob, or find the new one in the version's list of blobs.
 //! # Crash
 //! If the command `ReplaceBlob` is never committed, the garbage collector deletes the new blob. After the commit, it
 //! deletes the old one.

@@ -56,7 +56,8 @@ record_enum! {
     /// The unit that fails as a whole. Spreading fragments over larger units is safer.
     pub enum FailureDomain {
         /// The fragments of a blob are on different disks of one node, so a failure of that node makes all of them
-        /// unavailable. Such a group is called "flagged". It is exempt from invariant P1 in `docs/architecture.md`.
+        /// unavailable. Such a group is called "flagged". It is exempt from invariant P1 in
+        /// `docs/internals/invariants.md`.
         1 => Disk,
         2 => Node,
         3 => Zone,

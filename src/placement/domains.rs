@@ -1,4 +1,4 @@
-//! Finds the places of a group that share a failure domain, against invariant P1 in docs/architecture.md.
+//! Finds the places of a group that share a failure domain, against invariant P1 in docs/internals/invariants.md.
 //!
 //! The planner never makes such a group. But an operator can put the disk of a dead node into a running node, or change
 //! the zone of a node. An example: disks 5 and 6 hold fragments 1 and 4 of a group, and are both in node 5 now. Place 4

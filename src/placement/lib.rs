@@ -2,10 +2,10 @@
 //! other disks, and which shard holds a key.
 //!
 //! # Invariants
-//! The disks of a group are in distinct failure domains (P1 in docs/architecture.md). Each group says whether its
-//! domains are disks, nodes or zones. If an operator moves a disk into the domain of another, the planner spreads their
-//! groups again. Groups are never removed, and a given group id and epoch always refer to the same disks. Building
-//! groups is deterministic: from the same map, every machine builds the same groups.
+//! The disks of a group are in distinct failure domains (P1 in docs/internals/invariants.md). Each group says whether
+//! its domains are disks, nodes or zones. If an operator moves a disk into the domain of another, the planner spreads
+//! their groups again. Groups are never removed, and a given group id and epoch always refer to the same disks.
+//! Building groups is deterministic: from the same map, every machine builds the same groups.
 //!
 //! # Limits
 //! [`limits`]: groups per disk and per geometry, and how full a disk may get when places are moved to it.

@@ -6,10 +6,10 @@
 //! older ones are still read from disk 4 until disk 9 has them all.
 //!
 //! # Invariants
-//! Each change of a group's disks raises the group's epoch (P2 in docs/architecture.md). A former disk is forgotten
-//! only when the new disk has all fragments of the place (P3). Even a former disk that is *gone* (removed from the
-//! cluster) is remembered: an administrator may admit such a disk again, and then its fragments are back. Only one
-//! function forgets former disks earlier: [`ClusterMap::mend_broken_group`], which corrects a map that was restored
+//! Each change of a group's disks raises the group's epoch (P2 in docs/internals/invariants.md). A former disk is
+//! forgotten only when the new disk has all fragments of the place (P3). Even a former disk that is *gone* (removed
+//! from the cluster) is remembered: an administrator may admit such a disk again, and then its fragments are back. Only
+//! one function forgets former disks earlier: [`ClusterMap::mend_broken_group`], which corrects a map that was restored
 //! from a backup.
 
 use cairn_types::planted::Bug;

@@ -123,7 +123,7 @@ impl ShardMap {
         self.shard(id).map(|shard| shard.members.as_slice())
     }
 
-    /// Returns whether every position is in exactly one range (E4 in docs/architecture.md), and all shard ids,
+    /// Returns whether every position is in exactly one range (E4 in docs/internals/invariants.md), and all shard ids,
     /// including the root shard's, are distinct.
     pub fn is_partition(&self) -> bool {
         let joins = |pair: &[ShardInfo]| pair[0].range.end.as_ref() == Some(&pair[1].range.start);

@@ -23,7 +23,7 @@ impl StrayFragments {
     /// moves.
     ///
     /// Whether or not a place moves, several disks might have its fragments. Those that do not get the place become its
-    /// former disks, even if they do not answer now (P3 in docs/architecture.md).
+    /// former disks, even if they do not answer now (P3 in docs/internals/invariants.md).
     pub fn put_on(&self, map: &mut ClusterMap) {
         for (id, places) in &self.0 {
             let Some(before) = map.group(*id) else { continue };
@@ -79,7 +79,7 @@ impl ClusterMap {
     }
 }
 
-/// Returns whether the disks of the group are in distinct failure domains (P1 in docs/architecture.md).
+/// Returns whether the disks of the group are in distinct failure domains (P1 in docs/internals/invariants.md).
 fn is_spread(map: &ClusterMap, group: &PlacementGroup) -> bool {
     let nodes = group.disks.iter().filter_map(|disk| map.node_of(*disk));
     let domains = match group.domain {

@@ -1,4 +1,5 @@
-//! Access control lists (ACLs), and which actions each grant allows. `docs/formats/acl.md` describes the stored form.
+//! Access control lists (ACLs), and which actions each grant allows. `docs/internals/formats/acl.md` describes the
+//! stored form.
 
 use cairn_types::CanonicalId;
 use cairn_types::record::record;

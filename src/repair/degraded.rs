@@ -6,8 +6,8 @@
 //!
 //! # Invariants
 //! A fragment is recorded as present only after its disk has read the entire fragment back. This keeps the counts of
-//! degraded blobs correct (E8 in `docs/architecture.md`). If the disk already knows that a fragment is damaged, it does
-//! not read the fragment again.
+//! degraded blobs correct (E8 in `docs/internals/invariants.md`). If the disk already knows that a fragment is damaged,
+//! it does not read the fragment again.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -13,7 +13,7 @@
 //! run at once.
 //!
 //! # Invariants
-//! The ids refer to `docs/architecture.md`.
+//! The ids refer to `docs/internals/invariants.md`.
 //!
 //! - D5: the last copy of a fragment is deleted only in two cases. Either a garbage row owns its run, or the blob's
 //!   shard has confirmed that no run references the blob and none ever will. That confirmation must come after the disk

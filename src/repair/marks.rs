@@ -11,8 +11,8 @@ use crate::limits::SHARD_CALL_MAX;
 /// Notes lost fragments in the catalog (the metadata), so that the number of blobs below full redundancy is exact.
 ///
 /// # Invariants
-/// A lost fragment counts only if its blob belongs to a version or a part (E8 in `docs/architecture.md`). The shard
-/// decides this.
+/// A lost fragment counts only if its blob belongs to a version or a part (E8 in `docs/internals/invariants.md`). The
+/// shard decides this.
 pub struct DegradedMarks {
     context: Context,
     client: MetadataClient,

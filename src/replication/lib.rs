@@ -1,7 +1,7 @@
 //! Replication between buckets, in one cluster or in two linked regions.
 //!
 //! To begin reading: `rules` says which versions go where, `replicator` follows the changes, `ship` sends them, `site`
-//! receives them, and `compare` finds and repairs differences. docs/architecture.md has a tour.
+//! receives them, and `compare` finds and repairs differences. docs/internals/tour.md has a tour.
 
 pub mod announcement;
 pub mod compare;

@@ -3,7 +3,7 @@
 //! A call names a *service* of the other region, and consists of a *head* and a *body*. The answer also has a head and
 //! a body. A head is a record of at most [`LINK_HEAD_BYTES_MAX`](crate::limits::LINK_HEAD_BYTES_MAX) bytes. A body is a
 //! stream of any length, such as the bytes of objects. The gateway crate carries calls over HTTPS
-//! (`docs/formats/link.md`).
+//! (`docs/internals/formats/link.md`).
 
 use async_trait::async_trait;
 use bytes::Bytes;

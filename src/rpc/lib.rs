@@ -5,8 +5,8 @@
 //! HTTP/1.1 for all calls, because the libraries tonic and h2 use their own clocks and randomness. Services are
 //! independent of the transport: they implement [`Handler`] to answer calls and use [`Transport`] to make them.
 //!
-//! No call outlives its deadline (L3 in `docs/architecture.md`). A [`CallError`] says whether the call may have taken
-//! effect. [`Security`] ensures that a handler only sees calls that the caller's certificate allows (X7).
+//! No call outlives its deadline (L3 in `docs/internals/invariants.md`). A [`CallError`] says whether the call may have
+//! taken effect. [`Security`] ensures that a handler only sees calls that the caller's certificate allows (X7).
 //!
 //! # Limits
 //! `limits.rs`: message sizes, connections per peer, bytes being received per process.

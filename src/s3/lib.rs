@@ -10,7 +10,7 @@
 //! # Invariants
 //!
 //! A bad input gets its exact error code, and a request for an unsupported feature gets an error too (invariant X1 in
-//! `docs/architecture.md`). No input causes a panic, and every input has a limit in [`limits`] (X2).
+//! `docs/internals/invariants.md`). No input causes a panic, and every input has a limit in [`limits`] (X2).
 //!
 //! # Not here
 //!

@@ -8,7 +8,7 @@
 //! # Invariants
 //!
 //! A request for a feature that is known but not implemented gets `501 NotImplemented` before anything is authorised,
-//! read or stored (invariant X1 in `docs/architecture.md`). To switch a feature on, remove its operations from
+//! read or stored (invariant X1 in `docs/internals/invariants.md`). To switch a feature on, remove its operations from
 //! `OPERATIONS_NOT_BUILT` and move its other names to the `*_READ` lists.
 //!
 //! All lists must be sorted, because lookups use binary search.

@@ -1,9 +1,9 @@
 //! The storage node, which keeps fragments on its disks, and the client that other processes use to call it.
 //!
 //! # Invariants
-//! The ids refer to `docs/architecture.md`. D2: a fragment is durable once its put has succeeded. D6: cells are sent
-//! together with their digests, and the reader verifies them. A fragment that came over a network is verified before it
-//! is stored. P2: a put with an outdated placement group epoch is refused.
+//! The ids refer to `docs/internals/invariants.md`. D2: a fragment is durable once its put has succeeded. D6: cells are
+//! sent together with their digests, and the reader verifies them. A fragment that came over a network is verified
+//! before it is stored. P2: a put with an outdated placement group epoch is refused.
 //!
 //! # Crash
 //! Stored fragments survive a crash. Memory reservations for incoming fragments are lost. The node has no other state.

@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! A segment is freed only after all its live (not deleted) records were verified, copied to another segment and synced
-//! (D7 in `docs/architecture.md`). A segment that cannot be compacted is skipped for a while, so that it does not block
-//! the others.
+//! (D7 in `docs/internals/invariants.md`). A segment that cannot be compacted is skipped for a while, so that it does
+//! not block the others.
 //!
 //! # Concurrency
 //! Several disks can be directories on one device. Such disks compact one after the other: they share a reserve of

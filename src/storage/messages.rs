@@ -1,4 +1,4 @@
-//! Messages between storage nodes and their clients (docs/formats/storage-messages.md).
+//! Messages between storage nodes and their clients (docs/internals/formats/storage-messages.md).
 
 use std::collections::BTreeMap;
 

@@ -3,9 +3,10 @@
 //!
 //! # Invariants
 //! Every byte on a running disk is read and checked against its digest at least once within
-//! [`SCRUB_WITHIN`](crate::limits::SCRUB_WITHIN) (D4 in `docs/architecture.md`). To achieve this, a round begins every
-//! [`SCRUB_INTERVAL`] and is paced to take [`SCRUB_ROUND`] at most. Data that is written during a round is read by the
-//! next round. Compaction verifies the data that it moves. A lost fragment is recorded before the scrub goes on.
+//! [`SCRUB_WITHIN`](crate::limits::SCRUB_WITHIN) (D4 in `docs/internals/invariants.md`). To achieve this, a round
+//! begins every [`SCRUB_INTERVAL`] and is paced to take [`SCRUB_ROUND`] at most. Data that is written during a round is
+//! read by the next round. Compaction verifies the data that it moves. A lost fragment is recorded before the scrub
+//! goes on.
 //!
 //! # Crash
 //! After a restart, the scrub resumes from the last saved position, which is always the start of a flush (one journal

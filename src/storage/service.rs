@@ -3,9 +3,9 @@
 //! network.
 //!
 //! # Invariants
-//! The ids refer to `docs/architecture.md`. D2: `put` returns after the fragment is durable on its disk. D6: a cell is
-//! sent together with its digest, and the reader verifies it. P2: a put with an outdated placement group epoch is
-//! refused.
+//! The ids refer to `docs/internals/invariants.md`. D2: `put` returns after the fragment is durable on its disk. D6: a
+//! cell is sent together with its digest, and the reader verifies it. P2: a put with an outdated placement group epoch
+//! is refused.
 //!
 //! # Cancel safety
 //! Dropping the future of a `put` loses only the answer: the fragment might still be stored. It stays invisible until a

@@ -4,8 +4,8 @@
 //! handshakes with its [`Credentials`]: its certificate, its private key and the trusted authorities.
 //!
 //! # Invariants
-//! Both ends of a connection between processes have proved their name and role (X7 in `docs/architecture.md`). If a
-//! certificate file becomes invalid, a running process keeps using the last valid contents.
+//! Both ends of a connection between processes have proved their name and role (X7 in `docs/internals/invariants.md`).
+//! If a certificate file becomes invalid, a running process keeps using the last valid contents.
 //!
 //! # Limits
 //! [`limits`].
@@ -45,7 +45,7 @@ pub use verify::Refusals;
 
 /// Returns the algorithms of all TLS connections. AES-128-GCM comes first, because it is the fastest.
 pub fn provider() -> Arc<CryptoProvider> {
-    #[allow(deprecated, reason = "ring has no post-quantum key exchange; decision 900 accepts that")]
+    #[allow(deprecated, reason = "ring has no post-quantum key exchange; see docs/internals/design/trust.md")]
     let mut provider = rustls::crypto::ring::default_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     Arc::new(provider)

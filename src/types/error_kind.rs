@@ -1,7 +1,7 @@
 //! Tells the receiver of an error what to do next.
 
 /// Classifies errors by what the receiver should do next. All transports and the S3 API share these kinds (see "Errors"
-/// in `docs/architecture.md`).
+/// in `docs/internals/layers.md`).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum ErrorKind {
     /// The request is wrong: fix it.

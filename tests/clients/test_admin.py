@@ -13,7 +13,7 @@ from harness.signing import Signer, flip_last, plain
 from harness.waiting import wait_until
 
 # Every gateway must refuse a request that is sent this long after its access key was revoked (X6 in
-# docs/architecture.md). This time is the lifetime of a cache entry. The answer itself may take any time.
+# docs/internals/invariants.md). This time is the lifetime of a cache entry. The answer itself may take any time.
 REVOKED_SECONDS = 5
 
 

@@ -1,4 +1,4 @@
-"""An account can neither see nor change the buckets and objects of another (invariant X3 of docs/architecture.md)."""
+"""An account can neither see nor change the buckets and objects of another (X3 in docs/internals/invariants.md)."""
 
 import pytest
 

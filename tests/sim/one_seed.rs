@@ -21,7 +21,8 @@ use crate::workload::{Actor, BUCKET, Bodies, CONTESTED, ETag, History, KEYS, lis
 const CLIENTS: usize = 4;
 const OPERATIONS: usize = 40;
 
-/// Longest allowed time from the last fault to the next successful write (invariant L1 in `docs/architecture.md`).
+/// Longest allowed time from the last fault to the next successful write (invariant L1 in
+/// `docs/internals/invariants.md`).
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 
 /// The default seeds. `CAIRN_SIM_SEED` can replace them.
@@ -89,8 +90,8 @@ async fn recovers(s3: &S3Client, history: &History) {
     }
 }
 
-/// Checks every invariant. Ids such as D1 are explained in `docs/architecture.md`. The clients must have finished, and
-/// all nodes must be running.
+/// Checks every invariant. Ids such as D1 are explained in `docs/internals/invariants.md`. The clients must have
+/// finished, and all nodes must be running.
 pub(crate) async fn check(cluster: &SimCluster, s3: &S3Client, bodies: &Bodies, history: &History) {
     let mut ends = Vec::new();
     for gateway in 0..s3.gateways() {

@@ -17,7 +17,7 @@ use crate::server_use::wait_until;
 use crate::signature::{EMPTY_SHA256, Signer, UnsignedRequest};
 use crate::target::BenchTarget;
 
-/// A call that every role may make (docs/formats/rpc.md).
+/// A call that every role may make (docs/internals/formats/rpc.md).
 const STATUS_CALL: &str = "POST /cairn/v1/storage/status HTTP/1.1\r\nhost: peer\r\ncontent-length: 0\r\n\
                            x-cairn-head: 0\r\nx-cairn-remaining-ms: 60000\r\n\r\n";
 

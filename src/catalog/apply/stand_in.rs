@@ -1,5 +1,5 @@
 //! Upgrade tests use a "stand-in": a build that acts as the next release. This file has the one field, one row and one
-//! command that the stand-in adds (`docs/decisions/931-stand-in-release.md`).
+//! command that the stand-in adds (`docs/internals/testing.md#the-stand-in-release`).
 //!
 //! # Invariants
 //! [`Release::Current`] behaves as if this file did not exist. The current release never writes the field. If a member

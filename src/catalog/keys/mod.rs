@@ -1,4 +1,4 @@
-//! Keys of rows. `docs/formats/catalog.md` describes them byte by byte.
+//! Keys of rows. `docs/internals/formats/catalog.md` describes them byte by byte.
 //!
 //! # Invariants
 //! Row keys sort by bucket id, then by the bytes of the object key, then by version (newest first). The first byte of a

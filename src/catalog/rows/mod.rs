@@ -1,4 +1,4 @@
-//! The records that rows hold. `docs/formats/catalog.md` describes every field.
+//! The records that rows hold. `docs/internals/formats/catalog.md` describes every field.
 //!
 //! # Invariants
 //! The value of a row is a format byte (currently 1) followed by a record. The numeric tags of fields and variants are

@@ -28,7 +28,7 @@ pub struct Applied {
 }
 
 /// Returns the digest after one more command. Members compare their digests to detect that their states have diverged
-/// (invariant E7 in `docs/architecture.md`).
+/// (invariant E7 in `docs/internals/invariants.md`).
 ///
 /// The digest covers the previous digest, the log index, and every change (including the lengths of keys and values).
 /// It is computed once per command, so it does not depend on how commands were batched. The caller writes the digest of

@@ -1,5 +1,5 @@
-//! Tests that no table grows without bound (invariant E10 in `docs/architecture.md`). Commands that exceed a limit are
-//! refused.
+//! Tests that no table grows without bound (invariant E10 in `docs/internals/invariants.md`). Commands that exceed a
+//! limit are refused.
 #![allow(clippy::wildcard_imports, reason = "commands and rows are used throughout these tests")]
 
 use bytes::Bytes;

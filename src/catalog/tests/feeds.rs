@@ -1,5 +1,5 @@
 //! Tests that a reader of a feed gets every change, or learns that it has a *gap*: the feed dropped changes before the
-//! reader had read them. This is invariant E9 in `docs/architecture.md`.
+//! reader had read them. This is invariant E9 in `docs/internals/invariants.md`.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use std::collections::{BTreeMap, BTreeSet};

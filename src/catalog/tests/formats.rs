@@ -1,5 +1,5 @@
 //! Checks that every release writes the same bytes under a given format number (invariant E11 in
-//! `docs/architecture.md`). The *stand-in* is a test build that acts as the next release.
+//! `docs/internals/invariants.md`). The *stand-in* is a test build that acts as the next release.
 //!
 //! `tests/golden/format-N` holds encoded commands. After each command comes a digest of its reply and of all writes so
 //! far. The commands are taken from the scripts in `testscripts`, but are stored as bytes, so that the file stays valid
@@ -90,7 +90,12 @@ fn every_release_writes_the_golden_bytes_of_every_format_that_it_knows() {
         let golden = std::fs::read_to_string(&path).expect("every format has a golden file");
         for release in [Release::Current, Release::StandIn].into_iter().filter(|release| release.format() >= format) {
             for (at, (made, kept)) in replay(&golden, format, release).lines().zip(golden.lines()).enumerate() {
-                assert_eq!(made, kept, "{release:?} differs from {path}:{}; see docs/formats/changing.md", at + 1);
+                assert_eq!(
+                    made,
+                    kept,
+                    "{release:?} differs from {path}:{}; see docs/internals/formats/changing.md",
+                    at + 1
+                );
             }
         }
         if format == STAND_IN_FORMAT {

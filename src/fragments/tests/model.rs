@@ -1,9 +1,9 @@
 //! Crashes a store at every disk operation. Each crash is repeated several times. Each time, a different subset of the
 //! unsynced disk writes survives. The index keeps the first few of its unflushed writes; their number is random.
 //!
-//! The tests check three invariants of `docs/architecture.md`. S1: acknowledged fragments exist, and all others are
-//! either absent or complete. S2: the index after a crash equals an index rebuilt from the segments. S3: recovery can
-//! be repeated after a crash interrupts it.
+//! The tests check three invariants of `docs/internals/invariants.md`. S1: acknowledged fragments exist, and all others
+//! are either absent or complete. S2: the index after a crash equals an index rebuilt from the segments. S3: recovery
+//! can be repeated after a crash interrupts it.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;

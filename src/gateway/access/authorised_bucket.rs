@@ -13,7 +13,7 @@
 //!
 //! # Invariants
 //! Once a change of the configuration is acknowledged, it applies to every later request (E5 in
-//! `docs/architecture.md`).
+//! `docs/internals/invariants.md`).
 
 mod before_serving;
 mod bucket_check;

@@ -4,7 +4,7 @@
 //! pipeline calls `operations`, and no operation calls the pipeline.
 //!
 //! # Invariants
-//! Each label, such as X1, names the invariant that a rule supports. See `docs/architecture.md`.
+//! Each label, such as X1, names the invariant that a rule supports. See `docs/internals/invariants.md`.
 //!
 //! X1: errors become error documents in `serve.rs`, or in `request/slow.rs` if the status 200 was already sent. A
 //! caller whose authentication fails learns nothing about the resource that the request names.

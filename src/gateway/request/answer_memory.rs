@@ -1,7 +1,7 @@
 //! Counts large answers, such as listings, against a budget until they are sent.
 //!
 //! # Invariants
-//! The labels name the invariants that the rules support. See `docs/architecture.md`.
+//! The labels name the invariants that the rules support. See `docs/internals/invariants.md`.
 //!
 //! X2, L2: an answer above [`ANSWER_BYTES_UNCOUNTED`] holds room in the budget until its last piece is handed to the
 //! connection. Anonymous and authenticated callers have separate budgets. An answer that is larger than its whole

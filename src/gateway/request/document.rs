@@ -1,7 +1,7 @@
 //! Reads documents (small XML or JSON bodies) into memory, within a budget.
 //!
 //! # Invariants
-//! The label X2 names the invariant that the rule supports. See `docs/architecture.md`.
+//! The label X2 names the invariant that the rule supports. See `docs/internals/invariants.md`.
 //!
 //! X2: memory is reserved as bytes arrive, not in advance for the length that the client announces. Anonymous and
 //! authenticated callers have separate budgets.

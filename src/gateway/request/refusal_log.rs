@@ -1,7 +1,7 @@
 //! Logs refused and failed requests, one line each, up to a limit.
 //!
 //! # Invariants
-//! The labels X5 and L2 refer to the list in `docs/architecture.md`.
+//! The labels X5 and L2 refer to the list in `docs/internals/invariants.md`.
 //!
 //! X5: the access key id is the only part of the query string or `Authorization` header that is logged.
 //! L2: a flood of refusals does not flood the log. The next line that is logged says how many lines were suppressed.

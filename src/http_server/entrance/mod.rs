@@ -8,9 +8,9 @@
 //! Policies and logs see a client's address, and whether it uses TLS. Only a trusted proxy can override these two
 //! facts.
 //!
-//! The steps end within [`HANDSHAKE_MAX`] (X2 in `docs/architecture.md`). A plain HTTP port is the exception: it waits
-//! up to the idle timeout for the client's first byte, and a TLS handshake then gets a new [`HANDSHAKE_MAX`]. During
-//! all steps the connection counts as idle. So it can be closed to make room for a new connection.
+//! The steps end within [`HANDSHAKE_MAX`] (X2 in `docs/internals/invariants.md`). A plain HTTP port is the exception:
+//! it waits up to the idle timeout for the client's first byte, and a TLS handshake then gets a new [`HANDSHAKE_MAX`].
+//! During all steps the connection counts as idle. So it can be closed to make room for a new connection.
 
 mod client;
 mod proxies;

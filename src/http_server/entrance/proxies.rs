@@ -20,7 +20,7 @@ pub struct TrustedProxies {
 
 /// The way in which proxies describe their clients. The gateway believes only the configured way, because the other one
 /// can be forged. For example, a proxy that sends PROXY headers might pass on an `X-Forwarded-For` header that the
-/// client has forged (`docs/decisions/920-trusted-proxies.md`).
+/// client has forged (`docs/internals/design/ports.md#proxies`).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum ProxyReport {
     /// `X-Forwarded-For` and `X-Forwarded-Proto` in each request.

@@ -3,9 +3,9 @@
 //!
 //! # Invariants
 //! A head reaches hyper only if hyper can parse it, and if the lengths of head and body are unambiguous (X1 and X2 in
-//! `docs/architecture.md`). hyper never sees a refused head or anything after it. Instead, hyper gets a harmless
-//! substitute request. The handler of that request finds the error in the [`ConnectionState`] and sends it to the
-//! client.
+//! `docs/internals/invariants.md`). hyper never sees a refused head or anything after it. Instead, hyper gets a
+//! harmless substitute request. The handler of that request finds the error in the [`ConnectionState`] and sends it to
+//! the client.
 //!
 //! Bodies are not copied: they are read directly into hyper's buffer.
 

@@ -1,9 +1,9 @@
 //! Cuts the power of a journal's disk at every disk operation. Each crash is repeated several times, and each time
 //! another subset of the unsynced writes survives.
 //!
-//! The tests check three invariants of `docs/architecture.md`. S1: the recovered records are a prefix of the appended
-//! ones. The prefix consists of complete appends and contains all acknowledged ones. S3: a recovery that crashes can be
-//! repeated. S6: a crash alone is never reported as damage.
+//! The tests check three invariants of `docs/internals/invariants.md`. S1: the recovered records are a prefix of the
+//! appended ones. The prefix consists of complete appends and contains all acknowledged ones. S3: a recovery that
+//! crashes can be repeated. S6: a crash alone is never reported as damage.
 
 use std::sync::Arc;
 

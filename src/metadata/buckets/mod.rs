@@ -2,8 +2,8 @@
 //! holds keys of a bucket must know the bucket's configuration version.
 //!
 //! # Invariants
-//! A change is acknowledged once every shard of the bucket has recorded it (E5 in docs/architecture.md). A bucket is
-//! deleted only after every shard has found it empty and has stopped accepting writes to it (C6).
+//! A change is acknowledged once every shard of the bucket has recorded it (E5 in docs/internals/invariants.md). A
+//! bucket is deleted only after every shard has found it empty and has stopped accepting writes to it (C6).
 //!
 //! # Crash
 //! Every step may be repeated. If a caller crashes while it creates or changes a bucket, some shards may lack the new

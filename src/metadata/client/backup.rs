@@ -1,4 +1,4 @@
-//! Makes a backup of all shards while they keep serving requests (docs/formats/backup.md).
+//! Makes a backup of all shards while they keep serving requests (docs/internals/formats/backup.md).
 //!
 //! # Invariants
 //! Each shard is copied from one *view*: a frozen state of its rows, which includes every command that was acknowledged

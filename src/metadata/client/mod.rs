@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! A command keeps its request number in every attempt, so the shard applies it at most once (E1 in
-//! docs/architecture.md). The *shard map* assigns each key to a shard. When a shard answers that a key belongs to
-//! another shard, the client fetches this map again (E4).
+//! docs/internals/invariants.md). The *shard map* assigns each key to a shard. When a shard answers that a key belongs
+//! to another shard, the client fetches this map again (E4).
 //!
 //! # Limits
 //! A query ends at its deadline. A command can outlast its deadline while its shard is alive and waits for disks, up to

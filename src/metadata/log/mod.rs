@@ -1,8 +1,8 @@
 //! The Raft log of a node: one log on disk for all shards.
 //!
 //! # Invariants
-//! A vote is durable before it is given (R7 in docs/architecture.md). Appends complete in order, and each only after it
-//! is synced. So a member counts towards the majority for an entry only when its copy of the entry is durable.
+//! A vote is durable before it is given (R7 in docs/internals/invariants.md). Appends complete in order, and each only
+//! after it is synced. So a member counts towards the majority for an entry only when its copy of the entry is durable.
 //!
 //! If the synced part of the log is damaged or lacks an entry, the node is quarantined: it no longer votes or answers
 //! (R8). A full device can refuse an entry. Such an entry does not count as missing: the refusal stops the shard, so no
@@ -22,7 +22,7 @@
 //! A restart replays the log from the oldest file. A checkpoint contains exactly the votes and purges that result from
 //! all records before it.
 //!
-//! The records are described in `docs/formats/raft.md`.
+//! The records are described in `docs/internals/formats/raft.md`.
 
 mod entries;
 mod open;

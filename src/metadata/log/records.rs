@@ -1,5 +1,5 @@
-//! Records in the journal of a metadata node (docs/formats/raft.md). Each has a kind, a *head* with its fields, and
-//! possibly a payload.
+//! Records in the journal of a metadata node (docs/internals/formats/raft.md). Each has a kind, a *head* with its
+//! fields, and possibly a payload.
 //!
 //! A *truncation* removes the newest entries of a shard's log, and a *purge* removes the oldest. A node's *generation*
 //! is a number that grows with each start of the node.

@@ -1,5 +1,5 @@
-//! Checks that all members of a shard have the same rows (invariant E7 in docs/architecture.md). Each member keeps a
-//! running digest of the writes that it has applied. The members compare these digests at fixed log indexes.
+//! Checks that all members of a shard have the same rows (invariant E7 in docs/internals/invariants.md). Each member
+//! keeps a running digest of the writes that it has applied. The members compare these digests at fixed log indexes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -42,7 +42,7 @@ record! {
 }
 
 record! {
-    /// Content of the identity file of a metadata node (docs/formats/raft.md).
+    /// Content of the identity file of a metadata node (docs/internals/formats/raft.md).
     #[derive(Eq)]
     pub struct IdentityRecord {
         1 => pub cluster: ClusterId,

@@ -1,7 +1,7 @@
 //! A metadata node: members of some shards, with one log and one key-value engine for all of them.
 //!
 //! # Invariants
-//! A quarantined node neither votes nor answers, even after a restart (invariant R8 in docs/architecture.md).
+//! A quarantined node neither votes nor answers, even after a restart (invariant R8 in docs/internals/invariants.md).
 //!
 //! Each start of a node has a higher *generation* number. A restarted node takes part in a shard only after a majority
 //! of that shard has recorded the new generation. So peers notice if a node runs on an old copy of its directory.

@@ -4,7 +4,7 @@
 //! # Invariants
 //! No id, epoch or version is given out twice, even if one backup is restored twice. A restore makes all these counters
 //! skip ahead. If they skipped by a fixed amount, both restores would continue with the same numbers. So the amount
-//! grows with the age of the backup (docs/decisions/1051-numbers-after-a-restore.md).
+//! grows with the age of the backup (docs/internals/design/metadata.md#numbers-after-a-restore).
 //!
 //! # Crash
 //! The identity file is written last. After a crash before that step, the directory is unusable, and the caller must

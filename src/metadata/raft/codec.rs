@@ -1,4 +1,4 @@
-//! Encodes the values of openraft (the Raft library) as records (docs/formats/raft.md).
+//! Encodes the values of openraft (the Raft library) as records (docs/internals/formats/raft.md).
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
-//! Messages between the members of a shard (docs/formats/raft.md). Each call names its shard and its sender. It also
-//! carries the sender's *generation*, a number that grows with each start of a node, so that calls from an earlier
-//! start can be refused.
+//! Messages between the members of a shard (docs/internals/formats/raft.md). Each call names its shard and its sender.
+//! It also carries the sender's *generation*, a number that grows with each start of a node, so that calls from an
+//! earlier start can be refused.
 
 use bytes::Bytes;
 use cairn_types::record::record;

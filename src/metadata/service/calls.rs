@@ -1,4 +1,4 @@
-//! Calls to a metadata node, and their answers (docs/formats/metadata-messages.md).
+//! Calls to a metadata node, and their answers (docs/internals/formats/metadata-messages.md).
 //!
 //! A node's *generation* is a number that grows with each start of the node. A *snapshot* is a copy of all rows of a
 //! shard, which the leader sends to another member.

@@ -1,4 +1,4 @@
-//! Reports of storage nodes, and the healer's summary (docs/formats/metadata-messages.md).
+//! Reports of storage nodes, and the healer's summary (docs/internals/formats/metadata-messages.md).
 //!
 //! # Invariants
 //! If a shard does not answer, its count is reported as unknown, never as 0. An operator who sees 0 endangered blobs

@@ -2,10 +2,11 @@
 //! opens the next one.
 //!
 //! # Invariants
-//! A request number is given out once per session and shard, and kept through retries (E1 in docs/architecture.md). A
-//! blob's sequence number is given out once (E3). A blob counts as in use until its `BlobTicket` is dropped. The
-//! session tells each shard a blob floor and a list of exceptions: below the floor, only the blobs in the list are
-//! still in use. Work of a fenced session fails with `SessionLost`; it never continues under the next session.
+//! A request number is given out once per session and shard, and kept through retries (E1 in
+//! docs/internals/invariants.md). A blob's sequence number is given out once (E3). A blob counts as in use until its
+//! `BlobTicket` is dropped. The session tells each shard a blob floor and a list of exceptions: below the floor, only
+//! the blobs in the list are still in use. Work of a fenced session fails with `SessionLost`; it never continues under
+//! the next session.
 //!
 //! # Crash
 //! A session that is no longer renewed is fenced. The garbage collector deletes every blob that the session stored but

@@ -1,9 +1,9 @@
 //! The rows of the shards, and the state machine that applies Raft's entries to them.
 //!
 //! # Invariants
-//! Members that have applied the same log index have the same rows (E7 in docs/architecture.md). Therefore an entry's
-//! changes, its index and the *running digest* (a hash of all writes so far, which members compare) are written in one
-//! batch.
+//! Members that have applied the same log index have the same rows (E7 in docs/internals/invariants.md). Therefore an
+//! entry's changes, its index and the *running digest* (a hash of all writes so far, which members compare) are written
+//! in one batch.
 //!
 //! An entry is first applied to the rows, then those rows are flushed to disk, and only then is the entry purged
 //! (deleted) from the log (R6). This holds because Raft purges the log only up to its last snapshot, and a snapshot

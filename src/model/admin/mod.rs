@@ -14,7 +14,7 @@
 //! 403, even if the operation does not exist.
 //!
 //! A generated secret is sent only once, in the answer to the request that creates it. A chosen secret is in no answer
-//! (invariant X5 in `docs/architecture.md`). Both are stored encrypted with the cluster key.
+//! (invariant X5 in `docs/internals/invariants.md`). Both are stored encrypted with the cluster key.
 //!
 //! # Cancel safety
 //! A command that was sent to the root shard takes effect even if the client disconnects.

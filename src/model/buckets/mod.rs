@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //! A request uses a cached configuration only if the request calls a shard. The shard checks the configuration's
-//! version (invariants C7 and E5 in `docs/architecture.md`). The shard refuses the request if the version is outdated,
-//! or if the bucket is being deleted. A missing bucket is not cached. Policies are compiled once for each version of a
-//! bucket's configuration.
+//! version (invariants C7 and E5 in `docs/internals/invariants.md`). The shard refuses the request if the version is
+//! outdated, or if the bucket is being deleted. A missing bucket is not cached. Policies are compiled once for each
+//! version of a bucket's configuration.
 
 mod access;
 mod bucket;

@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! The gateway chooses the encryption and obtains the data key before it reads a byte of the body. So the plaintext
-//! never reaches a disk (X4 in `docs/architecture.md`). An SSE-C key (the client's own key) is never stored. If the
-//! cluster encrypts everything, no request and no bucket can turn that off.
+//! never reaches a disk (X4 in `docs/internals/invariants.md`). An SSE-C key (the client's own key) is never stored. If
+//! the cluster encrypts everything, no request and no bucket can turn that off.
 //!
 //! # Not here
 //! Ciphers and formats (`cairn-encryption`), the encryption of the bytes (`cairn-objects`), the key service

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! The material (the secret bytes) of a KMS key is stored encrypted with the cluster key, and never leaves this module
-//! (X5 in `docs/architecture.md`). A key can be used only by its owner, and by the accounts that it is shared with
-//! (X3).
+//! (X5 in `docs/internals/invariants.md`). A key can be used only by its owner, and by the accounts that it is shared
+//! with (X3).
 //!
 //! When a key is disabled, deleted or scheduled for deletion, it stops working at most
 //! [`KEY_FRESH_MAX`](crate::limits::KEY_FRESH_MAX) after the change. While the root shard does not answer, a cached key

@@ -1,5 +1,5 @@
-//! Decrypts the secrets of format 0, and encrypts them as format 1 does (`docs/formats/secrets.md` and
-//! `docs/formats/encryption.md`).
+//! Decrypts the secrets of format 0, and encrypts them as format 1 does (`docs/internals/formats/secrets.md` and
+//! `docs/internals/formats/encryption.md`).
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Converts metadata of format 0 to format 1, while no process uses it (`docs/formats/format-0.md`). No other module
-//! reads format 0.
+//! Converts metadata of format 0 to format 1, while no process uses it (`docs/internals/formats/format-0.md`). No other
+//! module reads format 0.
 //!
 //! Each shard is copied from the member that has applied most of its log, into one new member. Fragments stay where
 //! they are, and their index rebuilds itself.

@@ -4,7 +4,7 @@
 //!
 //! Suppose that a new node replaces a node whose data was wiped. The new node is empty at first, so the shard lacks one
 //! voter. If the new node reported itself as ready, Kubernetes would be allowed to stop another voter, and the shard
-//! could lose its majority (docs/decisions/950-ready-means-caught-up.md).
+//! could lose its majority (docs/internals/design/processes.md#readiness).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

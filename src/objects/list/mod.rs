@@ -1,9 +1,9 @@
 //! Listing the keys, versions and uploads of a bucket, over all of its shards.
 //!
 //! # Invariants
-//! A listing returns keys in order and skips none (C2 in docs/architecture.md). Every answer of a shard says how far it
-//! got. We continue from there: in the same shard until its range ends, then in the next one. We stop only at the end
-//! of the bucket or when the page is full.
+//! A listing returns keys in order and skips none (C2 in docs/internals/invariants.md). Every answer of a shard says
+//! how far it got. We continue from there: in the same shard until its range ends, then in the next one. We stop only
+//! at the end of the bucket or when the page is full.
 
 mod page;
 

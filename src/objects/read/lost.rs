@@ -6,8 +6,8 @@
 //!
 //! # Invariants
 //! A fragment is noted as lost only after all disks that might have it were asked, and each answered that it cannot
-//! read the fragment back (E8 in docs/architecture.md). These cases are not losses: a bit flipped in the network, the
-//! fragment has moved, or a disk is down. Reads never wait for the verification.
+//! read the fragment back (E8 in docs/internals/invariants.md). These cases are not losses: a bit flipped in the
+//! network, the fragment has moved, or a disk is down. Reads never wait for the verification.
 //!
 //! # Limits
 //! At most [`LOST_QUEUED_MAX`] suspects wait in the queue. Up to [`LOST_SEEN_MAX`] recent suspects are remembered, so

@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //! Every returned byte comes from a cell that matches its digest, or was computed from such cells (D6 in
-//! docs/architecture.md). All bytes of a stream belong to the version that the read began with (E6). If the fragments
-//! of this version are gone, the stream ends with an error. A client may pause for any length of time. Calls to disks
-//! and shards have their own tasks, so these calls finish even while the client pauses.
+//! docs/internals/invariants.md). All bytes of a stream belong to the version that the read began with (E6). If the
+//! fragments of this version are gone, the stream ends with an error. A client may pause for any length of time. Calls
+//! to disks and shards have their own tasks, so these calls finish even while the client pauses.
 //! # Limits
 //! A stream fetches the body in pieces called *windows*. It holds a few windows of
 //! [`WINDOW_BYTES`](crate::limits::WINDOW_BYTES) while memory is free, and only one otherwise.

@@ -204,7 +204,7 @@ impl OpenVersion {
 
     /// Returns the target with which a stream looks up further sections of the manifest. The target names exactly the
     /// version or part that the first lookup found, so a stream never mixes the bytes of two versions (E6 in
-    /// docs/architecture.md).
+    /// docs/internals/invariants.md).
     fn exact_target(&self) -> LookupTarget {
         match self.found_part() {
             Some(part) => LookupTarget::Part(Box::new(part.exact.clone())),

@@ -5,9 +5,9 @@
 //! removed without a drain. The upload must then fail.
 //!
 //! # Invariants
-//! D1 in docs/architecture.md: a body is acknowledged only if each blob has enough fragments on disks that stay. The
-//! check is repeated after the commit, under a map no older than `MAP_AGE_MAX`. The healer waits that long before it
-//! calls a disk with an abandoned place drained. So the gateway sees the drain, or the healer sees the blob.
+//! D1 in docs/internals/invariants.md: a body is acknowledged only if each blob has enough fragments on disks that
+//! stay. The check is repeated after the commit, under a map no older than `MAP_AGE_MAX`. The healer waits that long
+//! before it calls a disk with an abandoned place drained. So the gateway sees the drain, or the healer sees the blob.
 
 use std::collections::BTreeMap;
 

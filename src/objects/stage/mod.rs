@@ -2,9 +2,9 @@
 //!
 //! # Invariants
 //! Each blob of a staged body has enough durable fragments (the write floor), on distinct disks (D2 in
-//! docs/architecture.md). A short body is *inline*: it gets no fragments, and its bytes are part of the command that
-//! publishes it. Each payload byte is copied once, from the receive buffer into its stripe, and hashed once for each
-//! digest. Encryption costs one more copy. If a body is to be encrypted, disks and shards get only encrypted bytes
+//! docs/internals/invariants.md). A short body is *inline*: it gets no fragments, and its bytes are part of the command
+//! that publishes it. Each payload byte is copied once, from the receive buffer into its stripe, and hashed once for
+//! each digest. Encryption costs one more copy. If a body is to be encrypted, disks and shards get only encrypted bytes
 //! (X4).
 //! # Crash
 //! Staged fragments that no command has published are called *orphans*. The garbage collector deletes them when their

@@ -1,9 +1,9 @@
 //! Completing an upload: its parts become a version.
 //!
 //! # Invariants
-//! An upload is completed once, and with all listed parts (C5 in docs/architecture.md). The client's list is compared
-//! with the part rows that we read. If one of these parts changes before the command commits, the shard refuses the
-//! command, and the caller reads the parts again.
+//! An upload is completed once, and with all listed parts (C5 in docs/internals/invariants.md). The client's list is
+//! compared with the part rows that we read. If one of these parts changes before the command commits, the shard
+//! refuses the command, and the caller reads the parts again.
 
 use std::collections::BTreeMap;
 

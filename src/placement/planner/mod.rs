@@ -5,7 +5,7 @@
 //!
 //! # Rules
 //! A disk that receives a place is active, takes writes and has room. Its failure domain has no other fragment of the
-//! group, not even an old copy that is still needed (P1 in docs/architecture.md). A group fills at most
+//! group, not even an old copy that is still needed (P1 in docs/internals/invariants.md). A group fills at most
 //! [`filling_max`](crate::PlacementGroup::filling_max) places at the same time.
 
 mod cover;

@@ -596,7 +596,7 @@ impl Cluster {
     }
 }
 
-/// Checks the invariants P1, P2 and P3 (see `docs/architecture.md`) for one change of the map.
+/// Checks the invariants P1, P2 and P3 (see `docs/internals/invariants.md`) for one change of the map.
 fn check_change(before: &ClusterMap, after: &ClusterMap) -> Result<(), TestCaseError> {
     for (old, new) in before.groups.iter().zip(&after.groups) {
         let domains: BTreeSet<_> = new.disks.iter().map(|disk| domain_of(after, new.domain, *disk)).collect();

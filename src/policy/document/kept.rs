@@ -1,4 +1,4 @@
-//! A bucket's policy as it is stored. `docs/formats/bucket-policy.md` describes the format.
+//! A bucket's policy as it is stored. `docs/internals/formats/bucket-policy.md` describes the format.
 
 use cairn_types::record::record;
 

@@ -1,4 +1,5 @@
-//! The link between regions: one region calls another with HTTPS requests to its S3 port (`docs/formats/link.md`).
+//! The link between regions: one region calls another with HTTPS requests to its S3 port
+//! (`docs/internals/formats/link.md`).
 //!
 //! `client` sends calls and `server` answers them; `wire` defines their format. `joining` links two clusters that do
 //! not know each other yet.
@@ -10,7 +11,7 @@
 //! A removed region is refused within 5 s, even during a call.
 //!
 //! Link keys and this cluster's own CA for links are stored encrypted with the cluster key, and are never logged (X5 in
-//! `docs/architecture.md`).
+//! `docs/internals/invariants.md`).
 //!
 //! # Limits
 //! The `LINK_` constants in [`crate::limits`] and in [`cairn_replication::limits`].

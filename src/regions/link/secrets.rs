@@ -1,4 +1,5 @@
-//! The secrets of the link between regions, and their encryption with the cluster key (`docs/formats/secrets.md`).
+//! The secrets of the link between regions, and their encryption with the cluster key
+//! (`docs/internals/formats/secrets.md`).
 //!
 //! There are three secrets. The secret of an *invitation* lets one cluster join another. The *link key* authenticates
 //! the calls between two linked regions. The *link CA* issues this cluster's TLS certificates for links.

@@ -1,4 +1,4 @@
-//! The HTTP form of a call between regions, and of its answer (`docs/formats/link.md`).
+//! The HTTP form of a call between regions, and of its answer (`docs/internals/formats/link.md`).
 //!
 //! Calls and answers consist of a *head* (a message of limited size) and a *body* (a stream of any length). The head is
 //! not in the HTTP headers: the HTTP body holds first the head, then the body.

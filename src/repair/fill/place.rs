@@ -6,9 +6,9 @@
 //! and the lists are compared again. When nothing is lacking, the place is "whole".
 //!
 //! # Invariants
-//! Reads must find every blob even while a place moves (P3 in `docs/architecture.md`). So a place counts as whole only
-//! after two steps. First, enough disks must refuse the older epochs. A write with an older epoch then stores too few
-//! fragments to be published. Second, a later comparison of the lists must find no missing fragment.
+//! Reads must find every blob even while a place moves (P3 in `docs/internals/invariants.md`). So a place counts as
+//! whole only after two steps. First, enough disks must refuse the older epochs. A write with an older epoch then
+//! stores too few fragments to be published. Second, a later comparison of the lists must find no missing fragment.
 //! The proof holds only if the group is still the same afterwards, which the caller checks.
 
 use std::collections::BTreeSet;

@@ -3,8 +3,8 @@
 //!
 //! # Invariants
 //! Only cells that match their digests are copied or used for reconstruction. A damaged cell would otherwise become a
-//! fragment that looks good (D6 in `docs/architecture.md`). The fragment counts as restored only after its disk has
-//! read it back (D7).
+//! fragment that looks good (D6 in `docs/internals/invariants.md`). The fragment counts as restored only after its disk
+//! has read it back (D7).
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -4,7 +4,7 @@
 //! blob with three damaged fragments is still readable, unless the damage meets in one stripe.
 //!
 //! # Invariants
-//! Only cells that match their digests are returned (D6 in `docs/architecture.md`).
+//! Only cells that match their digests are returned (D6 in `docs/internals/invariants.md`).
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! Once a garbage row owns a run, no version or part can ever own that run again, so its fragments may be deleted at
-//! any time (D5 and E2 in `docs/architecture.md`). The run's row is removed last, after all reachable disks of the
-//! group have durably deleted the run's fragments. The collector does not wait for disks that are down. When such a
+//! any time (D5 and E2 in `docs/internals/invariants.md`). The run's row is removed last, after all reachable disks of
+//! the group have durably deleted the run's fragments. The collector does not wait for disks that are down. When such a
 //! disk is back, the sweep finds that no row names the run's fragments, and deletes them.
 //!
 //! # Readers

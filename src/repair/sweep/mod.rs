@@ -6,10 +6,10 @@
 //!
 //! # Invariants
 //! After a place has moved, the old copy of a fragment is deleted only if the new disk has finished filling the place
-//! and confirms that it has the fragment (P3 in `docs/architecture.md`). Any other fragment is deleted only with the
-//! permission of the shard that holds the fragment's object key (D5). The shard is asked after the disk has listed the
-//! fragment. A fragment stays if its blob might still be published, if a row references it, or if no shard is
-//! responsible for it.
+//! and confirms that it has the fragment (P3 in `docs/internals/invariants.md`). Any other fragment is deleted only
+//! with the permission of the shard that holds the fragment's object key (D5). The shard is asked after the disk has
+//! listed the fragment. A fragment stays if its blob might still be published, if a row references it, or if no shard
+//! is responsible for it.
 //!
 //! The delete of an old copy names the group's epoch. If the place returns to the disk while the sweep is paused, the
 //! disk has learnt a newer epoch and refuses the delete. The delete of an orphan is right under every map.

@@ -1,4 +1,4 @@
-//! The calls of the service `site` and their answers (docs/formats/site-calls.md).
+//! The calls of the service `site` and their answers (docs/internals/formats/site-calls.md).
 //!
 //! A *site* is a cluster that receives calls from other buckets. Each call and each answer has a *head*, which is one
 //! of the records below, and a *body*, which is a stream of bytes.

@@ -8,8 +8,9 @@
 //! are sealed long before that. So the call that publishes the version compares their encryption with the default, and
 //! aborts an upload that does not fit. The sender then begins again.
 //!
-//! A sealed body is stored like any other encrypted body (docs/formats/encryption.md). So all pieces of a body without
-//! parts share one key. A piece that is sent twice has the same bytes both times, so its nonces encrypt nothing new.
+//! A sealed body is stored like any other encrypted body (docs/internals/formats/encryption.md). So all pieces of a
+//! body without parts share one key. A piece that is sent twice has the same bytes both times, so its nonces encrypt
+//! nothing new.
 
 use cairn_catalog::command::{PartState, SenderAccess};
 use cairn_catalog::format::REPLICA_DEFAULTS_FORMAT;

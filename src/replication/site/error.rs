@@ -80,7 +80,7 @@ pub enum SiteError {
     /// The destination has seen a higher epoch: another replicator has taken over the work.
     #[error("another replicator has taken over")]
     Replaced,
-    /// A message does not follow docs/formats/site-calls.md.
+    /// A message does not follow docs/internals/formats/site-calls.md.
     #[error("the two sides do not understand each other: {0}")]
     Protocol(String),
 }

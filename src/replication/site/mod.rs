@@ -6,8 +6,8 @@
 //!
 //! # Invariants
 //! A source can write to a bucket only if the bucket admits that source (`admission.rs`). A caller can read only the
-//! replicas that came from its own bucket (invariant X3 in docs/architecture.md). No call causes a panic or unbounded
-//! use of memory (X2).
+//! replicas that came from its own bucket (invariant X3 in docs/internals/invariants.md). No call causes a panic or
+//! unbounded use of memory (X2).
 //!
 //! # Cancel safety
 //! Every call can be dropped and repeated.

@@ -1,6 +1,6 @@
 //! The interface to a disk, with a real and a simulated implementation. A disk is a directory of files on one device.
 //!
-//! A write is durable once a later [`File::sync`] has returned `Ok` (S1 in `docs/architecture.md`).
+//! A write is durable once a later [`File::sync`] has returned `Ok` (S1 in `docs/internals/invariants.md`).
 //! [`File::write_synced`] makes only its own bytes durable. If either call fails, the caller must never again report a
 //! write to this disk as successful (S4). The exception is a lack of space ([`is_full`]), which on a copy-on-write file
 //! system can also hit allocated space: the caller may go on after it has durably cut the failed write off.

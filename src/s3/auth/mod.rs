@@ -8,9 +8,9 @@
 //! # Invariants
 //!
 //! Each kind of malformed credentials gets its specific error code. A request with even partial credentials is never
-//! treated as anonymous (X1 in `docs/architecture.md`). Secrets do not implement `Debug` and are wiped when dropped
-//! (X5). Signatures are compared in constant time. `host` and every `x-amz-*` header with a meaning must be signed, so
-//! that the meaning of a request cannot be changed in transit.
+//! treated as anonymous (X1 in `docs/internals/invariants.md`). Secrets do not implement `Debug` and are wiped when
+//! dropped (X5). Signatures are compared in constant time. `host` and every `x-amz-*` header with a meaning must be
+//! signed, so that the meaning of a request cannot be changed in transit.
 //!
 //! # Limits
 //!

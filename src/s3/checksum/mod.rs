@@ -3,7 +3,7 @@
 //! # Invariants
 //!
 //! A request is refused if its only checksum has an unknown algorithm. Otherwise its body would not be checked
-//! (invariant X1 in `docs/architecture.md`).
+//! (invariant X1 in `docs/internals/invariants.md`).
 //!
 //! A multipart object has one of two types of checksum. A *composite* checksum is the hash of the parts' checksums. A
 //! *full-object* checksum is the checksum of the object's bytes (invariant D6). Cairn does not read the bytes again to

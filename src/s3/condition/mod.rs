@@ -4,7 +4,7 @@
 //!
 //! Conditions of reads are evaluated here. Conditions of writes are only *parsed* here: they are evaluated when the
 //! write is committed. So exactly one client succeeds if several clients create the same key with `If-None-Match: *`
-//! (invariant C4 in `docs/architecture.md`).
+//! (invariant C4 in `docs/internals/invariants.md`).
 
 mod delete;
 mod etag;

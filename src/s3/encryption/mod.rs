@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! A customer's encryption key is wiped from memory when dropped. It is never shown, not even by `Debug` (invariant X5
-//! in `docs/architecture.md`). A request may ask for only one encryption method. A request is refused if it mixes the
-//! headers of two methods or omits a required header.
+//! in `docs/internals/invariants.md`). A request may ask for only one encryption method. A request is refused if it
+//! mixes the headers of two methods or omits a required header.
 //!
 //! # Not here
 //!

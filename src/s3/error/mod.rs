@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! A code has exactly one HTTP status and one default message, both in the table of [`S3ErrorCode`] (invariant X1 in
-//! `docs/architecture.md`). An [`S3Error`] does not store a request id. The caller passes the id when it writes the
-//! response, so that the body and the headers show the same id.
+//! `docs/internals/invariants.md`). An [`S3Error`] does not store a request id. The caller passes the id when it writes
+//! the response, so that the body and the headers show the same id.
 
 mod code;
 mod s3_error;

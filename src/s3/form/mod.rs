@@ -7,9 +7,9 @@
 //! # Invariants
 //!
 //! The result does not depend on how the body is split into buffers. Memory is bounded, because the fields and the
-//! form's boundary have size limits (invariant X2 in `docs/architecture.md`). The bytes of the file are not copied,
-//! except those that arrive in the same buffer as the fields. A repeated field is refused, because otherwise the policy
-//! check and the upload could use different values.
+//! form's boundary have size limits (invariant X2 in `docs/internals/invariants.md`). The bytes of the file are not
+//! copied, except those that arrive in the same buffer as the fields. A repeated field is refused, because otherwise
+//! the policy check and the upload could use different values.
 //!
 //! # Limits
 //!

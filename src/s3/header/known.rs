@@ -4,7 +4,7 @@
 //!
 //! Like AWS, Cairn ignores an unknown `x-amz-*` header, because SDKs add headers with every release. Unknown headers
 //! for conditions, object lock, encryption and copy sources get `501 NotImplemented` instead: ignoring them could lead
-//! to data loss (invariant X1 in `docs/architecture.md`).
+//! to data loss (invariant X1 in `docs/internals/invariants.md`).
 
 use cairn_types::s3::ChecksumAlgorithm;
 

@@ -3,15 +3,15 @@
 //! [`S3Request::parse`] takes the head of a request: method, path, query and headers. `routing` finds the operation,
 //! and [`S3Operation::parse`] reads the rest. For example, `DELETE /b/k?versionId=null` becomes a [`DeleteObject`].
 //!
-//! To add an operation, follow the steps under "S3 operations" in `docs/architecture.md`.
+//! To add an operation, follow the steps under "Add an S3 operation" in `CONTRIBUTING.md`.
 //!
 //! # Invariants
 //!
 //! A sub-resource is a query parameter that selects an operation, such as `?acl`. A request with an unknown
-//! sub-resource is never mistaken for another operation (invariant X1 in `docs/architecture.md`). A write is refused if
-//! its query has a parameter that the operation does not read. Unknown headers are ignored, except those that are
-//! unsafe to ignore, such as conditions (`crate::header`). Callers can trust the parsed names, numbers and ids without
-//! checking them again.
+//! sub-resource is never mistaken for another operation (invariant X1 in `docs/internals/invariants.md`). A write is
+//! refused if its query has a parameter that the operation does not read. Unknown headers are ignored, except those
+//! that are unsafe to ignore, such as conditions (`crate::header`). Callers can trust the parsed names, numbers and ids
+//! without checking them again.
 //!
 //! # Not here
 //!

@@ -2,10 +2,10 @@
 //!
 //! # Invariants
 //!
-//! Each kind of invalid body gets its specific error code (invariant X1 in `docs/architecture.md`). No input makes the
-//! decoder panic or buffer more than one chunk header or one set of trailers (X2). The result does not depend on how
-//! the body is split across `push` calls. Payload is passed on without copying, and each hash algorithm reads each byte
-//! only once.
+//! Each kind of invalid body gets its specific error code (invariant X1 in `docs/internals/invariants.md`). No input
+//! makes the decoder panic or buffer more than one chunk header or one set of trailers (X2). The result does not depend
+//! on how the body is split across `push` calls. Payload is passed on without copying, and each hash algorithm reads
+//! each byte only once.
 //!
 //! **The signature of a chunk can be checked only after its last byte, and the hash of a body only at its end. Bytes
 //! that were already passed on may therefore turn out wrong. The caller must not make them visible before

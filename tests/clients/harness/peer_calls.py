@@ -1,4 +1,4 @@
-"""Calls metadata and storage nodes in the same way as Cairn's own processes do (docs/formats/rpc.md).
+"""Calls metadata and storage nodes in the same way as Cairn's own processes do (docs/internals/formats/rpc.md).
 
 The messages are built by hand and sent through OpenSSL, so this client shares no code with Cairn.
 """

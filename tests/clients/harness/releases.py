@@ -1,7 +1,7 @@
 """The releases that are used in upgrade tests.
 
 A build for tests can pretend to be the next release. It is then called the stand-in
-(docs/decisions/931-stand-in-release.md). By default, the tests upgrade from this build to the stand-in. If
+(docs/internals/testing.md#the-stand-in-release). By default, the tests upgrade from this build to the stand-in. If
 CAIRN_PREVIOUS_BIN names the binary of the previous release, they upgrade from that binary to this build instead.
 """
 

@@ -1,5 +1,5 @@
 //! The checks that follow a simulated run, one file per invariant. Each check examines either the clients' history or
-//! the cluster's internal state. Ids such as D1 refer to the invariants in `docs/architecture.md`.
+//! the cluster's internal state. Ids such as D1 refer to the invariants in `docs/internals/invariants.md`.
 
 mod acknowledged_survive;
 mod counters;

@@ -8,7 +8,7 @@ use cairn_runtime::Context;
 use crate::client::{Answer, NoAnswer, S3Client};
 use crate::workload::Bodies;
 
-/// A healthy cluster must answer within this time (invariant L1 in `docs/architecture.md`).
+/// A healthy cluster must answer within this time (invariant L1 in `docs/internals/invariants.md`).
 const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Reads all objects of a bucket while nobody writes. Returns the number of objects.

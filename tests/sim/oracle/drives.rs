@@ -1,5 +1,5 @@
-//! Reads the fragments of a drive from its files, as `docs/formats/segments.md` describes them. No code of the fragment
-//! store takes part, and the drive does not notice.
+//! Reads the fragments of a drive from its files, as `docs/internals/formats/segments.md` describes them. No code of
+//! the fragment store takes part, and the drive does not notice.
 #![allow(unreachable_pub, reason = "the record macro declares its types as pub")]
 
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! Checks the layers of docs/architecture.md: a crate may depend only on crates of lower layers.
+//! Checks the layers of docs/internals/layers.md: a crate may depend only on crates of lower layers.
 //!
 //! Layer 0 has stricter rules. The only workspace crate that its crates can use is `cairn-types`. They must not use a
 //! library for async, I/O, clocks or randomness. The layer order also applies to dependencies of tests and build

@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //! The bytes of an archive depend on the sources, the compilers and Debian's packages. They never depend on the time,
-//! the user, the umask or the name of a folder (`docs/decisions/1000-images.md`).
+//! the user, the umask or the name of a folder (`docs/internals/building.md#images`).
 
 mod contents;
 mod debian;

@@ -1,4 +1,4 @@
-//! Chooses the RocksDB library that a build links (`docs/decisions/010-rocksdb.md`).
+//! Chooses the RocksDB library that a build links (`docs/internals/building.md#rocksdb`).
 
 mod own;
 mod prebuilt;

@@ -47,7 +47,7 @@ const DEFINITIONS: [&str; 11] = [
     "ROCKSDB_RANGESYNC_PRESENT",
 ];
 
-/// Returns the compiler flag that selects the instruction set (`docs/decisions/1001-processors.md`).
+/// Returns the compiler flag that selects the instruction set (`docs/internals/building.md#processors`).
 fn processor_flag(architecture: Architecture) -> &'static str {
     match architecture {
         // On amd64, RocksDB uses every enabled instruction without checking that the processor has it. Many virtual

@@ -1,4 +1,4 @@
-//! `make test`, `make test-all`, and the commands that run some of their parts (`docs/testing.md`).
+//! `make test`, `make test-all`, and the commands that run some of their parts (`docs/internals/testing.md`).
 //!
 //! Each command ends with the time of its stages, the slowest tests, and one last line with the total. That line is
 //! printed even if a stage before the tests fails.

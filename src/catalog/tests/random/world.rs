@@ -222,7 +222,7 @@ impl World {
     }
 
     /// Sends an earlier command again. The command must get the same reply as before and change nothing (invariant E1
-    /// in `docs/architecture.md`).
+    /// in `docs/internals/invariants.md`).
     fn repeat(&mut self, pick: u8) {
         let Some((number, body, reply)) = self.sent.get(usize::from(pick) % self.sent.len().max(1)).cloned() else {
             return;

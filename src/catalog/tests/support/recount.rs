@@ -1,4 +1,4 @@
-//! Recounts and cross-checks all rows of a shard. Ids such as E8 name invariants in `docs/architecture.md`.
+//! Recounts and cross-checks all rows of a shard. Ids such as E8 name invariants in `docs/internals/invariants.md`.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Compares the buckets with the history: a few times a second while the clients write, and once more at the end.
 //!
-//! Ids such as G1 name the invariants in docs/architecture.md.
+//! Ids such as G1 name the invariants in docs/internals/invariants.md.
 //!
 //! A check at the end alone would miss bugs. By then a replicator may have compared the buckets and repaired a lost
 //! change, or a repeated delete may have removed a version that came back. So the checks also run during the load, as

@@ -59,7 +59,7 @@ impl History {
     }
 
     /// Checks a batch that reaches its destination: no change may go back to the bucket in which it was made (invariant
-    /// G4 in docs/architecture.md). Returns the highest epoch that was accepted there so far.
+    /// G4 in docs/internals/invariants.md). Returns the highest epoch that was accepted there so far.
     pub(super) fn note_batch(&mut self, source: &BucketAddress, destination: &BucketAddress, batch: &Batch) -> u64 {
         self.batches += 1;
         for item in &batch.items.0 {

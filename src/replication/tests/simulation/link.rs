@@ -1,6 +1,6 @@
 //! The connection between the simulated regions, with its faults. A call travels in a task of its own, so it can arrive
 //! after its caller has given up or was killed. Every delivery is checked here against the invariants G4 (no loops) and
-//! G5 (no outdated replicators) of docs/architecture.md.
+//! G5 (no outdated replicators) of docs/internals/invariants.md.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Proves that the checks can fail. Each test switches on a deliberate (*planted*) bug, and expects the matching check
-//! to find it. Ids such as G1 name the invariants in docs/architecture.md.
+//! to find it. Ids such as G1 name the invariants in docs/internals/invariants.md.
 
 use cairn_types::planted::Bug;
 

@@ -5,7 +5,7 @@
 //! and reports the seed. A run that is stuck or takes too long fails instead of hanging.
 //!
 //! # See also
-//! `docs/decisions/300-simulation-on-tokios-paused-clock.md` explains why runs are deterministic.
+//! `docs/internals/simulation.md#determinism` explains why runs are deterministic.
 
 mod event_log;
 mod node;
