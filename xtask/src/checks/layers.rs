@@ -32,6 +32,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-metadata", 3),
     ("cairn-storage", 3),
     ("cairn-test-cluster", 3),
+    ("cairn-http-client", 3),
     ("cairn-objects", 4),
     ("cairn-repair", 4),
     ("cairn-s3-client", 4),

@@ -1,0 +1,104 @@
+//! Opens connections to an endpoint.
+
+use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use cairn_runtime::net::BoxStream;
+use cairn_runtime::select::{select, select3};
+use cairn_runtime::{Context, OnExit};
+use cairn_tls::HandshakeError;
+use cairn_types::Address;
+use futures::StreamExt;
+use futures::channel::oneshot;
+use futures::stream::FuturesUnordered;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper_util::rt::TokioIo;
+
+use crate::client::Reuse;
+use crate::endpoint::Endpoint;
+use crate::error::{ConnectError, HttpError};
+use crate::limits::{BUFFER_BYTES_MAX, NEXT_ADDRESS_WAIT, Timeouts};
+use crate::request::WireBody;
+
+/// An open connection. Dropping it closes the socket.
+pub(crate) struct Connection {
+    pub(crate) address: Address,
+    pub(crate) sender: SendRequest<WireBody>,
+    /// The task that drives the connection ends when this is dropped.
+    _driver: oneshot::Sender<()>,
+}
+
+pub(crate) struct Connector {
+    pub(crate) context: Context,
+    pub(crate) endpoint: Endpoint,
+    pub(crate) timeouts: Timeouts,
+    pub(crate) reuse: Reuse,
+    /// Counts new connections, so that they are spread over the addresses.
+    pub(crate) turn: AtomicUsize,
+}
+
+impl Connector {
+    /// Connects to the first address that works. If an address is slow to answer, tries the next one in parallel.
+    pub(crate) async fn connect(&self) -> Result<Connection, HttpError> {
+        let (addresses, clock) = (&self.endpoint.addresses, &self.context.clock);
+        let first = self.turn.fetch_add(1, Ordering::Relaxed) % addresses.len();
+        let mut untried = addresses[first..].iter().chain(&addresses[..first]);
+        let (mut attempts, mut failures) = (FuturesUnordered::new(), Vec::new());
+        loop {
+            attempts.extend(untried.next().map(|address| async move {
+                let connected = clock.within(self.timeouts.connect, Box::pin(self.connect_to(address))).await;
+                connected.map_err(ConnectError::TimedOut).flatten().map_err(|cause| (address, cause))
+            }));
+            match clock.within(NEXT_ADDRESS_WAIT, attempts.next()).await {
+                Ok(Some(Ok(connection))) => return Ok(connection),
+                Ok(Some(Err(failure))) => failures.push(failure),
+                Ok(None) => break,
+                Err(_) => {}
+            }
+        }
+        // Ties are decided by the address, so the result does not depend on which address was tried first.
+        let best = failures.into_iter().min_by_key(|(address, cause)| (rank(cause), address.to_string()));
+        let (address, cause) = best.expect("an endpoint has at least one address");
+        Err(HttpError::NotSent { address: address.clone(), cause })
+    }
+
+    async fn connect_to(&self, address: &Address) -> Result<Connection, ConnectError> {
+        let stream = self.open_socket(address).await.map_err(ConnectError::Network)?;
+        let stream = self.endpoint.tls.handshake(address, stream).await?;
+        let handshake = http1::Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream));
+        let (sender, driven) = handshake.await.map_err(|error| ConnectError::Network(io::Error::other(error)))?;
+        let (driver, dropped) = oneshot::channel();
+        let (tasks, reuse) = (self.context.tasks.clone(), self.reuse);
+        // Ignore the result of `driven`: if the connection fails, the request that uses it gets an error too.
+        self.context.tasks.spawn("client connection", OnExit::Ignore, async move {
+            match reuse {
+                Reuse::Never => drop(select(driven, dropped).await),
+                Reuse::UntilShutdown => drop(select3(driven, dropped, tasks.shutdown_requested()).await),
+            }
+        });
+        Ok(Connection { address: address.clone(), sender, _driver: driver })
+    }
+
+    async fn open_socket(&self, address: &Address) -> io::Result<BoxStream> {
+        let Context { clock, net, .. } = &self.context;
+        let Some(limit) = self.timeouts.tcp_handshake else { return net.connect(address).await };
+        let mut failure = io::Error::other("the host has no address");
+        for resolved in net.resolve(address).await? {
+            failure = match clock.within(limit, net.connect(&resolved)).await {
+                Ok(Ok(stream)) => return Ok(stream),
+                Ok(Err(error)) => error,
+                Err(_) => io::Error::new(io::ErrorKind::TimedOut, "connection timed out"),
+            };
+        }
+        Err(failure)
+    }
+}
+
+/// Orders failures with the most helpful first: a wrong certificate tells more than a refused connection.
+fn rank(cause: &ConnectError) -> u8 {
+    match cause {
+        ConnectError::Region(HandshakeError::OtherCluster) => 0,
+        ConnectError::Region(HandshakeError::Untrusted(_)) => 1,
+        _ => 2,
+    }
+}
