@@ -43,19 +43,10 @@ pub const STRANDED_SCAN_MAX: Duration = Duration::from_secs(2);
 /// Longest time to connect to one endpoint of a region, with the TLS handshake. Enough even if one or two packets are
 /// lost.
 pub const LINK_CONNECT_MAX: Duration = Duration::from_secs(4);
-/// If connecting to one endpoint of a region takes longer than this, the next endpoint is tried in parallel.
-pub const LINK_NEXT_ENDPOINT_WAIT: Duration = Duration::from_millis(500);
 /// Maximum number of endpoints (URLs) of one region. A cluster with more gateways gives the URL of a load balancer.
 pub const LINK_ENDPOINTS_MAX: usize = 8;
 /// Maximum size of the endpoints and CA certificates of one region. The data of all regions must fit in one row.
 pub const LINK_CONTACT_BYTES_MAX: usize = 16 * KIB as usize;
-/// Maximum number of idle connections to one region. Enough for all calls that a replicator has in flight.
-pub const LINK_IDLE_CONNECTIONS_MAX: usize = 128;
-/// How long a connection to a region may be idle and still be reused. Below `IDLE_MAX`, and below the 60 s after
-/// which many load balancers close a connection.
-pub const LINK_IDLE_MAX: Duration = Duration::from_secs(30);
-/// Longest wait for an idle connection to finish its last call. After that, another connection is taken.
-pub const LINK_REUSE_WAIT_MAX: Duration = Duration::from_millis(100);
 /// Memory for the *heads* of the calls that arrive from one region. The head of a call is the part before its streamed
 /// body. Enough for 16 heads of the largest size. Further calls wait.
 pub const LINK_HEAD_MEMORY_BYTES: u64 = 64 * MIB;
