@@ -1,6 +1,9 @@
 //! One keep-alive connection from the benchmark to the server. It implements only the part of HTTP/1.1 that S3 needs.
 //! This keeps the client's CPU use low, which matters because the server runs on the same machine.
 //!
+//! The benchmark avoids `cairn-http-client` on purpose. That client hands each request to a second task and chooses the
+//! connection itself, and both would become part of the measured latency.
+//!
 //! # Cancel safety
 //! Cancelling [`Connection::exchange`] can leave a request half sent. This is harmless: `exchange` takes the socket out
 //! of the `Connection` and puts it back only at the end. So after a cancellation, the next exchange opens a new socket.

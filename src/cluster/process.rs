@@ -1,15 +1,16 @@
 //! Starts, watches and signals the processes of a cluster on this machine.
 
 use std::fs::OpenOptions;
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use cairn_http_client::{Endpoint, HttpClient, RequestBody, Reuse, Timeouts};
 use cairn_process::{LISTENERS, SUPERVISED};
+use http::{Request, StatusCode};
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -17,6 +18,9 @@ use super::file::{ProcessEntry, ProcessId};
 
 /// How long to wait for a process to answer.
 const READY_WAIT_MAX: Duration = Duration::from_secs(60);
+/// The limits of each single request during that wait.
+const PROBE_TIMEOUTS: Timeouts =
+    Timeouts { connect: Duration::from_secs(1), tcp_handshake: None, stall: Duration::from_secs(5) };
 
 /// Whether a child process stops together with its parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,16 +68,18 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime, listeners: Vec<Tcp
 /// [`READY_WAIT_MAX`].
 pub(crate) fn wait_for(entries: &[ProcessEntry], path: &str) -> Result<()> {
     let until = Instant::now() + READY_WAIT_MAX;
-    for entry in entries {
-        while !answers(&entry.admin_address, path) {
-            entries.iter().try_for_each(refuse_ended)?;
-            if Instant::now() >= until {
-                bail!("{} does not answer {path} in time: see its log {}", entry.name, entry.log.display());
+    cairn_process::run_client(async |context| {
+        for entry in entries {
+            while !matches!(probe(&context, entry, path).await, Ok(StatusCode::OK)) {
+                entries.iter().try_for_each(refuse_ended)?;
+                if Instant::now() >= until {
+                    bail!("{} does not answer {path} in time: see its log {}", entry.name, entry.log.display());
+                }
+                context.clock.sleep(Duration::from_millis(20)).await;
             }
-            std::thread::sleep(Duration::from_millis(20));
         }
-    }
-    entries.iter().try_for_each(refuse_ended)
+        entries.iter().try_for_each(refuse_ended)
+    })
 }
 
 /// Fails if the entry's process was started and has ended.
@@ -84,17 +90,9 @@ pub(crate) fn refuse_ended(entry: &ProcessEntry) -> Result<()> {
     Ok(())
 }
 
-fn answers(address: &str, path: &str) -> bool {
-    let ask = || -> std::io::Result<bool> {
-        let address: SocketAddr = address.parse().map_err(std::io::Error::other)?;
-        let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(1))?;
-        stream.set_read_timeout(Some(Duration::from_secs(5)))?;
-        write!(stream, "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n")?;
-        let mut status = [0; 12];
-        stream.read_exact(&mut status)?;
-        Ok(status.ends_with(b"200"))
-    };
-    ask().unwrap_or(false)
+async fn probe(context: &cairn_runtime::Context, entry: &ProcessEntry, path: &str) -> Result<StatusCode> {
+    let client = HttpClient::new(context, Endpoint::plain(entry.admin_address.parse()?), PROBE_TIMEOUTS, Reuse::Never);
+    Ok(client.send(Request::get(path).body(RequestBody::empty())?).await?.status())
 }
 
 pub(crate) fn terminate(process: ProcessId) {

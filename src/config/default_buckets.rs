@@ -9,10 +9,10 @@ use anyhow::{Context as _, Result, bail};
 use cairn_directories::credentials::{RootPair, Secret};
 use cairn_directories::{self as directories, CLUSTER_KEY_FILE, OWN_NAMES};
 use cairn_gateway::Gateway;
+use cairn_http_client::{Endpoint, Origin, Trust};
 use cairn_runtime::Context;
 use cairn_runtime::select::{Either, select};
 use cairn_s3_client::anonymous::{self, Access};
-use cairn_s3_client::connections::{HttpClient, Verification};
 use cairn_s3_client::{Keys, S3Client};
 use cairn_tls::CertificateFiles;
 use cairn_types::BucketName;
@@ -82,7 +82,7 @@ impl DefaultBuckets {
         let scheme = if tls.is_empty() { "http" } else { "https" };
         let url = format!("{scheme}://{}", listener.local_address()?).parse()?;
         let keys = Keys { access_key: self.access_key.clone(), secret_key: self.secret_key.0.clone() };
-        let client = S3Client::new(HttpClient::new(context, &url, &Verification::Off)?, Some(keys));
+        let client = S3Client::new(context, Endpoint::new(Origin::of(&url)?, &Trust::Any)?, Some(keys));
         match select(self.make_with(&client), gateway.serve(listener)).await {
             Either::Left(made) => made.context("cannot make the default buckets as MINIO_ROOT_USER"),
             Either::Right(()) => bail!("the server was stopped while it made the default buckets"),

@@ -9,15 +9,16 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use bytes::Bytes;
+use cairn_http_client::limits::TRANSFER_TIMEOUTS;
+use cairn_http_client::{
+    AnswerBody, ConnectError, Endpoint, HttpClient, HttpError, Origin, RequestBody, Reuse, Timeouts, Trust,
+};
 use cairn_process::run_client;
 use cairn_runtime::Context;
 use cairn_runtime::clock::Elapsed;
-use cairn_s3_client::connections::{HttpClient, Verification};
 use cairn_text::output::printable;
 use clap::Parser;
 use http::{Method, Request, Response, Uri, header};
-use hyper::body::Incoming;
 
 // Exit statuses of the real curl. Every other failure ends with 1.
 const CONNECTION_REFUSED: u8 = 7;
@@ -137,29 +138,30 @@ impl Curl {
 
     /// Makes one attempt, and returns the HTTP status.
     async fn fetch(&self, context: &Context) -> Result<u16> {
-        let verification =
-            if self.insecure { Verification::Off } else { Verification::Authorities(self.cacert.clone()) };
+        let trust = if self.insecure { Trust::Any } else { Trust::SystemAnd(self.cacert.clone()) };
+        let connect = positive(self.connect_timeout).unwrap_or(TRANSFER_TIMEOUTS.connect);
+        let timeouts = Timeouts { connect, ..TRANSFER_TIMEOUTS };
         let method = self.request.clone().unwrap_or(if self.head { Method::HEAD } else { Method::GET });
         let scheme = if self.url.contains("://") { "" } else { "http://" };
         let mut url: Uri = format!("{scheme}{}", self.url).parse().context("the URL is not valid")?;
         for _ in 0..=REDIRECTS_MAX {
-            let mut client = HttpClient::new(context, &url, &verification)?;
-            client.connect_wait = positive(self.connect_timeout).unwrap_or(client.connect_wait);
+            let client = HttpClient::new(context, Endpoint::new(Origin::of(&url)?, &trust)?, timeouts, Reuse::Never);
             let target = url.path_and_query().map_or("/", |target| target.as_str());
-            let answer = client.send(Request::builder().method(&method).uri(target).body(Bytes::new())?).await?;
+            let sent = client.send(Request::builder().method(&method).uri(target).body(RequestBody::empty())?).await;
+            let answer = sent.with_context(|| format!("cannot reach {}", client.endpoint().address()))?;
             match answer.headers().get(header::LOCATION) {
                 Some(next) if self.location && answer.status().is_redirection() => {
                     let (old, mut new) = (url.into_parts(), Uri::try_from(next.as_bytes())?.into_parts());
                     (new.scheme, new.authority) = (new.scheme.or(old.scheme), new.authority.or(old.authority));
                     url = Uri::from_parts(new)?;
                 }
-                _ => return self.print(&client, answer).await,
+                _ => return self.print(answer).await,
             }
         }
         bail!("there are more than {REDIRECTS_MAX} redirects")
     }
 
-    async fn print(&self, client: &HttpClient, mut answer: Response<Incoming>) -> Result<u16> {
+    async fn print(&self, mut answer: Response<AnswerBody>) -> Result<u16> {
         let status = answer.status().as_u16();
         if self.fail && status >= 400 {
             bail!(BadStatus(status));
@@ -175,7 +177,7 @@ impl Curl {
             }
             output.write_all((head + "\r\n").as_bytes())?;
         }
-        while let Some(piece) = client.next_piece(answer.body_mut()).await? {
+        while let Some(piece) = answer.body_mut().next_piece().await? {
             output.write_all(&piece)?;
         }
         Ok(status)
@@ -183,8 +185,13 @@ impl Curl {
 }
 
 fn exit_status(error: &anyhow::Error) -> u8 {
-    match error.downcast_ref().map(io::Error::kind) {
-        Some(io::ErrorKind::ConnectionRefused) => CONNECTION_REFUSED,
+    match error.downcast_ref() {
+        Some(HttpError::NotSent { cause: ConnectError::Network(cause), .. })
+            if cause.kind() == io::ErrorKind::ConnectionRefused =>
+        {
+            CONNECTION_REFUSED
+        }
+        Some(HttpError::NotSent { cause: ConnectError::TimedOut(_), .. } | HttpError::Stalled(_)) => TIMED_OUT,
         _ if error.is::<BadStatus>() => HTTP_ERROR,
         _ if error.is::<Elapsed>() => TIMED_OUT,
         _ => 1,

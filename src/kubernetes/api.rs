@@ -3,7 +3,10 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow};
-use cairn_s3_client::http_client::{Answer, Endpoint, Request, exchange};
+use cairn_http_client::{Endpoint, Origin, RequestBody, Trust};
+use cairn_process::{Answer, exchange};
+use http::Request;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use serde_json::Value;
 
 use super::read;
@@ -12,6 +15,7 @@ use super::read;
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 pub(super) struct Api {
+    url: String,
     endpoint: Endpoint,
 }
 
@@ -21,7 +25,10 @@ impl Api {
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let url =
             if host.contains(':') { format!("https://[{host}]:{port}") } else { format!("https://{host}:{port}") };
-        Ok(Self { endpoint: Endpoint::new(&url, Some(&Path::new(SERVICE_ACCOUNT).join("ca.crt")))? })
+        let invalid = || format!("the address of Kubernetes, {url:?}, is not a valid URL");
+        let origin = Origin::of(&url.parse().with_context(invalid)?).with_context(invalid)?;
+        let endpoint = Endpoint::new(origin, &Trust::Only(Path::new(SERVICE_ACCOUNT).join("ca.crt")))?;
+        Ok(Self { url, endpoint })
     }
 
     /// Returns the object `name` of a collection such as `nodes`, or `None` if there is no such object.
@@ -46,14 +53,14 @@ impl Api {
 
     fn send(&self, method: &str, path: &str, body: &[u8]) -> Result<Answer> {
         // Read the token for each request, because Kubernetes replaces it before it expires.
-        let headers = vec![
-            ("authorization".to_owned(), format!("Bearer {}", account_file("token")?)),
-            ("content-type".to_owned(), "application/json".to_owned()),
-        ];
-        // Keep only the root cause of an error. `exchange` adds advice about the flags of `cairn admin`, which would
-        // mislead here.
-        exchange(&self.endpoint, &Request { method, path: &format!("/api/v1/{path}"), headers, body })
-            .map_err(|error| anyhow!("cannot reach Kubernetes at {}: {}", self.endpoint.url, error.root_cause()))
+        let request = Request::builder()
+            .method(method)
+            .uri(format!("/api/v1/{path}"))
+            .header(AUTHORIZATION, format!("Bearer {}", account_file("token")?))
+            .header(CONTENT_TYPE, "application/json")
+            .body(RequestBody::Whole(body.to_vec().into()))?;
+        exchange(&self.endpoint, request)
+            .map_err(|error| anyhow!("cannot reach Kubernetes at {}: {}", self.url, error.root_cause()))
     }
 }
 

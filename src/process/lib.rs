@@ -3,6 +3,7 @@
 //! # Not here
 //! Anything that a simulation would want to run. The roles themselves are in `cairn-node`.
 
+mod exchange;
 mod frame;
 mod inherited;
 mod systemd;
@@ -13,6 +14,7 @@ use anyhow::Result;
 use cairn_config::{GatewayConfig, MetadataConfig, ReplicatorConfig, Resolved, Role, ServerConfig, StorageConfig};
 use cairn_node::{format0, gateway, metadata, replicator, start_server, storage};
 
+pub use exchange::{Answer, exchange};
 pub use frame::{SUPERVISED, run_client, run_process};
 pub use inherited::LISTENERS;
 

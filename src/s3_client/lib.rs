@@ -2,26 +2,24 @@
 //! copy from MinIO.
 
 pub mod anonymous;
-pub mod connections;
-pub mod http_client;
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
+use cairn_http_client::limits::TRANSFER_TIMEOUTS;
+use cairn_http_client::{AnswerBody, Endpoint, HttpClient, RequestBody, Reuse};
+use cairn_runtime::Context;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::auth::{SecretKey, uri_encode, uri_encode_path};
 use cairn_s3::payload::PayloadMode;
 use http::{HeaderMap, Method, Request, Response, header};
-use hyper::body::Incoming;
 use md5::Md5;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
-
-use self::connections::HttpClient;
 
 /// Pauses between the attempts of a call. They also give a server in another container time to start.
 const RETRY_PAUSES_MILLIS: [u64; 5] = [100, 200, 400, 800, 1_600];
@@ -87,12 +85,13 @@ impl Call {
 }
 
 impl S3Client {
-    pub fn new(http: HttpClient, keys: Option<Keys>) -> Self {
+    pub fn new(context: &Context, endpoint: Endpoint, keys: Option<Keys>) -> Self {
+        let http = HttpClient::new(context, endpoint, TRANSFER_TIMEOUTS, Reuse::UntilShutdown);
         Self { http, custom_headers: HeaderMap::new(), keys, region: Mutex::new("us-east-1".to_owned()) }
     }
 
     /// Sends a call, and repeats it if the server is busy or cannot be reached. Fails unless the status is 2xx.
-    pub async fn send(&self, call: Call) -> Result<Response<Incoming>> {
+    pub async fn send(&self, call: Call) -> Result<Response<AnswerBody>> {
         let mut pauses = RETRY_PAUSES_MILLIS.into_iter();
         loop {
             let region = self.region.lock().clone();
@@ -109,12 +108,12 @@ impl S3Client {
                 Some(Refusal { status: 429 | 500 | 502..=504, .. }) | None => {}
                 Some(_) => return Err(error),
             }
-            self.http.context.clock.sleep(Duration::from_millis(pauses.next().ok_or(error)?)).await;
+            self.http.clock().sleep(Duration::from_millis(pauses.next().ok_or(error)?)).await;
         }
     }
 
     pub async fn text(&self, call: Call) -> Result<String> {
-        self.read_document(self.send(call).await?.body_mut()).await
+        read_document(self.send(call).await?.body_mut()).await
     }
 
     pub async fn xml<T: DeserializeOwned>(&self, call: Call) -> Result<T> {
@@ -141,12 +140,12 @@ impl S3Client {
         let headers = request.headers_mut();
         headers.clone_from(&self.custom_headers);
         headers.extend(call.headers.clone());
-        headers.insert(header::HOST, self.http.host.clone());
+        headers.insert(header::HOST, self.http.endpoint().host_header());
         if let Some(keys) = &self.keys {
             let signer = Signer::new(keys.access_key.clone(), SecretKey::new(keys.secret_key.clone()), region.into());
             let unsigned = UnsignedRequest { method: &call.method, path: &call.path, query: query.as_deref() };
             let payload = PayloadMode::Signed(Sha256::digest(&call.body).into());
-            signer.sign_headers(unsigned, headers, payload, self.http.context.clock.wall())?;
+            signer.sign_headers(unsigned, headers, payload, self.http.clock().wall())?;
         }
         if matches!(call.method, Method::PUT | Method::POST) {
             headers.insert(header::CONTENT_LENGTH, call.body.len().into());
@@ -156,28 +155,22 @@ impl S3Client {
         Ok(request)
     }
 
-    async fn attempt(&self, request: Request<Bytes>) -> Result<Response<Incoming>> {
-        let mut answer = self.http.send(request).await?;
+    async fn attempt(&self, request: Request<Bytes>) -> Result<Response<AnswerBody>> {
+        let sent = self.http.send(request.map(RequestBody::Whole)).await;
+        let mut answer = sent.with_context(|| format!("cannot reach {}", self.http.endpoint().address()))?;
         if answer.status().is_success() {
             return Ok(answer);
         }
-        let document = self.read_document(answer.body_mut()).await?;
+        let document = read_document(answer.body_mut()).await?;
         let refusal: Refusal = quick_xml::de::from_str(&document).unwrap_or_default();
         let in_header = answer.headers().get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
         let region = in_header.map(str::to_owned).or(refusal.region);
         bail!(Refusal { status: answer.status().as_u16(), region, ..refusal })
     }
+}
 
-    async fn read_document(&self, body: &mut Incoming) -> Result<String> {
-        let mut document = Vec::new();
-        while let Some(piece) = self.http.next_piece(body).await? {
-            document.extend_from_slice(&piece);
-            if document.len() > DOCUMENT_BYTES_MAX {
-                bail!("the server's answer has more than {DOCUMENT_BYTES_MAX} bytes");
-            }
-        }
-        Ok(String::from_utf8_lossy(&document).into_owned())
-    }
+async fn read_document(body: &mut AnswerBody) -> Result<String> {
+    Ok(String::from_utf8_lossy(&body.read_to_end(DOCUMENT_BYTES_MAX).await?).into_owned())
 }
 
 /// Turns the status 404 into `None`.

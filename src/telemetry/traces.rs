@@ -8,18 +8,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use bytes::Bytes;
+use cairn_http_client::{Endpoint, HttpClient, Origin, RequestBody, Reuse, Timeouts, Trust};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::trace::{self, SpanData};
 use cairn_runtime::{Context, OnExit};
-use cairn_types::Address;
 use http::header::{CONTENT_TYPE, HOST};
 use http::{Request, Uri};
-use http_body_util::Full;
-use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
 use tokio::sync::mpsc;
-use tokio_rustls::TlsConnector;
 
 use super::otlp;
 
@@ -43,33 +38,26 @@ pub struct TraceSettings {
 
 #[derive(Clone, Debug)]
 pub struct TraceEndpoint {
-    address: Address,
+    origin: Origin,
     path: String,
-    /// The name that the receiver's certificate must have. `None` for plain HTTP.
-    tls_name: Option<ServerName<'static>>,
 }
 
 impl TraceEndpoint {
     /// Parses a URL. If the URL has no path, uses OTLP's default path, `/v1/traces`.
     pub fn parse(url: &str) -> Option<Self> {
         let url: Uri = url.parse().ok().filter(|_| !url.contains(['@', '?']))?;
-        let host = url.host()?;
-        let (port, tls_name) = match url.scheme_str()? {
-            "http" => (80, None),
-            "https" => (443, Some(ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).ok()?)),
-            _ => return None,
-        };
-        let address = format!("{host}:{}", url.port_u16().unwrap_or(port)).parse().ok()?;
         let path = if url.path() == "/" { "/v1/traces" } else { url.path() };
-        Some(Self { address, path: path.to_owned(), tls_name })
+        Some(Self { origin: Origin::of(&url).ok()?, path: path.to_owned() })
     }
 }
 
 /// Turns tracing on. The name of the role and the number of the admin port identify this process in its spans.
 pub fn start(context: &Context, settings: TraceSettings, role: &str, admin_port: u16) -> Result<()> {
-    let TraceSettings { endpoint, ratio, ca_file } = settings;
-    let tls = endpoint.tls_name.as_ref().map(|_| cairn_tls::https_client_config(&ca_file));
-    let tls = tls.transpose().context("trace-ca-file")?.map(TlsConnector::from);
+    let TraceSettings { endpoint: TraceEndpoint { origin, path }, ratio, ca_file } = settings;
+    let endpoint = Endpoint::new(origin, &Trust::Only(ca_file)).context("trace-ca-file")?;
+    let timeouts = Timeouts { connect: SEND_WAIT_MAX, tcp_handshake: None, stall: SEND_WAIT_MAX };
+    // A pool would close at shutdown, before the last spans are sent.
+    let client = HttpClient::new(context, endpoint, timeouts, Reuse::Never);
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let process = [
         ("service.name", format!("cairn-{role}")),
@@ -78,7 +66,7 @@ pub fn start(context: &Context, settings: TraceSettings, role: &str, admin_port:
     ];
     let (sender, ended) = mpsc::channel(QUEUED_SPANS_MAX);
     trace::enable(context, ratio, sender);
-    let exporter = Exporter { context: context.clone(), endpoint, tls, process };
+    let exporter = Exporter { context: context.clone(), client, path, process };
     context.tasks.spawn("send traces", OnExit::Report, async move {
         let give_up = async {
             exporter.context.tasks.shutdown_requested().await;
@@ -91,8 +79,8 @@ pub fn start(context: &Context, settings: TraceSettings, role: &str, admin_port:
 
 struct Exporter {
     context: Context,
-    endpoint: TraceEndpoint,
-    tls: Option<TlsConnector>,
+    client: HttpClient,
+    path: String,
     process: [(&'static str, String); 3],
 }
 
@@ -113,7 +101,7 @@ impl Exporter {
             if let Err(error) = &sent {
                 metrics::counter!("cairn_trace_lost_spans_total").increment(count);
                 if !was_failing {
-                    tracing::warn!("cannot send traces to {}: {error:#}", self.endpoint.address);
+                    tracing::warn!("cannot send traces to {}: {error:#}", self.client.endpoint().address());
                 }
             }
             was_failing = sent.is_err();
@@ -121,23 +109,11 @@ impl Exporter {
     }
 
     async fn send(&self, body: Vec<u8>) -> Result<()> {
-        let TraceEndpoint { address, path, tls_name } = &self.endpoint;
-        let mut stream = self.context.net.connect(address).await?;
-        if let (Some(tls), Some(name)) = (&self.tls, tls_name) {
-            stream = Box::new(tls.connect(name.clone(), stream).await?);
-        }
-        let request = Request::post(path)
-            .header(HOST, address.to_string())
+        let request = Request::post(&self.path)
+            .header(HOST, self.client.endpoint().address().to_string())
             .header(CONTENT_TYPE, "application/x-protobuf")
-            .body(Full::new(Bytes::from(body)))?;
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        let mut answer = Box::pin(sender.send_request(request));
-        // hyper sends and receives only while `connection` is polled. If the connection ends first, `answer` has the
-        // result.
-        let status = match select(&mut answer, connection).await {
-            Either::Left(answered) => answered?.status(),
-            Either::Right(_) => answer.await?.status(),
-        };
+            .body(RequestBody::Whole(body.into()))?;
+        let status = self.client.send(request).await?.status();
         ensure!(status.is_success(), "the receiver answered {status}");
         Ok(())
     }

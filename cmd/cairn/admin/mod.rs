@@ -7,6 +7,7 @@ mod backup;
 mod collect;
 mod convert;
 mod disk;
+mod endpoint;
 mod failover;
 mod heal;
 mod key;
@@ -165,8 +166,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
 
 /// Runs a command whose requests need an administrator's key or an operator's certificate.
 fn signed(matches: &ArgMatches, command: impl FnOnce(&SignedClient, OutputFormat) -> Result<()>) -> Result<()> {
-    let output = output(matches);
-    cairn_process::run_client(async |context| command(&SignedClient::of(matches, &context).await?, output))
+    let client = cairn_process::run_client(async |context| SignedClient::of(matches, &context).await)?;
+    command(&client, output(matches))
 }
 
 #[cfg(test)]

@@ -5,24 +5,25 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 use cairn_cluster::Contacts;
+use cairn_http_client::RequestBody;
 use cairn_model::admin::{AdminFailure, AdminOperation, PATH_PREFIX, SERVICE};
 use cairn_runtime::{Clock, Context};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::payload::PayloadMode;
-use cairn_s3_client::http_client::{Endpoint, Request, exchange};
 use clap::ArgMatches;
-use http::{HeaderMap, HeaderValue, Method};
+use http::{HeaderMap, HeaderValue, Method, Request};
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use super::arguments::required;
+use super::endpoint::AdminEndpoint;
 
 /// Region used to sign requests. Every admin listener accepts it, regardless of the cluster's real region.
 const REGION: &str = "us-east-1";
 
 pub(super) struct SignedClient {
-    endpoint: Endpoint,
+    endpoint: AdminEndpoint,
     /// Signs requests with the administrator's key pair. `None` if an operator's certificate is used instead.
     signer: Option<Signer>,
     clock: Clock,
@@ -34,12 +35,12 @@ impl SignedClient {
         let (url, clock) = (required(matches, "endpoint"), context.clock.clone());
         if matches.contains_id("certificates") {
             let trust = Contacts::of(matches)?.informed_trust(context).await?;
-            let endpoint = Endpoint::for_operator(url, &trust.credentials)?;
+            let endpoint = AdminEndpoint::for_operator(url, &trust.credentials)?;
             return Ok(Self { endpoint, signer: None, clock });
         }
         let GivenPair { access_key, secret_key } = key_from_environment()?;
         let signer = Signer::new(access_key, SecretKey::new(secret_key), REGION.to_owned()).with_service(SERVICE);
-        Ok(Self { endpoint: Endpoint::new(url, matches.get_one("ca-file"))?, signer: Some(signer), clock })
+        Ok(Self { endpoint: AdminEndpoint::new(url, matches.get_one("ca-file"))?, signer: Some(signer), clock })
     }
 
     pub(super) fn call<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer> {
@@ -53,8 +54,10 @@ impl SignedClient {
 
     fn send<T: DeserializeOwned>(&self, method: &Method, name: &str, body: &[u8]) -> Result<T> {
         let path = format!("{PATH_PREFIX}{name}");
-        let headers = self.sign(method, &path, body)?;
-        let answer = exchange(&self.endpoint, &Request { method: method.as_str(), path: &path, headers, body })?;
+        let mut request =
+            Request::builder().method(method).uri(&path).body(RequestBody::Whole(body.to_vec().into()))?;
+        *request.headers_mut() = self.sign(method, &path, body)?;
+        let answer = self.endpoint.send(request)?;
         if answer.status == 200 {
             return serde_json::from_str(&answer.body)
                 .context("cannot read the answer: does the server run the same version as this command?");
@@ -70,21 +73,15 @@ impl SignedClient {
         }
     }
 
-    fn sign(&self, method: &Method, path: &str, body: &[u8]) -> Result<Vec<(String, String)>> {
-        let Some(signer) = &self.signer else { return Ok(Vec::new()) };
+    fn sign(&self, method: &Method, path: &str, body: &[u8]) -> Result<HeaderMap> {
+        let Some(signer) = &self.signer else { return Ok(HeaderMap::new()) };
         let mut headers = HeaderMap::new();
-        headers
-            .insert("host", HeaderValue::from_str(&self.endpoint.address).context("the endpoint is not a valid URL")?);
+        headers.insert("host", self.endpoint.address().to_string().parse()?);
         headers.insert("content-type", HeaderValue::from_static("application/json"));
         let request = UnsignedRequest { method, path, query: None };
         let payload = PayloadMode::Signed(Sha256::digest(body).into());
         signer.sign_headers(request, &mut headers, payload, self.clock.wall()).context("cannot sign the request")?;
-        // The signature covers `host`, but `exchange` sends that header itself.
-        headers.remove("host");
-        let text = |value: &HeaderValue| {
-            value.to_str().map(str::to_owned).context("a header contains characters that are not text")
-        };
-        headers.iter().map(|(name, value)| Ok((name.to_string(), text(value)?))).collect()
+        Ok(headers)
     }
 }
 

@@ -7,8 +7,8 @@ use std::rc::Rc;
 
 use anyhow::{Context as _, Result, bail};
 use cairn_directories::credentials::write_private;
+use cairn_http_client::{Endpoint, Origin, Trust};
 use cairn_runtime::Context;
-use cairn_s3_client::connections::{HttpClient, Verification};
 use cairn_s3_client::{Keys, S3Client};
 use cairn_text::text_file;
 use http::Uri;
@@ -51,7 +51,7 @@ pub(super) struct Aliases {
     context: Context,
     folder: PathBuf,
     flags: GlobalFlags,
-    verification: Verification,
+    trust: Trust,
     pub(super) stored: BTreeMap<String, Alias>,
 }
 
@@ -77,8 +77,8 @@ impl Aliases {
         };
         let authorities = std::fs::read_dir(folder.join("certs/CAs")).into_iter().flatten().flatten();
         let authorities = authorities.map(|entry| entry.path()).filter(|path| path.is_file()).collect();
-        let verification = if flags.insecure { Verification::Off } else { Verification::Authorities(authorities) };
-        Ok(Self { context, folder, flags, verification, stored })
+        let trust = if flags.insecure { Trust::Any } else { Trust::SystemAnd(authorities) };
+        Ok(Self { context, folder, flags, trust, stored })
     }
 
     pub(super) fn write(&self) -> Result<()> {
@@ -90,12 +90,12 @@ impl Aliases {
         let Alias { url, access_key, secret_key, .. } = alias;
         let url: Uri = url.parse().context("the URL of the alias is not valid")?;
         let keys = (!access_key.is_empty()).then_some(Keys { access_key, secret_key });
-        let mut http = HttpClient::new(&self.context, &url, &self.verification)?;
+        let mut endpoint = Endpoint::new(Origin::of(&url)?, &self.trust)?;
         let names = [url.authority().map(|authority| authority.as_str()), url.host()];
         if let Some(resolution) = self.flags.resolve.iter().find(|known| names.contains(&Some(known.host.as_str()))) {
-            http.connect_to(resolution.ip);
+            endpoint.connect_to(resolution.ip);
         }
-        let mut client = S3Client::new(http, keys);
+        let mut client = S3Client::new(&self.context, endpoint, keys);
         client.custom_headers = self.flags.custom_header.iter().cloned().collect();
         Ok(client)
     }

@@ -75,7 +75,7 @@ impl Location {
                 outer.exists() && inner.canonicalize()?.starts_with(outer.canonicalize()?)
             }
             (Self::Remote(inner), Self::Remote(outer)) => {
-                inner.client.http.host == outer.client.http.host
+                inner.client.http.endpoint().host_header() == outer.client.http.endpoint().host_header()
                     && inner.join("").path.starts_with(&outer.join("").path)
             }
             _ => false,

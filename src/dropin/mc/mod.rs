@@ -15,9 +15,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use bytes::Bytes;
+use cairn_http_client::{HttpClient, RequestBody};
 use cairn_process::run_client;
-use cairn_s3_client::connections::HttpClient;
 use cairn_s3_client::{Call, Keys, Refusal};
 use cairn_text::output::OutputFormat;
 use clap::{Parser, Subcommand};
@@ -194,7 +193,8 @@ impl AliasCommand {
 /// timeout of its own.
 async fn wait_until_ready(client: &HttpClient, alias: &str) -> Result<()> {
     loop {
-        match client.send(Request::get("/minio/health/cluster").body(Bytes::new())?).await {
+        let sent = client.send(Request::get("/minio/health/cluster").body(RequestBody::empty())?).await;
+        match sent.with_context(|| format!("cannot reach {}", client.endpoint().address())) {
             Ok(answer) if answer.status().is_success() => {
                 let fields = json!({"alias": alias, "healthy": true});
                 return report::success(format_args!("The cluster '{alias}' is ready"), fields);
@@ -202,7 +202,7 @@ async fn wait_until_ready(client: &HttpClient, alias: &str) -> Result<()> {
             Ok(answer) => report::remark(format_args!("waiting for `{alias}`: it answers {}", answer.status())),
             Err(error) => report::remark(format_args!("waiting for `{alias}`: {error:#}")),
         }
-        client.context.clock.sleep(READY_PAUSE).await;
+        client.clock().sleep(READY_PAUSE).await;
     }
 }
 

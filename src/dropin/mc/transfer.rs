@@ -3,16 +3,14 @@
 use std::fs::File;
 use std::io::{Read as _, Write};
 use std::path::Path;
-use std::rc::Rc;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, Result, bail};
 use bytes::{Bytes, BytesMut};
+use cairn_http_client::AnswerBody;
 use cairn_s3::archive::controls_unpacking;
-use cairn_s3_client::S3Client;
 use cairn_types::MIB;
 use http::{HeaderMap, HeaderName, Method, header};
-use hyper::body::{Body as _, Incoming};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -76,7 +74,7 @@ pub(super) struct Source {
 
 enum Reader {
     File(File),
-    Object { client: Rc<S3Client>, body: Incoming },
+    Object(AnswerBody),
 }
 
 impl Source {
@@ -93,7 +91,7 @@ impl Source {
                 let (head, body) = remote.client.send(remote.call(Method::GET)).await?.into_parts();
                 let kept = head.headers.iter().filter(|(name, _)| is_kept(name.as_str()));
                 let mut headers: HeaderMap = kept.map(|(name, value)| (name.clone(), value.clone())).collect();
-                let bytes = body.size_hint().lower();
+                let bytes = body.announced_bytes().unwrap_or(0);
                 headers.remove(SOURCE_ETAG);
                 if let Some(etag) = head.headers.get(header::ETAG)
                     && (bytes >= PART_BYTES || etag.as_bytes().contains(&b'-'))
@@ -105,7 +103,7 @@ impl Source {
                         headers.insert(SOURCE_ETAG, etag.clone());
                     }
                 }
-                Ok(Self { headers, bytes, reader: Reader::Object { client: Rc::clone(&remote.client), body } })
+                Ok(Self { headers, bytes, reader: Reader::Object(body) })
             }
         }
     }
@@ -119,7 +117,7 @@ impl Source {
 
     async fn next_piece(&mut self) -> Result<Option<Bytes>> {
         match &mut self.reader {
-            Reader::Object { client, body } => client.http.next_piece(body).await,
+            Reader::Object(body) => Ok(body.next_piece().await?),
             Reader::File(file) => {
                 let mut piece = Vec::new();
                 Ok((file.take(MIB).read_to_end(&mut piece)? > 0).then(|| piece.into()))
