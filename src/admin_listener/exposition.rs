@@ -41,7 +41,8 @@ impl ClusterMetrics {
 fn samples_of(page: &StatusPage) -> Samples {
     let mut out = Samples::default();
     for node in &page.nodes {
-        out.add("cairn_node_up", &[("node", &node.node), ("name", &node.name), ("role", &node.role)], node.up.into());
+        let role = node.registered_role();
+        out.add("cairn_node_up", &[("node", &node.node), ("name", &node.name), ("role", &role)], node.up.into());
     }
     page.disks.iter().for_each(|disk| add_disk(disk, &mut out));
     page.shards.iter().for_each(|shard| add_shard(shard, &mut out));

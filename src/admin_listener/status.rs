@@ -75,6 +75,17 @@ pub struct NodeLine {
     pub up: bool,
 }
 
+impl NodeLine {
+    /// The role that the page shows for a replicator.
+    pub const REPLICATOR: &str = "replicator";
+
+    /// Returns the roles with which the node has registered. Unlike the shown role, they never depend on whether the
+    /// node runs, so a metric with this label stays one series.
+    pub(crate) fn registered_role(&self) -> &str {
+        if self.role == Self::REPLICATOR { "gateway" } else { &self.role }
+    }
+}
+
 #[derive(Serialize, Deserialize, Default, Debug)]
 pub struct DiskLine {
     pub disk: u64,

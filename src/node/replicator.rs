@@ -20,6 +20,9 @@ use super::process::{Process, Stop};
 use super::s3_edge::{close_session, fragment_services, open_data_path, start_replicator};
 use super::status::ClusterStatus;
 
+/// The purpose of a replicator's session. The status page recognises a replicator by this text.
+pub(crate) const SESSION_PURPOSE: &str = "replicator";
+
 pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Stop> {
     let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Gateway)?;
@@ -34,7 +37,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     };
     let Joined { client, cluster, node, region, cluster_key } = joining.join(&context).await?;
 
-    let owner = SessionOwner { node, purpose: "replicator".to_owned(), release: release::own() };
+    let owner = SessionOwner { node, purpose: SESSION_PURPOSE.to_owned(), release: release::own() };
     let services = fragment_services(&process, None, config.disk_calls_max);
     let objects = open_data_path(&context, client.clone(), owner, services, &config.data_path).await?;
     let session = objects.session().clone();

@@ -41,6 +41,18 @@ def test_the_metrics_agree_with_the_status(store):
     assert done.returncode == 0, done
 
 
+def test_the_status_lists_a_replicator_as_a_replicator(own_cluster):
+    cluster = own_cluster.start()
+    roles = {node["name"]: node["role"] for node in cluster.admin.status()["nodes"]}
+    assert roles == {process["name"]: process["role"] for process in cluster.processes()}
+    assert roles["replicator-1"] == "replicator"
+    [series] = wait_until(
+        lambda: [name for name in metrics(cluster) if name.startswith("cairn_node_up") and "replicator-1" in name],
+        "a metric reports the replicator",
+    )
+    assert 'role="gateway"' in series, "the metric has the role of the certificate"
+
+
 def test_the_status_check_fails_while_a_node_is_down(own_cluster):
     cluster = own_cluster.start()
     victim = cluster.processes("storage")[0]

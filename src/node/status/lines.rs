@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_admin_listener::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, UpgradeLine};
-use cairn_catalog::query::{MemberDisk, Members, OpenSessions};
+use cairn_catalog::query::{MemberDisk, MemberNode, Members, OpenSessions};
 use cairn_catalog::rows;
 use cairn_directories::release;
 use cairn_metadata::{MemberStatus, NodeStatus, ShardStatus};
 use cairn_placement::ClusterMap;
 use cairn_storage::DiskStatus;
 use cairn_types::{DiskId, NodeId, NodeState, ShardId};
+
+use crate::replicator;
 
 /// The nodes that answered, and those that hold a session.
 #[derive(Default)]
@@ -75,11 +77,29 @@ pub(super) fn nodes(members: &Members, responses: &Responses) -> Vec<NodeLine> {
         .map(|member| NodeLine {
             node: member.node.0,
             name: member.row.profile.name.clone(),
-            role: member.row.profile.roles.join(" "),
+            role: shown_role(member, &responses.sessions),
             address: member.row.profile.address.clone(),
             up: responses.is_up(member.node),
         })
         .collect()
+}
+
+/// Returns the roles of a node, separated by spaces.
+///
+/// A replicator registers with the role of its certificate, `gateway`, because its identity and its rights depend on
+/// that role. Its session tells it from a gateway. A stopped node has no session, so its name decides: `cluster up`,
+/// the Helm chart and the manual all give names such as `replicator-1`.
+fn shown_role(member: &MemberNode, open: &OpenSessions) -> String {
+    let profile = &member.row.profile;
+    let is_replicator = match open.sessions.iter().rfind(|session| session.row.node == member.node) {
+        Some(session) => session.row.purpose == replicator::SESSION_PURPOSE,
+        None => profile.name.contains(NodeLine::REPLICATOR),
+    };
+    if is_replicator && profile.roles == ["gateway"] {
+        NodeLine::REPLICATOR.to_owned()
+    } else {
+        profile.roles.join(" ")
+    }
 }
 
 /// Returns a line for every disk that was not removed.
@@ -224,6 +244,27 @@ mod tests {
         let members = vec![member(7, &["gateway"]), member(8, &["gateway"])];
         let responses = Responses { in_session: BTreeSet::from([NodeId(8)]), ..Responses::default() };
         assert_eq!(up(members, &responses), [(7, false), (8, true)]);
+    }
+
+    #[test]
+    fn a_replicator_is_known_by_its_session_or_else_by_its_name() {
+        for (registered, name, purpose, shown) in [
+            ("gateway", "east-1", Some("replicator"), "replicator"),
+            ("gateway", "replicator-1", Some("gateway"), "gateway"),
+            ("gateway", "cairn-replicator-0", None, "replicator"),
+            ("gateway", "east-1", None, "gateway"),
+            ("storage", "replicator-1", None, "storage"),
+        ] {
+            let (mut node, mut responses) = (member(7, &[registered]), Responses::default());
+            node.row.profile.name = name.to_owned();
+            if let Some(purpose) = purpose {
+                responses.sessions.sessions.push(Default::default());
+                responses.sessions.sessions[0].row =
+                    rows::LeaseRow { node: node.node, purpose: purpose.to_owned(), ..rows::LeaseRow::default() };
+            }
+            let members = Members { nodes: vec![node], ..Members::default() };
+            assert_eq!(nodes(&members, &responses)[0].role, shown, "{name}, {purpose:?}");
+        }
     }
 
     #[test]
