@@ -26,6 +26,7 @@ pub struct RequestBody {
 }
 
 impl RequestBody {
+    #[inline]
     pub fn new(incoming: Incoming, unauthenticated_sender: Option<UnauthenticatedSender>) -> Self {
         let is_finished = incoming.is_end_stream();
         Self { incoming, unauthenticated_sender, is_evicted: false, bytes: 0, is_finished }
