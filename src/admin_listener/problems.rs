@@ -151,7 +151,7 @@ fn of_shard(line: &ShardLine) -> Option<Problem> {
 
 fn of_divergence(shard: u32) -> Problem {
     let text =
-        format!("the members of shard {shard} have different rows: see \"Members differ\" in docs/operations.md");
+        format!("the members of shard {shard} have different rows: see \"Members differ\" in docs/operate/metadata.md");
     problem(ProblemKind::MetadataMember, text)
 }
 

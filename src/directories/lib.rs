@@ -89,7 +89,7 @@ const TEST_WRITE_BYTES: usize = 1 << 20;
 #[error(
     "{0} holds MinIO's data (.minio.sys), which Cairn cannot read. Nothing was changed there. Run MinIO on this volume \
      and Cairn on an empty one, then copy the objects with `mc mirror OLD NEW`: see \"Coming from MinIO\" in \
-     docs/operations.md"
+     docs/start/from-minio.md"
 )]
 pub struct HoldsMinioData(PathBuf);
 

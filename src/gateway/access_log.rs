@@ -1,4 +1,4 @@
-//! The lines of the access log. `docs/operations.md` describes the fields.
+//! The lines of the access log. `docs/operate/monitoring.md` describes the fields.
 //!
 //! # Invariants
 //! No secret is logged (X5 in `docs/internals/invariants.md`). A line has only the fields of `AccessLine`. The query,

@@ -17,7 +17,8 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
         if let Some(public) = addresses.into_iter().find(|address| !is_private(*address)) {
             bail!(
                 "root-secret-key: {weakness}, and the server would listen on the public address {public}. Choose \
-                 another secret, or listen only on private addresses (\"Well-known secrets\" in docs/operations.md)"
+                 another secret, or listen only on private addresses \
+                 (\"Well-known secrets\" in docs/operate/accounts.md)"
             );
         }
     }

@@ -1,4 +1,5 @@
-//! `make package`: builds a `.tar.gz` and a `.deb` for this machine's architecture, without root (`docs/install.md`).
+//! `make package`: builds a `.tar.gz` and a `.deb` for this machine's architecture, without root
+//! (`docs/start/install.md`).
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -43,7 +43,7 @@ pub(crate) fn run(arguments: &DelaysArguments) -> Result<()> {
     let cluster = ClusterProcesses::start(&binary, directory.path(), GATEWAYS)?;
     print_row("stop of an idle cluster", cluster.time_stop(), NO_PROMISE)?;
 
-    // The promises are X6, X7 and L1 of docs/internals/invariants.md, and "Certificates" of docs/operations.md.
+    // The promises are X6, X7 and L1 of docs/internals/invariants.md, and those of docs/operate/certificates.md.
     let directory = new_directory()?;
     let cluster = ClusterProcesses::start(&binary, directory.path(), GATEWAYS)?;
     print_row("access key deleted, until the other gateway refuses it", delete_key(&cluster), "5 s")?;

@@ -211,7 +211,7 @@ async fn admin(aliases: &Aliases, command: AdminCommand) -> Result<()> {
         AdminCommand::Info { alias } => alias,
         AdminCommand::Other(words) => bail!(
             "only `mc admin info ALIAS` works, not `{}`. For users, keys and policies, run `cairn admin` in the \
-             server's container: see \"Coming from MinIO\" in docs/operations.md",
+             server's container: see \"Coming from MinIO\" in docs/start/from-minio.md",
             words[0]
         ),
     };

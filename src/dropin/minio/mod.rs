@@ -151,7 +151,7 @@ impl Minio {
         if data.iter().any(|one| one.contains("://")) || variables.take(&["MINIO_DISTRIBUTED_NODES"]).is_some() {
             bail!(
                 "this command runs a single server, so its disks must be local directories. For several machines, \
-                 see \"A cluster of many processes\" in docs/operations.md"
+                 see \"A cluster of many processes\" in docs/deploy/cluster.md"
             );
         }
         Ok(data)

@@ -19,7 +19,7 @@ use crate::gateway::Gateway;
 use crate::request::{Answer, Caller};
 
 const REFUSAL: &str = "This server is Cairn. Of MinIO's admin commands it answers only `mc admin info`. Use `cairn \
-    admin` instead: docs/operations.md names the replacement for each command";
+    admin` instead: docs/start/from-minio.md names the replacement for each command";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MinioPage {

@@ -1,4 +1,4 @@
-//! Says which process is allowed to send which command or query (docs/security.md). The caller's certificate states its
+//! Says which process is allowed to send which command or query (docs/reference/security-roles.md). The caller's certificate states its
 //! name and its role: metadata, storage, gateway or operator.
 //!
 //! A command's roles are part of its declaration in `src/catalog/command/body.rs`. The `match` for queries is

@@ -1,4 +1,4 @@
-//! The operator follows the procedures of `docs/operations.md`, and believes what Cairn says. It pulls a disk when
+//! The operator follows the procedures of `docs/operate/`, and believes what Cairn says. It pulls a disk when
 //! Cairn says that the disk can be pulled. It lets the next disk die as soon as status says that all is healed.
 //!
 //! # Limits

@@ -9,7 +9,7 @@ use crate::cluster::{Healing, Shape};
 /// Number of steps in a run.
 const STEPS: usize = 3;
 
-/// A procedure of `docs/operations.md`.
+/// A procedure of `docs/operate/`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Step {
     /// Adds disks or nodes to a cluster with a single disk, and takes that disk away.
