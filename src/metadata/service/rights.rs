@@ -1,5 +1,5 @@
-//! Says which process is allowed to send which command or query (docs/reference/security-roles.md). The caller's certificate states its
-//! name and its role: metadata, storage, gateway or operator.
+//! Says which process is allowed to send which command or query (docs/reference/security-roles.md). The caller's
+//! certificate states its name and its role: metadata, storage, gateway or operator.
 //!
 //! A command's roles are part of its declaration in `src/catalog/command/body.rs`. The `match` for queries is
 //! exhaustive, so a new query does not compile until it is given its rights.
