@@ -3,6 +3,7 @@
 Callers without credentials get only health checks and metrics. The listener limits the number of connections. It also
 logs each operation."""
 
+import json
 import os
 import re
 import select
@@ -16,7 +17,7 @@ import pytest
 
 from harness.certificates import Authority
 from harness.deployment import Admin
-from harness.processes import cairn_binary, run
+from harness.processes import cairn_binary, free_port, run
 from harness.raw_http import connect, read_response, send
 from harness.signing import plain
 from harness.waiting import wait_until
@@ -94,6 +95,62 @@ def test_only_health_and_metrics_are_open(store):
     assert Admin(store.admin.url).status()["disks"]
     forged = store.signer(service="cairn-admin", secret_key="wrong").sign(plain("GET", "/admin/v1/status", "admin"))
     assert send(address_of(store.admin), forged).status == 403
+
+
+def signed(store, method, path, body=b""):
+    request = store.signer(service="cairn-admin").sign(plain(method, path, "admin", body=body))
+    return send(address_of(store.admin), request)
+
+
+def failure(answer):
+    """Returns the status and the code of an error."""
+    assert answer.header("content-type") == "application/json", answer
+    return answer.status, json.loads(answer.body)["code"]
+
+
+def test_a_wrong_method_or_path_is_an_unknown_operation(store):
+    for method, path in (
+        ("GET", "/admin/v1/account/list"),
+        ("PUT", "/admin/v1/collect"),
+        ("POST", "/admin/v1/status"),
+        ("POST", "/metrics"),
+        ("POST", "/health/live"),
+        ("POST", "/admin/v1/account/list/"),
+        ("GET", "/"),
+    ):
+        unsigned = send(address_of(store.admin), plain(method, path, "admin"))
+        assert failure(unsigned) == (403, "AccessDenied") and not unsigned.header("allow"), (method, path)
+        assert failure(signed(store, method, path)) == (404, "NoSuchOperation"), (method, path)
+    assert signed(store, "HEAD", "/admin/v1/status").status == 200
+
+
+def test_every_operation_with_parameters_refuses_a_body_that_is_no_json(store):
+    for name in sorted(operations() - {"collect"}):
+        assert failure(signed(store, "POST", f"/admin/v1/{name}", b"?")) == (400, "MalformedRequest"), name
+    for name in ("collect", "heal/verify"):
+        assert signed(store, "POST", f"/admin/v1/{name}").status == 200, name
+
+
+def test_a_failed_job_has_the_status_and_code_of_its_cause(store):
+    def job(name, **parameters):
+        return failure(signed(store, "POST", f"/admin/v1/{name}", json.dumps(parameters).encode()))
+
+    assert job("heal/verify", read=True, after="?") == (400, "MalformedRequest")
+    assert job("metadata/check-restore", shards_done=0, after="?") == (400, "MalformedRequest")
+    assert job("metadata/backup", backup="?", piece=0, sources=[]) == (400, "MalformedRequest")
+    assert job("metadata/remove", node=4711) == (404, "NoSuchEntity")
+    assert "NoSuchEntity: node 4711 is not a metadata node" in store.admin.refusal("metadata", "remove", "4711")
+
+    shard = store.admin.status()["shards"][0]
+    forgotten = {"backup": "1", "piece": 0, "sources": [[shard["shard"], shard["members"][0]["node"]]]}
+    assert job("metadata/backup", **forgotten) == (409, "Refused")
+
+    nobody = f"127.0.0.1:{free_port()}"
+    if store.kind == "cluster":
+        assert job("metadata/add", address="no address") == (400, "MalformedRequest")
+        assert job("metadata/add", address=nobody) == (503, "Unavailable")
+    else:
+        assert job("metadata/add", address=nobody) == (409, "Refused")
 
 
 def test_an_unknown_health_check_gets_the_list_of_the_real_ones(store):
