@@ -11,7 +11,7 @@ mod listener;
 mod port;
 mod problems;
 mod status;
-mod verify_job;
+mod jobs;
 
 pub use api::{AdminAnswer, AdminApi, require_operator};
 pub use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
@@ -22,4 +22,4 @@ pub use problems::problems;
 pub use status::{
     ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
 };
-pub use verify_job::Verify;
+pub use jobs::{BackupJobs, CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport, Verify};

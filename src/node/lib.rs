@@ -1,7 +1,6 @@
 //! The roles. A role is a kind of process, such as gateway or storage node. Each role has a `start` function that
 //! builds its components; `cairn-process` runs and stops them.
 
-pub mod backup_jobs;
 mod catch_up;
 mod descriptors;
 mod directory_use;

@@ -29,7 +29,7 @@ use cairn_telemetry::access_log::BufferedLog;
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
-use super::backup_jobs::BackupJobs;
+use cairn_admin_listener::BackupJobs;
 use super::disk_orders::OrderSender;
 use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;

@@ -1,5 +1,5 @@
 //! The commands of `cairn admin metadata` that take a backup, and that check and finish a restore. The server's side of
-//! these commands is in `roles/backup_jobs.rs`.
+//! these commands is in `src/admin_listener/jobs/backup.rs`.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cairn_node::backup_jobs::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+use cairn_admin_listener::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command, value_parser};
 

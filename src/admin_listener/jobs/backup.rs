@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result};
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cairn_admin_listener::Job;
-use cairn_admin_listener::backup_file::BackupEncoder;
+use crate::Job;
+use crate::backup_file::BackupEncoder;
 use cairn_catalog::command;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{BackupHeader, BackupSource, MetadataClient, Route};
@@ -113,17 +113,17 @@ impl AdminOperation for FinishRestore {
     type Answer = FinishedRestore;
 }
 
-pub(super) struct BackupJobs {
-    pub(super) clock: Clock,
-    pub(super) client: MetadataClient,
-    pub(super) collector: Collector,
-    pub(super) objects: Objects,
-    pub(super) encoder: BackupEncoder,
-    pub(super) is_server: bool,
+pub struct BackupJobs {
+    pub clock: Clock,
+    pub client: MetadataClient,
+    pub collector: Collector,
+    pub objects: Objects,
+    pub encoder: BackupEncoder,
+    pub is_server: bool,
 }
 
 impl BackupJobs {
-    pub(super) fn by_path(self) -> [(&'static str, Job); 3] {
+    pub fn by_path(self) -> [(&'static str, Job); 3] {
         let jobs = Arc::new(self);
         [jobs.job(Self::read_backup), jobs.job(Self::check_restore), jobs.job(Self::finish_restore)]
     }
