@@ -5,8 +5,8 @@ use cairn_catalog::command::{self, PutAccount, VersionCheck};
 use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
 use cairn_model::admin::{
-    AccountName, AccountReference, AdminError, AdminOperation, Administrator, Done, Email, EnabledState, Entity,
-    LISTED_MAX, NamespaceName, Perform,
+    AccountName, AccountReference, AdminError, Administrator, Done, Email, EnabledState, Entity, LISTED_MAX,
+    NamespaceName, Perform,
 };
 use cairn_model::failover::note_deletion;
 use cairn_types::{AccountId, CanonicalId};
@@ -93,31 +93,6 @@ pub struct AccountInfo {
     pub created: String,
 }
 
-impl AdminOperation for CreateAccount {
-    const PATH: &'static str = "account/create";
-    type Answer = AccountCreated;
-}
-
-impl AdminOperation for ListAccounts {
-    const PATH: &'static str = "account/list";
-    type Answer = AccountList;
-}
-
-impl AdminOperation for ShowAccount {
-    const PATH: &'static str = "account/show";
-    type Answer = AccountInfo;
-}
-
-impl AdminOperation for SetAccountState {
-    const PATH: &'static str = "account/set-state";
-    type Answer = AccountInfo;
-}
-
-impl AdminOperation for DeleteAccount {
-    const PATH: &'static str = "account/delete";
-    type Answer = Done;
-}
-
 impl AccountInfo {
     fn of(found: NamedAccount) -> Self {
         let NamedAccount { id, row, .. } = found;
@@ -139,6 +114,8 @@ impl AccountInfo {
 
 #[async_trait]
 impl Perform for CreateAccount {
+    type Answer = AccountCreated;
+
     fn about(&self) -> String {
         Entity::Account(self.name.to_string()).to_string()
     }
@@ -194,6 +171,8 @@ async fn put_new(
 
 #[async_trait]
 impl Perform for ListAccounts {
+    type Answer = AccountList;
+
     fn about(&self) -> String {
         "accounts".to_owned()
     }
@@ -207,6 +186,8 @@ impl Perform for ListAccounts {
 
 #[async_trait]
 impl Perform for ShowAccount {
+    type Answer = AccountInfo;
+
     fn about(&self) -> String {
         Entity::Account(self.account.to_string()).to_string()
     }
@@ -218,6 +199,8 @@ impl Perform for ShowAccount {
 
 #[async_trait]
 impl Perform for SetAccountState {
+    type Answer = AccountInfo;
+
     fn about(&self) -> String {
         format!("{}: {}", Entity::Account(self.account.to_string()), self.state.word())
     }
@@ -241,6 +224,8 @@ impl Perform for SetAccountState {
 
 #[async_trait]
 impl Perform for DeleteAccount {
+    type Answer = Done;
+
     fn about(&self) -> String {
         Entity::Account(self.account.to_string()).to_string()
     }

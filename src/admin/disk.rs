@@ -9,7 +9,7 @@ use cairn_catalog::command::SetDiskState;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::DiskState;
 use cairn_metadata::DiskHealth;
-use cairn_model::admin::{AdminError, AdminOperation, Administrator, DiskAction, DiskOrder, Done, Entity, Perform};
+use cairn_model::admin::{AdminError, Administrator, DiskAction, DiskOrder, Done, Entity, Perform};
 use cairn_types::{DiskId, NodeState};
 use serde::{Deserialize, Serialize};
 
@@ -84,33 +84,10 @@ pub struct DiskReplaced {
     pub left_bytes: Option<u64>,
 }
 
-impl AdminOperation for AddDisk {
-    const PATH: &'static str = "disk/add";
-    type Answer = DiskAdded;
-}
-
-impl AdminOperation for ReplaceDisk {
-    const PATH: &'static str = "disk/replace";
-    type Answer = DiskReplaced;
-}
-
-impl AdminOperation for RemoveDisk {
-    const PATH: &'static str = "disk/remove";
-    type Answer = Done;
-}
-
-impl AdminOperation for DrainDisk {
-    const PATH: &'static str = "disk/drain";
-    type Answer = Done;
-}
-
-impl AdminOperation for AdmitDisk {
-    const PATH: &'static str = "disk/admit";
-    type Answer = Done;
-}
-
 #[async_trait]
 impl Perform for AddDisk {
+    type Answer = DiskAdded;
+
     fn about(&self) -> String {
         format!("directory {:?} of node {}", self.directory, self.node)
     }
@@ -139,6 +116,8 @@ impl Perform for AddDisk {
 
 #[async_trait]
 impl Perform for ReplaceDisk {
+    type Answer = DiskReplaced;
+
     fn about(&self) -> String {
         format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
@@ -164,6 +143,8 @@ impl Perform for ReplaceDisk {
 
 #[async_trait]
 impl Perform for RemoveDisk {
+    type Answer = Done;
+
     fn about(&self) -> String {
         format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
@@ -205,6 +186,8 @@ impl Perform for RemoveDisk {
 
 #[async_trait]
 impl Perform for DrainDisk {
+    type Answer = Done;
+
     fn about(&self) -> String {
         entity(self.disk).to_string()
     }
@@ -234,6 +217,8 @@ impl Perform for DrainDisk {
 
 #[async_trait]
 impl Perform for AdmitDisk {
+    type Answer = Done;
+
     fn about(&self) -> String {
         entity(self.disk).to_string()
     }

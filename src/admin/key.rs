@@ -8,8 +8,7 @@ use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
 use cairn_metadata::MetadataError;
 use cairn_model::SecretOwner;
 use cairn_model::admin::{
-    AccountReference, AdminError, AdminOperation, Administrator, Done, EnabledState, Entity, LISTED_MAX, Perform,
-    UserName,
+    AccountReference, AdminError, Administrator, Done, EnabledState, Entity, LISTED_MAX, Perform, UserName,
 };
 use cairn_runtime::Entropy;
 use cairn_s3::auth::SecretKey;
@@ -75,26 +74,6 @@ pub struct KeyInfo {
     pub created: String,
 }
 
-impl AdminOperation for CreateKey {
-    const PATH: &'static str = "key/create";
-    type Answer = KeyCreated;
-}
-
-impl AdminOperation for ListKeys {
-    const PATH: &'static str = "key/list";
-    type Answer = KeyList;
-}
-
-impl AdminOperation for SetKeyState {
-    const PATH: &'static str = "key/set-state";
-    type Answer = KeyInfo;
-}
-
-impl AdminOperation for DeleteKey {
-    const PATH: &'static str = "key/delete";
-    type Answer = Done;
-}
-
 impl KeyInfo {
     fn of(access_key: String, row: AccessKeyRow) -> Self {
         Self {
@@ -156,6 +135,8 @@ pub(crate) async fn store_new_key(
 
 #[async_trait]
 impl Perform for CreateKey {
+    type Answer = KeyCreated;
+
     fn about(&self) -> String {
         owner_of_keys(self.account.as_ref(), self.user.as_ref())
     }
@@ -178,6 +159,8 @@ impl Perform for CreateKey {
 
 #[async_trait]
 impl Perform for ListKeys {
+    type Answer = KeyList;
+
     fn about(&self) -> String {
         owner_of_keys(self.account.as_ref(), self.user.as_ref())
     }
@@ -204,6 +187,8 @@ async fn keys_of(
 
 #[async_trait]
 impl Perform for SetKeyState {
+    type Answer = KeyInfo;
+
     fn about(&self) -> String {
         format!("{}: {}", Entity::Key(self.access_key.clone()), self.state.word())
     }
@@ -230,6 +215,8 @@ impl Perform for SetKeyState {
 
 #[async_trait]
 impl Perform for DeleteKey {
+    type Answer = Done;
+
     fn about(&self) -> String {
         Entity::Key(self.access_key.clone()).to_string()
     }

@@ -6,7 +6,7 @@
 use async_trait::async_trait;
 use cairn_catalog::rows::AccessKeyState;
 use cairn_model::SecretOwner;
-use cairn_model::admin::{AccountReference, AdminError, AdminOperation, Administrator, Perform, UserName};
+use cairn_model::admin::{AccountReference, AdminError, Administrator, Perform, UserName};
 use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
@@ -38,13 +38,10 @@ pub struct KeyImported {
     pub is_new: bool,
 }
 
-impl AdminOperation for ImportKey {
-    const PATH: &'static str = "key/import";
-    type Answer = KeyImported;
-}
-
 #[async_trait]
 impl Perform for ImportKey {
+    type Answer = KeyImported;
+
     // Leaves out the access key, which can be the same text as the secret in a request that is refused.
     fn about(&self) -> String {
         owner_of_keys(self.account.as_ref(), self.user.as_ref())

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cairn_catalog::rows::{KmsKey, KmsKeyState};
 use cairn_model::admin::{
-    AccountReference, AdminError, AdminOperation, Administrator, EnabledState, Entity, KmsKeyName, LISTED_MAX, Perform,
+    AccountReference, AdminError, Administrator, EnabledState, Entity, KmsKeyName, LISTED_MAX, Perform,
 };
 use cairn_model::kms::{FoundKey, KeyId, KeyName};
 use cairn_model::limits::KEY_DELETION_DAYS;
@@ -132,46 +132,6 @@ pub struct KmsKeyList {
     pub more: bool,
 }
 
-impl AdminOperation for CreateKmsKey {
-    const PATH: &'static str = "kms/create";
-    type Answer = KmsKeyInfo;
-}
-
-impl AdminOperation for ListKmsKeys {
-    const PATH: &'static str = "kms/list";
-    type Answer = KmsKeyList;
-}
-
-impl AdminOperation for ShowKmsKey {
-    const PATH: &'static str = "kms/show";
-    type Answer = KmsKeyInfo;
-}
-
-impl AdminOperation for SetKmsKeyState {
-    const PATH: &'static str = "kms/set-state";
-    type Answer = KmsKeyInfo;
-}
-
-impl AdminOperation for RotateKmsKey {
-    const PATH: &'static str = "kms/rotate";
-    type Answer = KmsKeyInfo;
-}
-
-impl AdminOperation for ShareKmsKey {
-    const PATH: &'static str = "kms/share";
-    type Answer = KmsKeyInfo;
-}
-
-impl AdminOperation for DeleteKmsKey {
-    const PATH: &'static str = "kms/delete";
-    type Answer = KmsKeyInfo;
-}
-
-impl AdminOperation for CancelKmsKeyDeletion {
-    const PATH: &'static str = "kms/cancel-deletion";
-    type Answer = KmsKeyInfo;
-}
-
 impl KmsState {
     pub fn words(self) -> &'static str {
         match self {
@@ -233,6 +193,8 @@ async fn shown(by: &Administrator, id: &KeyId) -> Result<KmsKeyInfo, AdminError>
 
 #[async_trait]
 impl Perform for CreateKmsKey {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
@@ -246,6 +208,8 @@ impl Perform for CreateKmsKey {
 
 #[async_trait]
 impl Perform for ListKmsKeys {
+    type Answer = KmsKeyList;
+
     fn about(&self) -> String {
         Entity::KmsKey("*".to_owned()).of(self.account.as_ref())
     }
@@ -259,6 +223,8 @@ impl Perform for ListKmsKeys {
 
 #[async_trait]
 impl Perform for ShowKmsKey {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
@@ -270,6 +236,8 @@ impl Perform for ShowKmsKey {
 
 #[async_trait]
 impl Perform for SetKmsKeyState {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         format!("{}: {}", Entity::KmsKey(self.name.to_string()).of(self.account.as_ref()), self.state.word())
     }
@@ -287,6 +255,8 @@ impl Perform for SetKmsKeyState {
 
 #[async_trait]
 impl Perform for RotateKmsKey {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
@@ -300,6 +270,8 @@ impl Perform for RotateKmsKey {
 
 #[async_trait]
 impl Perform for ShareKmsKey {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         let key = Entity::KmsKey(self.name.to_string()).of(self.account.as_ref());
         let verb = if self.allow { "shared" } else { "no longer shared" };
@@ -319,6 +291,8 @@ impl Perform for ShareKmsKey {
 
 #[async_trait]
 impl Perform for DeleteKmsKey {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         let key = Entity::KmsKey(self.name.to_string()).of(self.account.as_ref());
         match &self.when {
@@ -361,6 +335,8 @@ impl Perform for DeleteKmsKey {
 
 #[async_trait]
 impl Perform for CancelKmsKeyDeletion {
+    type Answer = KmsKeyInfo;
+
     fn about(&self) -> String {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }

@@ -8,7 +8,7 @@ use cairn_catalog::command::{self, SetNodeState};
 use cairn_catalog::query::MemberNode;
 use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskHealth, Health};
-use cairn_model::admin::{AdminError, AdminOperation, Administrator, Done, Entity, Perform};
+use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
 use cairn_types::{DiskId, NodeId, NodeState, UnixMillis};
 use serde::{Deserialize, Serialize};
 
@@ -53,28 +53,10 @@ pub struct RemoveNode {
     pub lose: u64,
 }
 
-impl AdminOperation for HoldNode {
-    const PATH: &'static str = "node/hold";
-    type Answer = Done;
-}
-
-impl AdminOperation for DrainNode {
-    const PATH: &'static str = "node/drain";
-    type Answer = Done;
-}
-
-impl AdminOperation for AdmitNode {
-    const PATH: &'static str = "node/admit";
-    type Answer = Done;
-}
-
-impl AdminOperation for RemoveNode {
-    const PATH: &'static str = "node/remove";
-    type Answer = Done;
-}
-
 #[async_trait]
 impl Perform for HoldNode {
+    type Answer = Done;
+
     fn about(&self) -> String {
         format!("{} for {} s", entity(self.node), self.seconds)
     }
@@ -96,6 +78,8 @@ impl Perform for HoldNode {
 
 #[async_trait]
 impl Perform for DrainNode {
+    type Answer = Done;
+
     fn about(&self) -> String {
         entity(self.node).to_string()
     }
@@ -126,6 +110,8 @@ impl Perform for DrainNode {
 
 #[async_trait]
 impl Perform for AdmitNode {
+    type Answer = Done;
+
     fn about(&self) -> String {
         entity(self.node).to_string()
     }
@@ -145,6 +131,8 @@ impl Perform for AdmitNode {
 
 #[async_trait]
 impl Perform for RemoveNode {
+    type Answer = Done;
+
     fn about(&self) -> String {
         format!("{}, may lose {} blobs", entity(self.node), self.lose)
     }

@@ -7,8 +7,7 @@ use cairn_catalog::command::{PutIdentityDocument, PutUser, VersionCheck};
 use cairn_catalog::query::{FindIdentityDocument, ListAccountUsers, ListIdentityDocuments};
 use cairn_catalog::rows::{IdentityDocumentRow, UserRow};
 use cairn_model::admin::{
-    AccountReference, AdminError, AdminOperation, Administrator, Done, Entity, LISTED_MAX, Perform, PolicyName,
-    UserName,
+    AccountReference, AdminError, Administrator, Done, Entity, LISTED_MAX, Perform, PolicyName, UserName,
 };
 use cairn_model::limits::POLICIES_PER_USER_MAX;
 use cairn_model::refusal_by_format;
@@ -100,36 +99,6 @@ pub struct DetachPolicy {
     pub user: UserName,
 }
 
-impl AdminOperation for CreatePolicy {
-    const PATH: &'static str = "policy/create";
-    type Answer = PolicyLine;
-}
-
-impl AdminOperation for ListPolicies {
-    const PATH: &'static str = "policy/list";
-    type Answer = PolicyList;
-}
-
-impl AdminOperation for ShowPolicy {
-    const PATH: &'static str = "policy/show";
-    type Answer = PolicyInfo;
-}
-
-impl AdminOperation for DeletePolicy {
-    const PATH: &'static str = "policy/delete";
-    type Answer = Done;
-}
-
-impl AdminOperation for AttachPolicy {
-    const PATH: &'static str = "policy/attach";
-    type Answer = Done;
-}
-
-impl AdminOperation for DetachPolicy {
-    const PATH: &'static str = "policy/detach";
-    type Answer = Done;
-}
-
 impl PolicyLine {
     fn of(policy_name: String, row: &IdentityDocumentRow) -> Self {
         Self { policy_name, version: row.version, created: row.created.to_string() }
@@ -153,6 +122,8 @@ async fn find(by: &Administrator, account: CanonicalId, name: &PolicyName) -> Re
 
 #[async_trait]
 impl Perform for CreatePolicy {
+    type Answer = PolicyLine;
+
     fn about(&self) -> String {
         entity(&self.name).of(self.account.as_ref())
     }
@@ -180,6 +151,8 @@ impl Perform for CreatePolicy {
 
 #[async_trait]
 impl Perform for ListPolicies {
+    type Answer = PolicyList;
+
     fn about(&self) -> String {
         Entity::Policy("*".to_owned()).of(self.account.as_ref())
     }
@@ -203,6 +176,8 @@ impl Perform for ListPolicies {
 
 #[async_trait]
 impl Perform for ShowPolicy {
+    type Answer = PolicyInfo;
+
     fn about(&self) -> String {
         entity(&self.name).of(self.account.as_ref())
     }
@@ -221,6 +196,8 @@ impl Perform for ShowPolicy {
 
 #[async_trait]
 impl Perform for DeletePolicy {
+    type Answer = Done;
+
     fn about(&self) -> String {
         entity(&self.name).of(self.account.as_ref())
     }
@@ -274,6 +251,8 @@ fn has(user: &UserRow, policy: &str) -> bool {
 
 #[async_trait]
 impl Perform for AttachPolicy {
+    type Answer = Done;
+
     fn about(&self) -> String {
         format!("{}, {}", entity(&self.name), Entity::User(self.user.to_string()).of(self.account.as_ref()))
     }
@@ -295,6 +274,8 @@ impl Perform for AttachPolicy {
 
 #[async_trait]
 impl Perform for DetachPolicy {
+    type Answer = Done;
+
     fn about(&self) -> String {
         format!("{}, {}", entity(&self.name), Entity::User(self.user.to_string()).of(self.account.as_ref()))
     }

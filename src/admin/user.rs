@@ -5,7 +5,7 @@ use cairn_catalog::command::{self, PutUser, VersionCheck};
 use cairn_catalog::query::{ListAccountUsers, ListIdentityDocuments, NamedAccount};
 use cairn_catalog::rows::UserRow;
 use cairn_model::admin::{
-    AccountReference, AdminError, AdminOperation, Administrator, Done, Entity, LISTED_MAX, Perform, UserName, UserPath,
+    AccountReference, AdminError, Administrator, Done, Entity, LISTED_MAX, Perform, UserName, UserPath,
 };
 use cairn_policy::Principal;
 use serde::{Deserialize, Serialize};
@@ -68,26 +68,6 @@ pub struct UserInfo {
     pub created: String,
 }
 
-impl AdminOperation for CreateUser {
-    const PATH: &'static str = "user/create";
-    type Answer = UserInfo;
-}
-
-impl AdminOperation for ListUsers {
-    const PATH: &'static str = "user/list";
-    type Answer = UserList;
-}
-
-impl AdminOperation for ShowUser {
-    const PATH: &'static str = "user/show";
-    type Answer = UserInfo;
-}
-
-impl AdminOperation for DeleteUser {
-    const PATH: &'static str = "user/delete";
-    type Answer = Done;
-}
-
 impl UserInfo {
     fn of(account: &NamedAccount, name: String, row: UserRow) -> Self {
         let principal = Principal::User {
@@ -111,6 +91,8 @@ impl UserInfo {
 
 #[async_trait]
 impl Perform for CreateUser {
+    type Answer = UserInfo;
+
     fn about(&self) -> String {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }
@@ -140,6 +122,8 @@ impl Perform for CreateUser {
 
 #[async_trait]
 impl Perform for ListUsers {
+    type Answer = UserList;
+
     fn about(&self) -> String {
         Entity::User("*".to_owned()).of(self.account.as_ref())
     }
@@ -162,6 +146,8 @@ impl Perform for ListUsers {
 
 #[async_trait]
 impl Perform for ShowUser {
+    type Answer = UserInfo;
+
     fn about(&self) -> String {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }
@@ -175,6 +161,8 @@ impl Perform for ShowUser {
 
 #[async_trait]
 impl Perform for DeleteUser {
+    type Answer = Done;
+
     fn about(&self) -> String {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cairn_metadata::MetadataClient;
 use cairn_runtime::Context;
 use cairn_types::NodeId;
-use http::{HeaderValue, Response, StatusCode, Uri, header};
+use http::{HeaderValue, Response, StatusCode, header};
 use parking_lot::Mutex;
 
 use super::status::{ClusterVerdict, StatusSource, SurveyCache};
@@ -32,23 +32,6 @@ pub enum HealthCheck {
     Cluster,
     /// Like `Cluster`, and it is also safe to stop this node now.
     Maintenance,
-}
-
-impl HealthCheck {
-    /// Returns the check that `uri` names, if any.
-    pub(super) fn of(uri: &Uri) -> Option<Self> {
-        // Any parameter that starts with `maintenance` selects `Maintenance`, except `maintenance=false`. Otherwise a
-        // typing error would select the weaker check `Cluster`, which can pass even when it is unsafe to stop the node.
-        let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
-        match uri.path().strip_prefix("/health/")? {
-            "live" => Some(Self::Live),
-            "serving" => Some(Self::Serving),
-            "ready" => Some(Self::Ready),
-            "cluster" if uri.query().unwrap_or_default().split('&').any(is_maintenance) => Some(Self::Maintenance),
-            "cluster" => Some(Self::Cluster),
-            _ => None,
-        }
-    }
 }
 
 /// The health of this process. Clones share the state.

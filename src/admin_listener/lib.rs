@@ -1,25 +1,47 @@
-//! The HTTP server on the admin port of every process, and the pages (JSON documents and metrics) that it serves. The
-//! commands in `admin` read these pages.
+//! The HTTP server on the admin port of every process: health checks, metrics, status and the admin API.
+//!
+//! Start with `table.rs`, which has one row for each route. A request passes `port.rs` (connection, TLS, body),
+//! `router.rs` (route and right), and then `pages.rs` or `call.rs`. Clients name a route by its [`AdminOperation`].
+//!
+//! # Invariants
+//! A handler runs only after the right in its row has been checked.
+//!
+//! # Not here
+//! The operations that need only the model (`cairn-admin`, `cairn-regions`). The survey behind the status page
+//! (`cairn-node`).
 
 mod api;
 mod authentication;
 pub mod backup_file;
+mod call;
 mod exposition;
 mod heal_page;
 mod health;
+mod jobs;
+pub mod limits;
 mod listener;
+mod pages;
 mod port;
 mod problems;
+#[cfg(test)]
+mod reference;
+mod route;
+mod router;
 mod status;
-mod jobs;
+mod table;
 
-pub use api::{AdminAnswer, AdminApi, require_operator};
+pub use api::{AdminAnswer, AdminApi};
 pub use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
 pub use health::{HealthCheck, Readiness};
-pub use listener::{AdminListener, Job};
+pub use jobs::{
+    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobError, Jobs, LostLine, MetadataNodes, MetadataPlace,
+    ReadBackup, RemoveMetadataNode, RestoreReport, Verify,
+};
+pub use listener::{AdminListener, Operations};
+pub use pages::{ShowHealing, ShowStatus};
 pub use port::AdminPort;
 pub use problems::problems;
+pub use route::AdminOperation;
 pub use status::{
     ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
 };
-pub use jobs::{BackupJobs, CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport, Verify};

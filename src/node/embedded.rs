@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use cairn_admin_listener::AdminListener;
+use cairn_admin_listener::{AdminListener, MetadataPlace};
 use cairn_catalog::rows::ClusterRow;
 use cairn_config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use cairn_directories::CLUSTER_KEY_FILE;
@@ -37,7 +37,7 @@ use super::process::{Process, Stop};
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
-use super::{marker, member_changes, metadata_nodes, weak_secrets};
+use super::{marker, member_changes, weak_secrets};
 use crate::founding::{self, Founding};
 use crate::{format0, register, root_key};
 
@@ -146,7 +146,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         cluster_key: key_source.read(&context.entropy)?,
         local: Some(Arc::clone(&disks)),
         settings: config.s3.clone(),
-        jobs: metadata_nodes::jobs_of_server(&context, &members.client),
+        metadata: MetadataPlace::OwnDisks,
     };
     let local = (registered.node, disks.storage() as _);
     let services = fragment_services(&process, Some(local), cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);

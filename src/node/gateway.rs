@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
-use cairn_admin_listener::{AdminListener, AdminPort};
+use cairn_admin_listener::{AdminListener, AdminPort, MetadataPlace};
 use cairn_catalog::query::Roster;
 use cairn_catalog::rows::{MapKind, NodeProfile};
 use cairn_config::{DataPathSettings, GatewayConfig};
@@ -40,8 +40,9 @@ pub async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> 
         reason: "the gateway waits for the metadata\n",
     };
     let Joined { client, cluster, node, region, cluster_key } = joining.join(&process.context).await?;
-    let jobs = metadata_nodes::jobs_of_gateway(&process.context, &client, trust);
-    let edge = Edge { client, cluster, node, region, cluster_key, local: None, settings: config.s3, jobs };
+    let nodes = metadata_nodes::Admission { context: process.context.clone(), client: client.clone(), trust };
+    let metadata = MetadataPlace::Nodes(Arc::new(nodes));
+    let edge = Edge { client, cluster, node, region, cluster_key, local: None, settings: config.s3, metadata };
     start_edge(&process, edge, fragment_services(&process, None, config.disk_calls_max), listeners).await
 }
 

@@ -3,7 +3,6 @@
 //! The node registers its address at every start. If the cluster has given the node up (excluded it for good), the node
 //! renames the folders with its old state. It then waits to be added again, like a new node.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,8 +52,7 @@ pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop>
     let admin = AdminListener {
         readiness: process.readiness.clone(),
         status: Arc::new(ClusterStatus::new(&process, client.clone(), None)),
-        jobs: BTreeMap::new(),
-        api: None,
+        operations: None,
     };
     admin.start(&context, admin_listener);
 

@@ -1,19 +1,19 @@
-//! Adds and removes metadata nodes of a running cluster, for `cairn admin metadata`.
+//! Adds metadata nodes to a running cluster, for `cairn admin metadata add`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::Result;
+use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_admin_listener::Job;
+use cairn_admin_listener::limits::MOVE_WAIT_MAX;
+use cairn_admin_listener::{JobError, MetadataNodes};
 use cairn_catalog::rows::NodeProfile;
-use cairn_metadata::{MetadataClient, RemoteMetadata, add_member, remove_member};
+use cairn_metadata::{MetadataClient, MetadataError, RemoteMetadata, add_member};
 use cairn_rpc::{CallError, Peer};
 use cairn_runtime::{Context, Instant};
 use cairn_tls::ExpectedName;
-use cairn_types::{Address, ClusterId, NodeId, NodeState};
-use serde::Deserialize;
+use cairn_types::{Address, ClusterId, ErrorKind, HasKind, NodeId, NodeState};
 
 use super::trust::Trust;
 use super::upgrade;
@@ -22,62 +22,18 @@ use crate::register;
 /// How long to wait for the answer of a new node.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Timeout for adding or removing a metadata node. It is long because each new member must copy all rows.
-const MOVE_WAIT_MAX: Duration = Duration::from_secs(3_000);
-
-#[derive(Deserialize)]
-struct Addition {
-    address: String,
+/// Lets the admin port of a gateway add metadata nodes.
+pub(super) struct Admission {
+    pub(super) context: Context,
+    pub(super) client: MetadataClient,
+    pub(super) trust: Trust,
 }
 
-#[derive(Deserialize)]
-struct Removal {
-    node: u64,
-}
-
-/// Returns the handlers (jobs) for adding and removing a metadata node, keyed by their URL path on a gateway's admin
-/// port.
-pub(super) fn jobs_of_gateway(context: &Context, client: &MetadataClient, trust: Trust) -> BTreeMap<&'static str, Job> {
-    let (add, remove) = (adding(context.clone(), client.clone(), trust), removing(context.clone(), client.clone()));
-    BTreeMap::from([("metadata/add", add), ("metadata/remove", remove)])
-}
-
-/// Returns the jobs for `cairn server`. They refuse `metadata/add`, because a server creates metadata members on its
-/// own disks automatically.
-pub(super) fn jobs_of_server(context: &Context, client: &MetadataClient) -> BTreeMap<&'static str, Job> {
-    let refuse: Job = Arc::new(|_| {
-        Box::pin(async { bail!("`cairn server` keeps the metadata on its own disks: use `cairn admin disk add`") })
-    });
-    BTreeMap::from([("metadata/add", refuse), ("metadata/remove", removing(context.clone(), client.clone()))])
-}
-
-/// Returns the job that adds the node at an address.
-fn adding(context: Context, client: MetadataClient, trust: Trust) -> Job {
-    Arc::new(move |body| {
-        let (context, client, trust) = (context.clone(), client.clone(), trust.clone());
-        Box::pin(async move {
-            let Addition { address } = serde_json::from_slice(&body).context("the request is not valid")?;
-            let node = add_metadata_node(&context, &client, &trust, &address).await?;
-            Ok(serde_json::json!({ "node": node.0 }))
-        })
-    })
-}
-
-/// Returns the job that takes a node out of all shards.
-fn removing(context: Context, client: MetadataClient) -> Job {
-    Arc::new(move |body| {
-        let (context, client) = (context.clone(), client.clone());
-        Box::pin(async move {
-            let Removal { node } = serde_json::from_slice(&body).context("the request is not valid")?;
-            let deadline = context.clock.now() + MOVE_WAIT_MAX;
-            let registered = register::members(&client, deadline).await?;
-            if !registered.nodes.iter().any(|known| known.node == NodeId(node) && register::is_metadata(known)) {
-                bail!("node {node} is not a metadata node: see `cairn admin metadata list`");
-            }
-            remove_member(&client, NodeId(node), deadline).await?;
-            Ok(serde_json::json!({}))
-        })
-    })
+#[async_trait]
+impl MetadataNodes for Admission {
+    async fn add(&self, address: &str) -> Result<NodeId, JobError> {
+        add_metadata_node(&self.context, &self.client, &self.trust, address).await
+    }
 }
 
 /// Adds the metadata node at `address` to the cluster, and returns its id. It is safe to repeat the call.
@@ -86,41 +42,61 @@ pub async fn add_metadata_node(
     client: &MetadataClient,
     trust: &Trust,
     address: &str,
-) -> Result<NodeId> {
-    let parsed: Address = address.parse()?;
+) -> Result<NodeId, JobError> {
+    let parsed: Address = address.parse().map_err(JobError::invalid)?;
     let transport = trust.metadata_transport();
     let deadline = context.clock.now() + ANSWER_WAIT_MAX;
     let newcomer = Peer { address: parsed.clone(), name: ExpectedName::AnyEvenRemoved };
     let status = match RemoteMetadata::new(Arc::clone(&transport), newcomer).probe(deadline).await {
-        Err(CallError::Failed(failure)) => bail!("cannot call {address}: {failure}"),
-        status => status.with_context(|| format!("{address} does not answer: start `cairn metadata` there"))?,
+        Ok(status) => status,
+        Err(CallError::Failed(failure)) => {
+            // If the process at the address rejects the call, it is no metadata node that this cluster can use.
+            let is_passing = matches!(failure.kind, ErrorKind::Busy | ErrorKind::Unavailable | ErrorKind::Unknown);
+            let kind = if is_passing { failure.kind } else { ErrorKind::Conflict };
+            return Err(JobError::new(kind, format!("cannot call {address}: {failure}")));
+        }
+        Err(error) => {
+            return Err(
+                JobError::from(error).context(format!("{address} does not answer: start `cairn metadata` there"))
+            );
+        }
     };
     let deadline = context.clock.now() + MOVE_WAIT_MAX;
-    let cluster = register::cluster(context, client, deadline).await?.cluster;
+    let cluster = register::cluster(context, client, deadline).await.map_err(step_failed)?.cluster;
     if status.cluster != ClusterId::default() && status.cluster != cluster {
-        bail!("{address} belongs to another cluster: empty its data directory first");
+        let message = format!("{address} belongs to another cluster: empty its data directory first");
+        return Err(JobError::conflict(message));
     }
-    let registered = register::members(client, deadline).await?;
+    let registered = register::members(client, deadline).await.map_err(step_failed)?;
     if registered.nodes.iter().any(|known| known.node == status.node && known.row.state == NodeState::Removed) {
-        bail!("{address} was removed, and is still setting its old state aside: try again in a few seconds");
+        let message =
+            format!("{address} was removed, and is still setting its old state aside: try again in a few seconds");
+        return Err(JobError::new(ErrorKind::Busy, message));
     }
     upgrade::check_can_join(client, &status.release, deadline)
         .await
-        .with_context(|| format!("cannot add {address}"))?;
+        .map_err(|error| step_failed(error).context(format!("cannot add {address}")))?;
     if !status.quarantine.is_empty() {
-        bail!("{address} is quarantined: run `cairn admin metadata remove {}` first", status.node.0);
+        let message = format!("{address} is quarantined: run `cairn admin metadata remove {}` first", status.node.0);
+        return Err(JobError::conflict(message));
     }
     let profile = register::profile(&status.name, address.to_owned(), &["metadata"], "");
     let node = match status.node {
-        NodeId(0) => register_new(context, client, cluster, profile, deadline).await?,
+        NodeId(0) => register_new(context, client, cluster, profile, deadline).await.map_err(step_failed)?,
         known => known,
     };
     // The new node may have the name of a removed node. Read the list of nodes again, so that this process stops
     // refusing that name.
-    trust.read_roster(client, deadline).await?;
+    trust.read_roster(client, deadline).await.map_err(step_failed)?;
     client.directory().put_remote(node, &transport, Peer::named(parsed, &status.name));
     add_member(client, node, deadline).await?;
     Ok(node)
+}
+
+/// Converts the error of a step that asks the root shard. If the call itself succeeded, then the answer forbids the
+/// step: for example, the cluster needs another release.
+fn step_failed(error: anyhow::Error) -> JobError {
+    JobError::new(error.downcast_ref::<MetadataError>().map_or(ErrorKind::Conflict, HasKind::kind), error)
 }
 
 /// Registers an empty node under a new id. The new node never inherits the id of an earlier node at this address. The

@@ -3,7 +3,6 @@
 //! A replicator reads and writes objects, with the same code and encryption keys as a gateway. So it builds a
 //! `Model`, but opens no S3 port.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -48,8 +47,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     process.readiness.set_node(node);
     process.readiness.depend_on(client.clone());
     let status = Arc::new(ClusterStatus::new(&process, client, None));
-    AdminListener { readiness: process.readiness, status, jobs: BTreeMap::new(), api: None }
-        .start(&context, admin_port);
+    AdminListener { readiness: process.readiness, status, operations: None }.start(&context, admin_port);
     Ok(Box::pin(async move {
         stop_replicator.await;
         close_session(&context, &session).await;

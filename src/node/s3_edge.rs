@@ -1,14 +1,13 @@
 //! Builds the *edge*, the components that serve S3: the data path (`Objects`, which stores and reads objects), the
 //! garbage collector, the gateway and the admin listener. The roles `gateway` and `server` share them.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use cairn_admin_listener::backup_file::BackupEncoder;
-use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, Job, Verify};
+use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, Jobs, MetadataPlace, Operations};
 use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
 use cairn_gateway::{Gateway, GatewaySettings};
@@ -17,7 +16,7 @@ use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
 use cairn_regions::{LinkedRegions, http_link};
-use cairn_repair::{CollectError, CollectionReport, Collector};
+use cairn_repair::Collector;
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
 use cairn_runtime::{Context, OnExit};
@@ -29,7 +28,6 @@ use cairn_telemetry::access_log::BufferedLog;
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
-use cairn_admin_listener::BackupJobs;
 use super::disk_orders::OrderSender;
 use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;
@@ -46,15 +44,6 @@ const SESSION_WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long a stopping process waits for the last lines of the access log.
 const ACCESS_LOG_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Timeout for one pass of the garbage collector that an administrator has started.
-const COLLECT_WAIT_MAX: Duration = Duration::from_secs(100);
-
-/// Timeout for checking all blobs against the disks. The check takes about a minute for 10 million blobs.
-const VERIFY_WAIT_MAX: Duration = Duration::from_secs(3_600);
-
-/// Timeout for one step of `heal verify --read`. A step reads at least one page of runs, and a run can have 5 GiB.
-const READ_STEP_MAX: Duration = Duration::from_secs(24 * 3_600);
-
 /// The inputs of [`start_edge`].
 pub(super) struct Edge {
     pub(super) client: MetadataClient,
@@ -65,8 +54,7 @@ pub(super) struct Edge {
     /// The disks of this process, which are called directly and not over the network. `None` in a gateway.
     pub(super) local: Option<Arc<LocalDisks>>,
     pub(super) settings: S3Settings,
-    /// Admin jobs specific to this role, keyed by URL path.
-    pub(super) jobs: BTreeMap<&'static str, Job>,
+    pub(super) metadata: MetadataPlace,
 }
 
 /// Returns a handle for reaching the disks of all storage nodes. `local` is the storage node of this process, if it has
@@ -147,7 +135,7 @@ pub(super) async fn start_edge(
     let objects = edge.start_data_path(context, Arc::clone(&services)).await?;
     let session = objects.session().clone();
     let collector = edge.start_collector(context, services, session.clone());
-    let shared_jobs = edge.shared_jobs(context, &objects, collector);
+    let jobs = edge.admin_jobs(context, &objects, collector);
     let status = edge.cluster_status(process);
     let pages = edge.minio_pages(process, &status);
     let orders = edge.order_sender(process, &status);
@@ -170,11 +158,10 @@ pub(super) async fn start_edge(
     // processes, the replicator is a separate process.
     let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions));
 
-    let jobs = edge.jobs.into_iter().chain(shared_jobs).collect();
-    let api = Some(AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)));
+    let operations = Some(Operations { api: AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)), jobs });
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
-    AdminListener { readiness: process.readiness.clone(), status, jobs, api }.start(context, listeners.admin);
+    AdminListener { readiness: process.readiness.clone(), status, operations }.start(context, listeners.admin);
     if let Some(buckets) = &edge.settings.default_buckets {
         Box::pin(buckets.make(context, &gateway, &edge.settings.certificates)).await?;
     }
@@ -218,21 +205,15 @@ impl Edge {
         collector
     }
 
-    /// Returns the admin jobs that every process with an S3 listener has.
-    fn shared_jobs(&self, context: &Context, objects: &Objects, collector: Collector) -> BTreeMap<&'static str, Job> {
-        let backup_jobs = BackupJobs {
-            clock: context.clock.clone(),
+    fn admin_jobs(&self, context: &Context, objects: &Objects, collector: Collector) -> Jobs {
+        Jobs {
+            context: context.clone(),
             client: self.client.clone(),
-            collector: collector.clone(),
+            collector,
             objects: objects.clone(),
             encoder: BackupEncoder::new(&self.cluster_key, context.entropy.clone()),
-            is_server: self.local.is_some(),
-        };
-        let mut jobs = BTreeMap::new();
-        jobs.extend(backup_jobs.by_path());
-        jobs.insert("collect", collect(context.clone(), collector.clone()));
-        jobs.insert("heal/verify", verify(context.clone(), collector));
-        jobs
+            metadata: self.metadata.clone(),
+        }
     }
 
     fn cluster_status(&self, process: &Process) -> Arc<ClusterStatus> {
@@ -302,50 +283,6 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_limits(settings.limits)
         .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;
     Ok(checked)
-}
-
-fn collect(context: Context, collector: Collector) -> Job {
-    Arc::new(move |_| {
-        let (context, collector) = (context.clone(), collector.clone());
-        Box::pin(async move {
-            let deadline = context.clock.now() + COLLECT_WAIT_MAX;
-            // Collect in a separate task, so that the work finishes even if the client disconnects.
-            let round = async move { collector.collect_once(deadline).await };
-            let collected = context.tasks.spawn("collect now", OnExit::Ignore, round).await?;
-            if collected.failed.contains(&CollectError::UnfinishedRestore) {
-                return Err(CollectError::UnfinishedRestore.into());
-            }
-            Ok(page(&collected))
-        })
-    })
-}
-
-fn verify(context: Context, collector: Collector) -> Job {
-    Arc::new(move |body| {
-        let (context, collector) = (context.clone(), collector.clone());
-        Box::pin(async move {
-            let request = Verify::parse(&body)?;
-            let deadline = context.clock.now() + if request.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };
-            Ok(serde_json::to_value(request.perform(&collector, deadline).await?)?)
-        })
-    })
-}
-
-fn page(collected: &CollectionReport) -> serde_json::Value {
-    serde_json::json!({
-        "rows_unrolled": collected.rows_unrolled,
-        "runs_collected": collected.runs,
-        "run_bytes": collected.run_bytes,
-        "fragments_deleted": collected.fragments_deleted,
-        "fragments_swept": collected.fragments_swept,
-        "orphans_deleted": collected.orphans_deleted,
-        "orphan_bytes": collected.orphan_bytes,
-        "late_fragments_noted": collected.cleared,
-        "runs_kept": collected.runs_kept,
-        "shards_awaiting_readers": collected.shards_awaiting_readers,
-        "disks_down": collected.disks_down.len(),
-        "failures": collected.failures,
-    })
 }
 
 /// Starts a replicator. Returns the future that stops the replicator.

@@ -92,8 +92,7 @@ impl Startup {
         let admin = AdminListener {
             readiness: process.readiness.clone(),
             status: Arc::new(ClusterStatus::new(process, client.clone(), None)),
-            jobs: BTreeMap::new(),
-            api: None,
+            operations: None,
         };
         admin.start(&process.context, port);
     }

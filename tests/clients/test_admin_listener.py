@@ -74,15 +74,14 @@ def admin_of_each_role(cluster):
 
 
 def operations():
-    """Returns the URL path of each admin operation, as found in the Rust sources."""
-    files = [*REPOSITORY.glob("src/gateway/admin/**/*.rs"), *REPOSITORY.glob("cmd/cairn/**/*.rs")]
-    files += [*REPOSITORY.glob("src/admin_listener/**/*.rs"), *REPOSITORY.glob("src/node/**/*.rs")]
-    return {path for file in files for path in re.findall(r'const PATH: .* = "(.*)"', file.read_text())}
+    """Returns the name of each admin operation in the table of routes."""
+    return set(re.findall(r'POST "/admin/v1/(.*?)"', (REPOSITORY / "src/admin_listener/table.rs").read_text()))
 
 
 def test_the_table_of_rights_lists_every_operation():
-    rows = re.findall(r"\| `POST` (.*?) \|", (REPOSITORY / "docs/security.md").read_text())
-    assert rows and set(re.findall("`(.*?)`", "".join(rows))) == operations()
+    reference = (REPOSITORY / "docs/reference/admin-api.md").read_text()
+    rows = re.findall(r"\| \[`POST /admin/v1/(.*?)`\S* \| administrator \|", reference)
+    assert rows and set(rows) == operations()
 
 
 def test_only_health_and_metrics_are_open(store):

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use anyhow::{Result, ensure};
-use cairn_admin_listener::{DiskSummary, HealPage, NodeSummary, StuckLine, Verify};
+use cairn_admin_listener::{DiskSummary, HealPage, NodeSummary, ShowHealing, StuckLine, Verify};
 use cairn_text::output::OutputFormat;
 use cairn_types::{MIB, part_text, size_text};
 use clap::{Arg, ArgAction, Command};
@@ -34,7 +34,7 @@ pub(super) fn command() -> Command {
 
 /// Returns the healer's summary.
 pub(super) fn page(client: &SignedClient) -> Result<HealPage> {
-    client.page("heal")
+    client.call(&ShowHealing)
 }
 
 pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<()> {

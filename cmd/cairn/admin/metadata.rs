@@ -3,45 +3,14 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use cairn_admin_listener::NodeLine;
-use cairn_model::admin::AdminOperation;
+use cairn_admin_listener::{AddMetadataNode, NodeLine, RemoveMetadataNode};
 use cairn_text::output::{OutputFormat, table};
 use clap::ArgMatches;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::arguments::required;
 use super::signed_client::SignedClient;
 use super::status::status_page;
-
-/// Adds the metadata node at an address to the cluster.
-#[derive(Serialize, Deserialize)]
-struct AddMetadataNode {
-    address: String,
-}
-
-#[derive(Serialize, Deserialize)]
-struct AddedNode {
-    node: u64,
-}
-
-/// Takes a metadata node out of all shards.
-#[derive(Serialize, Deserialize)]
-struct RemoveMetadataNode {
-    node: u64,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Nothing {}
-
-impl AdminOperation for AddMetadataNode {
-    const PATH: &'static str = "metadata/add";
-    type Answer = AddedNode;
-}
-
-impl AdminOperation for RemoveMetadataNode {
-    const PATH: &'static str = "metadata/remove";
-    type Answer = Nothing;
-}
 
 /// One line in the output of `cairn admin metadata list`.
 #[derive(Serialize)]

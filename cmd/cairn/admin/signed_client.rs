@@ -4,9 +4,10 @@ use std::env;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
+use cairn_admin_listener::AdminOperation;
 use cairn_cluster::Contacts;
 use cairn_http_client::RequestBody;
-use cairn_model::admin::{AdminFailure, AdminOperation, PATH_PREFIX, SERVICE};
+use cairn_model::admin::{AdminFailure, SERVICE};
 use cairn_runtime::{Clock, Context};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
@@ -44,19 +45,12 @@ impl SignedClient {
     }
 
     pub(super) fn call<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer> {
-        self.send(&Method::POST, O::PATH, &serde_json::to_vec(operation).context("cannot write the request")?)
+        self.send(&O::METHOD, O::PATH, &operation.body())
     }
 
-    /// Fetches a JSON page from the admin listener. `name` is `status` or `heal`.
-    pub(super) fn page<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
-        self.send(&Method::GET, name, b"")
-    }
-
-    fn send<T: DeserializeOwned>(&self, method: &Method, name: &str, body: &[u8]) -> Result<T> {
-        let path = format!("{PATH_PREFIX}{name}");
-        let mut request =
-            Request::builder().method(method).uri(&path).body(RequestBody::Whole(body.to_vec().into()))?;
-        *request.headers_mut() = self.sign(method, &path, body)?;
+    fn send<T: DeserializeOwned>(&self, method: &Method, path: &str, body: &[u8]) -> Result<T> {
+        let mut request = Request::builder().method(method).uri(path).body(RequestBody::Whole(body.to_vec().into()))?;
+        *request.headers_mut() = self.sign(method, path, body)?;
         let answer = self.endpoint.send(request)?;
         if answer.status == 200 {
             return serde_json::from_str(&answer.body)

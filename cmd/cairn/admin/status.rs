@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use anyhow::{Result, bail};
-use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, problems};
+use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, ShardLine, ShowStatus, StatusPage, problems};
 use cairn_text::output::{OutputFormat, gib};
 
 use super::signed_client::SignedClient;
@@ -26,7 +26,7 @@ pub(super) fn check(page: &StatusPage) -> Result<()> {
 
 /// Returns the status of the cluster.
 pub(super) fn status_page(client: &SignedClient) -> Result<StatusPage> {
-    client.page("status")
+    client.call(&ShowStatus)
 }
 
 fn text(page: &StatusPage) -> String {

@@ -1,35 +1,20 @@
 //! The server's side of `cairn admin metadata backup`, `check-restore` and `finish-restore`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
 
-use anyhow::{Context as _, Result};
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use crate::Job;
-use crate::backup_file::BackupEncoder;
 use cairn_catalog::command;
 use cairn_catalog::rows::BlobPlace;
-use cairn_metadata::{BackupHeader, BackupSource, MetadataClient, Route};
-use cairn_model::admin::AdminOperation;
-use cairn_objects::Objects;
-use cairn_repair::{BlobStore, CheckPosition, Collector, LostObject};
-use cairn_runtime::Clock;
+use cairn_metadata::{BackupHeader, BackupSource, Route, ServiceError};
+use cairn_repair::{BlobStore, LostObject};
 use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId};
 use serde::{Deserialize, Serialize};
 
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
-
-/// Longest time for one step of `check-restore`: a little less than the time for which `cairn admin` waits for an
-/// answer.
-const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
-
-/// Maximum number of attempts to store a blob that `check-restore` has encoded again. An attempt succeeds only if all
-/// fragments are stored, so it can fail because of one slow disk.
-const STORE_ATTEMPTS_MAX: u32 = 5;
-const STORE_PAUSE: Duration = Duration::from_secs(1);
+use super::verify::position;
+use super::{Job, JobError, Jobs, MetadataPlace};
+use crate::limits::{ANSWER_WAIT_MAX, CHECK_STEP_MAX, STORE_ATTEMPTS_MAX, STORE_PAUSE};
 
 /// Asks for the next bytes of a backup file. The request holds all state of the download, so any gateway can answer it.
 #[derive(Serialize, Deserialize, Default)]
@@ -98,81 +83,53 @@ pub struct FinishedRestore {
     pub was_under_way: bool,
 }
 
-impl AdminOperation for ReadBackup {
-    const PATH: &'static str = "metadata/backup";
+#[async_trait]
+impl Job for ReadBackup {
     type Answer = BackupBytes;
-}
-
-impl AdminOperation for CheckRestore {
-    const PATH: &'static str = "metadata/check-restore";
-    type Answer = RestoreReport;
-}
-
-impl AdminOperation for FinishRestore {
-    const PATH: &'static str = "metadata/finish-restore";
-    type Answer = FinishedRestore;
-}
-
-pub struct BackupJobs {
-    pub clock: Clock,
-    pub client: MetadataClient,
-    pub collector: Collector,
-    pub objects: Objects,
-    pub encoder: BackupEncoder,
-    pub is_server: bool,
-}
-
-impl BackupJobs {
-    pub fn by_path(self) -> [(&'static str, Job); 3] {
-        let jobs = Arc::new(self);
-        [jobs.job(Self::read_backup), jobs.job(Self::check_restore), jobs.job(Self::finish_restore)]
-    }
-
-    fn job<O, F>(self: &Arc<Self>, perform: fn(Arc<Self>, O) -> F) -> (&'static str, Job)
-    where
-        O: AdminOperation + 'static,
-        F: Future<Output = Result<O::Answer>> + Send + 'static,
-    {
-        let jobs = Arc::clone(self);
-        let job: Job = Arc::new(move |body| {
-            let work = serde_json::from_slice(&body).map(|request| perform(Arc::clone(&jobs), request));
-            Box::pin(async move { Ok(serde_json::to_value(work.context("the request is not valid")?.await?)?) })
-        });
-        (O::PATH, job)
-    }
 
     /// Begins a backup, or returns the next piece of each unfinished shard. Each call reads from all these shards,
     /// instead of finishing one shard first. The reason is that a node drops its snapshot of a shard if nobody reads
     /// from it for some time.
-    async fn read_backup(self: Arc<Self>, request: ReadBackup) -> Result<BackupBytes> {
-        let Some(backup) = &request.backup else { return self.begin_backup().await };
-        let id = backup.parse().context("the id of the backup is not valid")?;
+    async fn run(self, jobs: &Jobs) -> Result<BackupBytes, JobError> {
+        let Some(backup) = &self.backup else { return begin_backup(jobs).await };
+        let invalid = |error| JobError::invalid(format!("the id of the backup is not valid: {error}"));
+        let id: u64 = backup.parse().map_err(invalid)?;
         let (mut bytes, mut sources) = (Vec::new(), Vec::new());
-        for (shard, node) in request.sources {
+        for (shard, node) in self.sources {
             let source = BackupSource { shard: ShardId(shard), node: NodeId(node) };
-            let piece = self.client.backup_piece(id, source, request.piece, self.clock.now() + ANSWER_WAIT_MAX).await;
-            let piece = piece.with_context(|| format!("node {node} stopped copying shard {shard}: back up again"))?;
-            bytes.extend(self.encoder.piece(&piece));
+            let piece =
+                jobs.client.backup_piece(id, source, self.piece, jobs.context.clock.now() + ANSWER_WAIT_MAX).await;
+            let piece = piece.map_err(|error| piece_failed(error, source))?;
+            bytes.extend(jobs.encoder.piece(&piece));
             sources.extend((!piece.is_last).then_some((shard, node)));
         }
-        let next =
-            (!sources.is_empty()).then(|| ReadBackup { backup: request.backup, piece: request.piece + 1, sources });
+        let next = (!sources.is_empty()).then(|| ReadBackup { backup: self.backup, piece: self.piece + 1, sources });
         Ok(BackupBytes { base64: BASE64_STANDARD.encode(bytes), next })
     }
+}
 
-    async fn begin_backup(&self) -> Result<BackupBytes> {
-        let header = self.client.begin_backup(self.clock.now() + ANSWER_WAIT_MAX).await?;
-        let header = BackupHeader { is_server: self.is_server, ..header };
-        let sources = header.sources.iter().map(|source| (source.shard.0, source.node.0)).collect();
-        let next = Some(ReadBackup { backup: Some(header.id.to_string()), piece: 0, sources });
-        Ok(BackupBytes { base64: BASE64_STANDARD.encode(self.encoder.header(&header)), next })
-    }
+fn piece_failed(error: ServiceError, BackupSource { shard, node }: BackupSource) -> JobError {
+    // A node calls the request invalid if it has dropped its snapshot, or is at another piece.
+    let error = if matches!(error, ServiceError::Invalid) { JobError::conflict(error) } else { error.into() };
+    error.context(format!("node {} stopped copying shard {}: back up again", node.0, shard.0))
+}
 
-    async fn check_restore(self: Arc<Self>, request: CheckRestore) -> Result<RestoreReport> {
-        let from =
-            CheckPosition { shards_done: request.shards_done, after: BASE64_STANDARD.decode(request.after)?.into() };
-        let step = self.collector.check_restore(from, self.as_ref(), self.clock.now() + CHECK_STEP_MAX).await?;
-        self.objects.refresh_placement().await?;
+async fn begin_backup(jobs: &Jobs) -> Result<BackupBytes, JobError> {
+    let header = jobs.client.begin_backup(jobs.context.clock.now() + ANSWER_WAIT_MAX).await?;
+    let header = BackupHeader { is_server: matches!(jobs.metadata, MetadataPlace::OwnDisks), ..header };
+    let sources = header.sources.iter().map(|source| (source.shard.0, source.node.0)).collect();
+    let next = Some(ReadBackup { backup: Some(header.id.to_string()), piece: 0, sources });
+    Ok(BackupBytes { base64: BASE64_STANDARD.encode(jobs.encoder.header(&header)), next })
+}
+
+#[async_trait]
+impl Job for CheckRestore {
+    type Answer = RestoreReport;
+
+    async fn run(self, jobs: &Jobs) -> Result<RestoreReport, JobError> {
+        let from = position(self.shards_done, &self.after)?;
+        let step = jobs.collector.check_restore(from, jobs, jobs.context.clock.now() + CHECK_STEP_MAX).await?;
+        jobs.objects.refresh_placement().await?;
         Ok(RestoreReport {
             blobs: step.blobs,
             moved_fragments: step.moved_fragments,
@@ -186,17 +143,22 @@ impl BackupJobs {
                 .map(|at| CheckRestore { shards_done: at.shards_done, after: BASE64_STANDARD.encode(at.after) }),
         })
     }
+}
 
-    async fn finish_restore(self: Arc<Self>, _: FinishRestore) -> Result<FinishedRestore> {
-        let cluster = self.client.cluster_row(self.clock.now() + ANSWER_WAIT_MAX).await?;
+#[async_trait]
+impl Job for FinishRestore {
+    type Answer = FinishedRestore;
+
+    async fn run(self, jobs: &Jobs) -> Result<FinishedRestore, JobError> {
+        let cluster = jobs.client.cluster_row(jobs.context.clock.now() + ANSWER_WAIT_MAX).await?;
         let was_under_way = cluster.is_some_and(|row| row.unfinished_restore().is_some());
-        self.client.submit(Route::ROOT, command::FinishRestore, self.clock.now() + ANSWER_WAIT_MAX).await?;
+        jobs.client.submit(Route::ROOT, command::FinishRestore, jobs.context.clock.now() + ANSWER_WAIT_MAX).await?;
         Ok(FinishedRestore { was_under_way })
     }
 }
 
 #[async_trait]
-impl BlobStore for BackupJobs {
+impl BlobStore for Jobs {
     async fn store_again(&self, label: &Label, old: &BlobPlace, bytes: &[u8]) -> Result<(), String> {
         let mut reason = String::new();
         for _ in 0..STORE_ATTEMPTS_MAX {
@@ -206,7 +168,7 @@ impl BlobStore for BackupJobs {
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
                 Err(error) => reason = format!("{:#}", anyhow::Error::new(error)),
             }
-            self.clock.sleep(STORE_PAUSE).await;
+            self.context.clock.sleep(STORE_PAUSE).await;
         }
         Err(reason)
     }

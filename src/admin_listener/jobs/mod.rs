@@ -1,7 +1,56 @@
 //! The *jobs*: operations that do more than read or change the metadata, such as garbage collection.
 
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use cairn_metadata::MetadataClient;
+use cairn_objects::Objects;
+use cairn_repair::Collector;
+use cairn_runtime::Context;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::backup_file::BackupEncoder;
+
 mod backup;
+mod collect;
+mod error;
+mod metadata_nodes;
 mod verify;
 
-pub use backup::{BackupJobs, CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+pub use collect::CollectNow;
+pub use error::JobError;
+pub use metadata_nodes::{AddMetadataNode, MetadataNodes, RemoveMetadataNode};
 pub use verify::Verify;
+
+/// The server's side of a job. The implementing type holds the parameters. A job can take hours, so the log gets a line
+/// when the job begins. That line has the request's whole body, which must not contain a secret.
+#[async_trait]
+pub trait Job: DeserializeOwned + Send {
+    type Answer: Serialize + DeserializeOwned + Send;
+
+    fn parse(body: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice(body)
+    }
+
+    async fn run(self, jobs: &Jobs) -> Result<Self::Answer, JobError>;
+}
+
+/// The parts of a process with which jobs work.
+pub struct Jobs {
+    pub context: Context,
+    pub client: MetadataClient,
+    pub collector: Collector,
+    pub objects: Objects,
+    pub encoder: BackupEncoder,
+    pub metadata: MetadataPlace,
+}
+
+/// The place where the cluster keeps its metadata.
+#[derive(Clone)]
+pub enum MetadataPlace {
+    /// The process is `cairn server`, which creates metadata members on its own disks automatically.
+    OwnDisks,
+    Nodes(Arc<dyn MetadataNodes>),
+}

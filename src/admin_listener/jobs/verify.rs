@@ -1,14 +1,15 @@
-//! The request and the answer of `cairn admin heal verify`.
+//! The server's side of `cairn admin heal verify`.
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result};
+use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cairn_model::admin::AdminOperation;
-use cairn_repair::{CheckPosition, Collector};
-use cairn_runtime::Instant;
+use cairn_repair::CheckPosition;
 use serde::{Deserialize, Serialize};
+
+use super::{Job, JobError, Jobs};
+use crate::limits::{READ_STEP_MAX, VERIFY_WAIT_MAX};
 
 /// Compares all blobs with the fragments on the disks.
 #[derive(Serialize, Deserialize, Default)]
@@ -39,25 +40,19 @@ pub struct Verified {
     pub next: Option<Verify>,
 }
 
-impl AdminOperation for Verify {
-    const PATH: &'static str = "heal/verify";
+#[async_trait]
+impl Job for Verify {
     type Answer = Verified;
-}
 
-impl Verify {
-    /// Parses the body of a request. An empty body asks for the defaults.
-    pub fn parse(body: &[u8]) -> Result<Self> {
-        if body.is_empty() {
-            Ok(Self::default())
-        } else {
-            serde_json::from_slice(body).context("the request is not valid")
-        }
+    /// An empty body asks for the defaults.
+    fn parse(body: &[u8]) -> serde_json::Result<Self> {
+        if body.is_empty() { Ok(Self::default()) } else { serde_json::from_slice(body) }
     }
 
-    pub async fn perform(self, collector: &Collector, deadline: Instant) -> Result<Verified> {
+    async fn run(self, Jobs { context, collector, .. }: &Jobs) -> Result<Verified, JobError> {
+        let deadline = context.clock.now() + if self.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };
         let (found, next) = if self.read {
-            let after = BASE64_STANDARD.decode(self.after).context("the position is not valid")?.into();
-            collector.verify_data(CheckPosition { shards_done: self.shards_done, after }, deadline).await?
+            collector.verify_data(position(self.shards_done, &self.after)?, deadline).await?
         } else {
             (collector.verify_redundancy(deadline).await?, None)
         };
@@ -88,4 +83,10 @@ impl Verified {
         self.read &= step.read;
         self.next = step.next;
     }
+}
+
+/// Decodes the position at which a step of a check begins.
+pub(super) fn position(shards_done: usize, after: &str) -> Result<CheckPosition, JobError> {
+    let invalid = |error| JobError::invalid(format!("the position is not valid: {error}"));
+    Ok(CheckPosition { shards_done, after: BASE64_STANDARD.decode(after).map_err(invalid)?.into() })
 }

@@ -41,7 +41,7 @@ pub use error::{AdminError, AdminFailure, Entity};
 pub use names::{
     AccountName, AccountReference, Email, InvalidName, KmsKeyName, NamespaceName, PolicyName, UserName, UserPath,
 };
-pub use operation::{AdminOperation, Done, EnabledState, Perform};
+pub use operation::{Done, EnabledState, Perform};
 pub use sender::{ProvenSender, SignatureRules};
 
 /// The service name with which requests to the admin API are signed (in the SigV4 credential scope). It differs from

@@ -1,4 +1,4 @@
-//! The traits of an operation, and the types that several operations share.
+//! The trait of an operation, and the types that several operations share.
 
 use async_trait::async_trait;
 use serde::de::DeserializeOwned;
@@ -7,17 +7,12 @@ use serde::{Deserialize, Serialize};
 use super::administrator::Administrator;
 use super::error::AdminError;
 
-/// An administrative operation. The implementing type holds the parameters.
-pub trait AdminOperation: Serialize + DeserializeOwned + Send {
-    /// The end of the path: `NOUN/VERB`.
-    const PATH: &'static str;
-
-    type Answer: Serialize + DeserializeOwned + Send;
-}
-
-/// The server's side of an [`AdminOperation`].
+/// An administrative operation. The implementing type holds the parameters. A row in `src/admin_listener/table.rs` gives
+/// the operation its route.
 #[async_trait]
-pub trait Perform: AdminOperation {
+pub trait Perform: DeserializeOwned + Send {
+    type Answer: Serialize + DeserializeOwned + Send;
+
     /// Describes the operation's target for the log, such as "user 'ann'". Never returns a secret.
     fn about(&self) -> String;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_model::Model;
-use cairn_model::admin::{AccountReference, AdminError, AdminOperation, Administrator, Done, Entity, Perform};
+use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_replication::link::{LinkError, empty_body};
 use cairn_replication::regions::{Contact, Links, Region};
 use futures::future::join_all;
@@ -127,33 +127,10 @@ pub struct RemoveRegion {
     pub name: String,
 }
 
-impl AdminOperation for InviteRegion {
-    const PATH: &'static str = "region/invite";
-    type Answer = RegionInvited;
-}
-
-impl AdminOperation for JoinRegion {
-    const PATH: &'static str = "region/join";
-    type Answer = RegionJoined;
-}
-
-impl AdminOperation for ListRegions {
-    const PATH: &'static str = "region/list";
-    type Answer = RegionList;
-}
-
-impl AdminOperation for SetRegion {
-    const PATH: &'static str = "region/set";
-    type Answer = RegionInfo;
-}
-
-impl AdminOperation for RemoveRegion {
-    const PATH: &'static str = "region/remove";
-    type Answer = Done;
-}
-
 #[async_trait]
 impl Perform for InviteRegion {
+    type Answer = RegionInvited;
+
     fn about(&self) -> String {
         self.name.clone().map(|name| Entity::Region(name).to_string()).unwrap_or_default()
     }
@@ -173,6 +150,8 @@ impl Perform for InviteRegion {
 
 #[async_trait]
 impl Perform for JoinRegion {
+    type Answer = RegionJoined;
+
     fn about(&self) -> String {
         Entity::Region(self.name.clone()).to_string()
     }
@@ -205,6 +184,8 @@ impl Perform for JoinRegion {
 
 #[async_trait]
 impl Perform for ListRegions {
+    type Answer = RegionList;
+
     fn about(&self) -> String {
         String::new()
     }
@@ -222,6 +203,8 @@ impl Perform for ListRegions {
 
 #[async_trait]
 impl Perform for SetRegion {
+    type Answer = RegionInfo;
+
     fn about(&self) -> String {
         Entity::Region(self.name.clone()).to_string()
     }
@@ -261,6 +244,8 @@ impl SetRegion {
 
 #[async_trait]
 impl Perform for RemoveRegion {
+    type Answer = Done;
+
     fn about(&self) -> String {
         Entity::Region(self.name.clone()).to_string()
     }

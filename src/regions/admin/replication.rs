@@ -22,7 +22,6 @@ pub(crate) use self::consent::agree_to_standby;
 pub(crate) use self::enable::{add_return_rule, may_pair};
 pub(crate) use self::peer::{PeerService, SERVICE};
 pub(crate) use self::verify::verify_direction;
-use cairn_model::admin::{AdminOperation, Done};
 
 /// A bucket, as the administrator of this cluster names it.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
@@ -242,44 +241,4 @@ pub struct VerifyReplication {
 pub struct VerifyIdentities {
     pub routes: RouteChoice,
     pub repair: bool,
-}
-
-impl AdminOperation for EnableReplication {
-    const PATH: &'static str = "replication/enable";
-    type Answer = ReplicationEnabled;
-}
-
-impl AdminOperation for AcceptReplication {
-    const PATH: &'static str = "replication/accept";
-    type Answer = Done;
-}
-
-impl AdminOperation for ShowReplication {
-    const PATH: &'static str = "replication/status";
-    type Answer = RouteList;
-}
-
-impl AdminOperation for ChangeReplication {
-    const PATH: &'static str = "replication/change";
-    type Answer = RouteList;
-}
-
-impl AdminOperation for ListReplicationFailures {
-    const PATH: &'static str = "replication/failures";
-    type Answer = ReplicationFailureList;
-}
-
-impl AdminOperation for ListDirections {
-    const PATH: &'static str = "replication/directions";
-    type Answer = Vec<ListedDirection>;
-}
-
-impl AdminOperation for VerifyReplication {
-    const PATH: &'static str = "replication/verify";
-    type Answer = Option<Progress>;
-}
-
-impl AdminOperation for VerifyIdentities {
-    const PATH: &'static str = "replication/verify-identities";
-    type Answer = Vec<String>;
 }

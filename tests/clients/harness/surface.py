@@ -172,6 +172,9 @@ def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
 
 
 def routes_in_code(sources: Path) -> Iterator[Item]:
+    for method, path in re.findall(r'^ +([A-Z]+) "(/\S*)",', rust_code(sources, "src/admin_listener"), re.MULTILINE):
+        yield Item("route", method, path)
+    # Releases up to 0.1.0 have no table of routes.
     code = rust_code(sources, "cmd", "src/gateway/admin")
     for path in re.findall(r'const PATH: .* = "(.*)"', code):
         yield Item("route", "POST", f"/admin/v1/{path}")

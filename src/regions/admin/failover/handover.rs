@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cairn_model::admin::{AdminError, AdminOperation, Administrator, Perform};
+use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_replication::homes::{Homes, Move};
 use cairn_replication::status::{RouteState, RouteStatus, route_status};
 use cairn_runtime::Instant;
@@ -65,13 +65,10 @@ pub struct HandedOver {
     pub leaves_data: bool,
 }
 
-impl AdminOperation for HandOver {
-    const PATH: &'static str = "region/handover";
-    type Answer = HandedOver;
-}
-
 #[async_trait]
 impl Perform for HandOver {
+    type Answer = HandedOver;
+
     fn about(&self) -> String {
         about_region(&self.region)
     }
@@ -89,13 +86,10 @@ pub struct CancelHandover {
     pub region: String,
 }
 
-impl AdminOperation for CancelHandover {
-    const PATH: &'static str = "region/cancel-handover";
-    type Answer = HomeList;
-}
-
 #[async_trait]
 impl Perform for CancelHandover {
+    type Answer = HomeList;
+
     fn about(&self) -> String {
         about_region(&self.region)
     }

@@ -5,7 +5,7 @@
 //! is a *handover*. A failover after the loss of a region is a *takeover*.
 
 use async_trait::async_trait;
-use cairn_model::admin::{AccountReference, AdminError, AdminOperation, Administrator, LISTED_MAX, Perform};
+use cairn_model::admin::{AccountReference, AdminError, Administrator, LISTED_MAX, Perform};
 use cairn_replication::coverage::skipped_replicas;
 use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
 use serde::{Deserialize, Serialize};
@@ -22,13 +22,10 @@ pub struct CarryAccounts {
     pub accounts: Vec<AccountReference>,
 }
 
-impl AdminOperation for CarryAccounts {
-    const PATH: &'static str = "region/carry";
-    type Answer = HomeList;
-}
-
 #[async_trait]
 impl Perform for CarryAccounts {
+    type Answer = HomeList;
+
     fn about(&self) -> String {
         let accounts: Vec<_> = self.accounts.iter().map(AccountReference::as_str).collect();
         format!("{}: {}", about_region(&self.region), accounts.join(", "))
@@ -72,13 +69,10 @@ pub struct HomeLine {
     pub region: Option<String>,
 }
 
-impl AdminOperation for ShowHomes {
-    const PATH: &'static str = "region/homes";
-    type Answer = HomeList;
-}
-
 #[async_trait]
 impl Perform for ShowHomes {
+    type Answer = HomeList;
+
     fn about(&self) -> String {
         about_region(&self.region)
     }

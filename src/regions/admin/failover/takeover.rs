@@ -6,7 +6,7 @@
 //! failover is stored as a `Move`.
 
 use async_trait::async_trait;
-use cairn_model::admin::{AdminError, AdminOperation, Administrator, Perform};
+use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_replication::homes::{Homes, Move};
 use cairn_types::record::Record;
 use serde::{Deserialize, Serialize};
@@ -34,13 +34,10 @@ pub struct TookOver {
     pub without_rule: Vec<String>,
 }
 
-impl AdminOperation for TakeOver {
-    const PATH: &'static str = "region/takeover";
-    type Answer = TookOver;
-}
-
 #[async_trait]
 impl Perform for TakeOver {
+    type Answer = TookOver;
+
     fn about(&self) -> String {
         about_region(&self.region)
     }
@@ -106,13 +103,10 @@ pub struct StrandedLine {
     pub latest: bool,
 }
 
-impl AdminOperation for ListStranded {
-    const PATH: &'static str = "region/stranded";
-    type Answer = StrandedList;
-}
-
 #[async_trait]
 impl Perform for ListStranded {
+    type Answer = StrandedList;
+
     fn about(&self) -> String {
         about_region(&self.region)
     }

@@ -16,7 +16,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::MetadataError;
 use cairn_model::Model;
-use cairn_model::admin::{self, AdminError, Administrator, Entity, Perform};
+use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
 use cairn_replication::rules::Rules;
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_types::CanonicalId;
@@ -40,11 +40,13 @@ record! {
 
 #[async_trait]
 impl Perform for AcceptReplication {
+    type Answer = Done;
+
     fn about(&self) -> String {
         format!("{}: {}", self.route, if self.allow { "accepted" } else { "revoked" })
     }
 
-    async fn perform(self, by: &Administrator) -> Result<admin::Done, AdminError> {
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let model = &by.model;
         let bucket = named_bucket(model, &self.route.bucket).await?;
         let there = other_address(model, &bucket, &self.route).await?;
@@ -70,7 +72,7 @@ impl Perform for AcceptReplication {
             failover::unpair_bucket(model, pair.here, pair.there).await?;
         }
         free_creation(model, pair).await?;
-        Ok(admin::Done {})
+        Ok(Done {})
     }
 }
 

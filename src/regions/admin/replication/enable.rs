@@ -53,6 +53,8 @@ pub(super) struct Preparation {
 
 #[async_trait]
 impl Perform for EnableReplication {
+    type Answer = ReplicationEnabled;
+
     fn about(&self) -> String {
         format!("{}: {:?}", self.route, self.mode)
     }

@@ -25,6 +25,8 @@ use crate::failover;
 
 #[async_trait]
 impl Perform for ShowReplication {
+    type Answer = RouteList;
+
     fn about(&self) -> String {
         format!("bucket '{}'", self.bucket.as_deref().unwrap_or("*"))
     }
@@ -70,6 +72,8 @@ async fn routes_of(model: &Model, bucket: &LocalBucket) -> Result<RouteList, Adm
 
 #[async_trait]
 impl Perform for ChangeReplication {
+    type Answer = RouteList;
+
     fn about(&self) -> String {
         format!("{}: {:?}", self.routes, self.action)
     }
@@ -128,6 +132,8 @@ async fn act(
 
 #[async_trait]
 impl Perform for ListReplicationFailures {
+    type Answer = ReplicationFailureList;
+
     fn about(&self) -> String {
         self.routes.to_string()
     }

@@ -31,6 +31,8 @@ fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
 
 #[async_trait]
 impl Perform for ListDirections {
+    type Answer = Vec<ListedDirection>;
+
     fn about(&self) -> String {
         self.routes.to_string()
     }
@@ -66,6 +68,8 @@ async fn is_within_reach(model: &Model, address: &BucketAddress) -> Result<bool,
 
 #[async_trait]
 impl Perform for VerifyReplication {
+    type Answer = Option<Progress>;
+
     fn about(&self) -> String {
         let Direction { source, destination } = &self.direction;
         format!("{source} to {destination}{}", if self.options.repair { ", with repair" } else { "" })
@@ -154,6 +158,8 @@ pub(super) async fn step(
 
 #[async_trait]
 impl Perform for VerifyIdentities {
+    type Answer = Vec<String>;
+
     fn about(&self) -> String {
         self.routes.to_string()
     }

@@ -1,0 +1,82 @@
+//! Parses the parameters of an operation, performs the operation, and logs the outcome.
+
+use cairn_model::admin::{AdminError, Administrator, Perform};
+use http::StatusCode;
+
+use crate::api::{AdminAnswer, failed, to_json};
+use crate::jobs::{Job, JobError, Jobs};
+
+/// A request for an operation, from a sender who has the right to it.
+///
+/// The generic methods are compiled once for each operation, so they leave the logging to the others.
+pub(crate) struct Call<'a> {
+    /// The operation's name in the log: `NOUN/VERB`.
+    pub(crate) name: &'a str,
+    pub(crate) by: &'a Administrator,
+    pub(crate) jobs: &'a Jobs,
+    pub(crate) body: &'a [u8],
+}
+
+impl Call<'_> {
+    pub(crate) async fn perform<O: Perform>(self) -> AdminAnswer {
+        let operation: O = match serde_json::from_slice(self.body) {
+            Ok(operation) => operation,
+            Err(error) => return self.refused("", &AdminError::Malformed(error)),
+        };
+        let about = operation.about();
+        match operation.perform(self.by).await {
+            Ok(answer) => {
+                let (created_key, body) = (O::created_key(&answer), to_json(&answer));
+                self.confirm(&about, created_key, body).await
+            }
+            Err(error) => self.refused(&about, &error),
+        }
+    }
+
+    /// An account that exists in two regions can be changed only in one of them, its *home*. A failover moves the home
+    /// to the other region. If a failover began during this operation, the change could be lost. `confirm_home` then
+    /// returns an error.
+    async fn confirm(&self, about: &str, created_key: Option<&str>, body: Vec<u8>) -> AdminAnswer {
+        match self.by.confirm_home().await {
+            Ok(()) => self.done(about, created_key, body),
+            Err(error) => self.refused(about, &error),
+        }
+    }
+
+    pub(crate) async fn run_job<J: Job>(self) -> AdminAnswer {
+        let about = String::from_utf8_lossy(self.body);
+        self.job_begins(&about);
+        let outcome = match J::parse(self.body) {
+            Ok(job) => job.run(self.jobs).await,
+            Err(error) => Err(JobError::invalid(format!("the request is not valid: {error}"))),
+        };
+        match outcome {
+            // The answer of a job has its fields in alphabetical order, which `json!` gives them.
+            Ok(answer) => self.done(&about, None, to_json(&serde_json::json!(answer))),
+            Err(error) => self.job_failed(&about, &error),
+        }
+    }
+
+    fn done(&self, about: &str, created_key: Option<&str>, body: Vec<u8>) -> AdminAnswer {
+        let (operation, credential) = (self.name, &self.by.credential);
+        tracing::info!(operation, about, created_key, credential, "administrative operation done");
+        AdminAnswer { status: StatusCode::OK, body }
+    }
+
+    fn refused(&self, about: &str, error: &AdminError) -> AdminAnswer {
+        let (operation, credential) = (self.name, &self.by.credential);
+        tracing::info!(operation, about, credential, error = error.to_string(), "administrative operation refused");
+        failed(error)
+    }
+
+    fn job_begins(&self, about: &str) {
+        let (operation, credential) = (self.name, &self.by.credential);
+        tracing::info!(operation, about, credential, "administrative operation begins");
+    }
+
+    fn job_failed(&self, about: &str, error: &JobError) -> AdminAnswer {
+        let (operation, credential) = (self.name, &self.by.credential);
+        tracing::info!(operation, about, credential, error = error.to_string(), "administrative operation failed");
+        error.answer()
+    }
+}

@@ -1,0 +1,91 @@
+//! The handlers of the pages that every process serves: health checks, metrics and status.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cairn_runtime::{Clock, Instant};
+use http::{Response, StatusCode, Uri};
+use serde::Serialize;
+use tokio::sync::Mutex;
+
+use crate::api::{AdminAnswer, to_json};
+use crate::exposition::ClusterMetrics;
+use crate::health::{HealthCheck, Readiness, text};
+use crate::status::{StatusPage, StatusSource};
+
+/// Asks for the page that `cairn admin status --json` prints. One page is built at a time, and waiting requests share
+/// the next one.
+#[derive(Serialize)]
+pub struct ShowStatus;
+
+/// Asks for the page that `cairn admin heal status --json` prints.
+#[derive(Serialize)]
+pub struct ShowHealing;
+
+pub(crate) struct Pages {
+    pub(crate) clock: Clock,
+    pub(crate) readiness: Readiness,
+    pub(crate) source: Arc<dyn StatusSource>,
+    /// The metrics of the whole cluster, which gateways and `cairn server` show in addition to their own metrics.
+    pub(crate) cluster_metrics: Option<ClusterMetrics>,
+    /// The last status page and the time when its scan began. The lock is held during a scan.
+    pub(crate) last_status: Mutex<Option<(Instant, StatusPage)>>,
+}
+
+pub(crate) async fn live(pages: &Pages, _: &Uri) -> Response<Bytes> {
+    pages.readiness.answer(HealthCheck::Live).await
+}
+
+pub(crate) async fn serving(pages: &Pages, _: &Uri) -> Response<Bytes> {
+    pages.readiness.answer(HealthCheck::Serving).await
+}
+
+pub(crate) async fn ready(pages: &Pages, _: &Uri) -> Response<Bytes> {
+    pages.readiness.answer(HealthCheck::Ready).await
+}
+
+pub(crate) async fn cluster(pages: &Pages, uri: &Uri) -> Response<Bytes> {
+    // Any parameter that starts with `maintenance` selects `Maintenance`, except `maintenance=false`. Otherwise a
+    // typing error would select the weaker check `Cluster`, which can pass even when it is unsafe to stop the node.
+    let is_maintenance = |pair: &str| pair.starts_with("maintenance") && pair != "maintenance=false";
+    let check = match uri.query().unwrap_or_default().split('&').any(is_maintenance) {
+        true => HealthCheck::Maintenance,
+        false => HealthCheck::Cluster,
+    };
+    pages.readiness.answer(check).await
+}
+
+pub(crate) async fn metrics(pages: &Pages, _: &Uri) -> Response<Bytes> {
+    let mut page = cairn_telemetry::metrics::scrape(&pages.clock);
+    if let Some(cluster) = &pages.cluster_metrics {
+        cluster.add_to(&mut page).await;
+    }
+    text(StatusCode::OK, page.to_string())
+}
+
+/// Answers with a fresh page: its scan of the cluster starts later than this call. So if several requests arrive during
+/// one scan, they all wait for the next scan and share its page.
+pub(crate) async fn status(pages: &Pages, _: &Uri) -> Response<Bytes> {
+    let asked = pages.clock.now();
+    let mut last = pages.last_status.lock().await;
+    if let Some((began, page)) = &*last
+        && *began > asked
+    {
+        return json(page);
+    }
+    metrics::counter!("cairn_status_pages_total").increment(1);
+    let began = pages.clock.now();
+    let (_, page) = last.insert((began, pages.source.status().await));
+    json(page)
+}
+
+pub(crate) async fn heal(pages: &Pages, _: &Uri) -> Response<Bytes> {
+    match pages.source.heal().await {
+        Ok(page) => json(&page),
+        Err(error) => text(StatusCode::SERVICE_UNAVAILABLE, format!("the metadata does not answer: {error}\n")),
+    }
+}
+
+fn json(value: &impl Serialize) -> Response<Bytes> {
+    AdminAnswer { status: StatusCode::OK, body: to_json(value) }.into()
+}

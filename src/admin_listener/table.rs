@@ -1,0 +1,177 @@
+//! Every route of the admin port. The router, the check of rights, the clients and `docs/reference/admin-api.md` all
+//! come from this table. [`crate::route`] explains the columns.
+
+use cairn_admin as admin;
+use cairn_regions::admin as regions;
+
+use crate::route::routes;
+use crate::{HealPage, StatusPage, jobs, pages};
+
+routes! {
+    "Health, metrics and status" {
+        /// Answers 200 while the process runs.
+        GET "/health/live", Everybody, Page(pages::live);
+        /// Answers 200 if the process has started and reaches the metadata.
+        GET "/health/serving", Everybody, Page(pages::serving);
+        /// Answers 200 if the process is serving and meets the conditions of its role, such as having caught up.
+        GET "/health/ready", Everybody, Page(pages::ready);
+        /// Answers 200 if the cluster accepts writes, and with `?maintenance=true` only if this node may stop too.
+        GET "/health/cluster", Everybody, Page(pages::cluster);
+        /// Returns the metrics in the text format of Prometheus.
+        GET "/metrics", Everybody, Page(pages::metrics);
+        /// Shows all nodes, disks and shards.
+        GET "/admin/v1/status", Administrator, Page(pages::status, pages::ShowStatus => StatusPage);
+        /// Shows the redundancy of the data and the progress of repairs.
+        GET "/admin/v1/heal", Administrator, Page(pages::heal, pages::ShowHealing => HealPage);
+    }
+    "Accounts" {
+        /// Creates an account and its first access key.
+        POST "/admin/v1/account/create", Administrator, Perform(admin::CreateAccount);
+        /// Lists the accounts.
+        POST "/admin/v1/account/list", Administrator, Perform(admin::ListAccounts);
+        /// Shows one account.
+        POST "/admin/v1/account/show", Administrator, Perform(admin::ShowAccount);
+        /// Enables or disables an account, with its access keys and those of its users.
+        POST "/admin/v1/account/set-state", Administrator, Perform(admin::SetAccountState);
+        /// Deletes an account that has no users and no buckets.
+        POST "/admin/v1/account/delete", Administrator, Perform(admin::DeleteAccount);
+    }
+    "Users" {
+        /// Creates a user without access keys or policies.
+        POST "/admin/v1/user/create", Administrator, Perform(admin::CreateUser);
+        /// Lists the users of an account.
+        POST "/admin/v1/user/list", Administrator, Perform(admin::ListUsers);
+        /// Shows a user and the names of the attached policies.
+        POST "/admin/v1/user/show", Administrator, Perform(admin::ShowUser);
+        /// Deletes a user who has no access keys.
+        POST "/admin/v1/user/delete", Administrator, Perform(admin::DeleteUser);
+    }
+    "Access keys" {
+        /// Creates an access key, and returns its secret once.
+        POST "/admin/v1/key/create", Administrator, Perform(admin::CreateKey);
+        /// Stores a key pair that the caller has chosen.
+        POST "/admin/v1/key/import", Administrator, Perform(admin::ImportKey);
+        /// Lists the access keys of a user or of an account.
+        POST "/admin/v1/key/list", Administrator, Perform(admin::ListKeys);
+        /// Enables or disables an access key.
+        POST "/admin/v1/key/set-state", Administrator, Perform(admin::SetKeyState);
+        /// Deletes an access key.
+        POST "/admin/v1/key/delete", Administrator, Perform(admin::DeleteKey);
+    }
+    "Policies" {
+        /// Creates or replaces a policy.
+        POST "/admin/v1/policy/create", Administrator, Perform(admin::CreatePolicy);
+        /// Lists the policies of an account.
+        POST "/admin/v1/policy/list", Administrator, Perform(admin::ListPolicies);
+        /// Shows a policy with its document.
+        POST "/admin/v1/policy/show", Administrator, Perform(admin::ShowPolicy);
+        /// Deletes a policy that no user has.
+        POST "/admin/v1/policy/delete", Administrator, Perform(admin::DeletePolicy);
+        /// Attaches a policy to a user.
+        POST "/admin/v1/policy/attach", Administrator, Perform(admin::AttachPolicy);
+        /// Detaches a policy from a user.
+        POST "/admin/v1/policy/detach", Administrator, Perform(admin::DetachPolicy);
+    }
+    "KMS keys" {
+        /// Creates a KMS key.
+        POST "/admin/v1/kms/create", Administrator, Perform(admin::CreateKmsKey);
+        /// Lists the KMS keys of an account.
+        POST "/admin/v1/kms/list", Administrator, Perform(admin::ListKmsKeys);
+        /// Shows one KMS key.
+        POST "/admin/v1/kms/show", Administrator, Perform(admin::ShowKmsKey);
+        /// Enables or disables a KMS key.
+        POST "/admin/v1/kms/set-state", Administrator, Perform(admin::SetKmsKeyState);
+        /// Adds a new version to a KMS key.
+        POST "/admin/v1/kms/rotate", Administrator, Perform(admin::RotateKmsKey);
+        /// Grants or revokes another account's permission to use a KMS key.
+        POST "/admin/v1/kms/share", Administrator, Perform(admin::ShareKmsKey);
+        /// Deletes a KMS key, at once or after some days.
+        POST "/admin/v1/kms/delete", Administrator, Perform(admin::DeleteKmsKey);
+        /// Cancels the scheduled deletion of a KMS key.
+        POST "/admin/v1/kms/cancel-deletion", Administrator, Perform(admin::CancelKmsKeyDeletion);
+    }
+    "Disks" {
+        /// Creates a disk in an empty directory of a running node.
+        POST "/admin/v1/disk/add", Administrator, Perform(admin::AddDisk);
+        /// Removes a disk, and creates a new one in the same directory.
+        POST "/admin/v1/disk/replace", Administrator, Perform(admin::ReplaceDisk);
+        /// Removes a disk from the cluster.
+        POST "/admin/v1/disk/remove", Administrator, Perform(admin::RemoveDisk);
+        /// Begins to move the data of a disk to other disks.
+        POST "/admin/v1/disk/drain", Administrator, Perform(admin::DrainDisk);
+        /// Tests a disk and puts it back into service.
+        POST "/admin/v1/disk/admit", Administrator, Perform(admin::AdmitDisk);
+    }
+    "Nodes" {
+        /// Announces a maintenance window for a node.
+        POST "/admin/v1/node/hold", Administrator, Perform(admin::HoldNode);
+        /// Begins to move the data of a node to other nodes.
+        POST "/admin/v1/node/drain", Administrator, Perform(admin::DrainNode);
+        /// Stops draining a node.
+        POST "/admin/v1/node/admit", Administrator, Perform(admin::AdmitNode);
+        /// Removes a node and its disks for good.
+        POST "/admin/v1/node/remove", Administrator, Perform(admin::RemoveNode);
+    }
+    "Stored data" {
+        /// Runs one pass of the garbage collector.
+        POST "/admin/v1/collect", Administrator, Job(jobs::CollectNow);
+        /// Compares all blobs with the fragments on the disks.
+        POST "/admin/v1/heal/verify", Administrator, Job(jobs::Verify);
+    }
+    "Metadata" {
+        /// Adds a metadata node.
+        POST "/admin/v1/metadata/add", Administrator, Job(jobs::AddMetadataNode);
+        /// Takes a metadata node out of all shards.
+        POST "/admin/v1/metadata/remove", Administrator, Job(jobs::RemoveMetadataNode);
+        /// Begins a backup of the metadata, or returns its next bytes.
+        POST "/admin/v1/metadata/backup", Administrator, Job(jobs::ReadBackup);
+        /// Does one step of comparing restored metadata with the disks.
+        POST "/admin/v1/metadata/check-restore", Administrator, Job(jobs::CheckRestore);
+        /// Finishes a restore, so that unused data is deleted again.
+        POST "/admin/v1/metadata/finish-restore", Administrator, Job(jobs::FinishRestore);
+    }
+    "Regions" {
+        /// Makes a token with which one other cluster can join this one.
+        POST "/admin/v1/region/invite", Administrator, Perform(regions::InviteRegion);
+        /// Links this cluster with the cluster that has made a token.
+        POST "/admin/v1/region/join", Administrator, Perform(regions::JoinRegion);
+        /// Lists the linked regions, and tests each link.
+        POST "/admin/v1/region/list", Administrator, Perform(regions::ListRegions);
+        /// Changes the name, addresses or limits of a linked region.
+        POST "/admin/v1/region/set", Administrator, Perform(regions::SetRegion);
+        /// Removes the link with a region.
+        POST "/admin/v1/region/remove", Administrator, Perform(regions::RemoveRegion);
+    }
+    "Failover" {
+        /// Carries accounts of this region to a linked region.
+        POST "/admin/v1/region/carry", Administrator, Perform(regions::CarryAccounts);
+        /// Shows the home of each carried account and paired bucket.
+        POST "/admin/v1/region/homes", Administrator, Perform(regions::ShowHomes);
+        /// Gives accounts and buckets to a linked region, without losing a write.
+        POST "/admin/v1/region/handover", Administrator, Perform(regions::HandOver);
+        /// Accepts writes again after an interrupted handover.
+        POST "/admin/v1/region/cancel-handover", Administrator, Perform(regions::CancelHandover);
+        /// Takes over the accounts and buckets of a lost region.
+        POST "/admin/v1/region/takeover", Administrator, Perform(regions::TakeOver);
+        /// Lists the versions that a lost region delivered after the takeover.
+        POST "/admin/v1/region/stranded", Administrator, Perform(regions::ListStranded);
+    }
+    "Replication" {
+        /// Sets up replication between two buckets.
+        POST "/admin/v1/replication/enable", Administrator, Perform(regions::EnableReplication);
+        /// Allows another region to set up replication with a bucket of this cluster.
+        POST "/admin/v1/replication/accept", Administrator, Perform(regions::AcceptReplication);
+        /// Shows the state and the lag of each route.
+        POST "/admin/v1/replication/status", Administrator, Perform(regions::ShowReplication);
+        /// Pauses, resumes, resyncs or disables routes.
+        POST "/admin/v1/replication/change", Administrator, Perform(regions::ChangeReplication);
+        /// Lists the changes that the replicator has set aside.
+        POST "/admin/v1/replication/failures", Administrator, Perform(regions::ListReplicationFailures);
+        /// Lists the pairs of source and destination to verify for a bucket.
+        POST "/admin/v1/replication/directions", Administrator, Perform(regions::ListDirections);
+        /// Does one step of comparing a source bucket with its destination.
+        POST "/admin/v1/replication/verify", Administrator, Perform(regions::VerifyReplication);
+        /// Compares a carried account with its copies in the linked regions.
+        POST "/admin/v1/replication/verify-identities", Administrator, Perform(regions::VerifyIdentities);
+    }
+}
