@@ -1,48 +1,37 @@
-//! The commands of `cairn admin`, performed by the first gateway. The simulated gateway has no admin port, so a signed
-//! request goes directly to its `AdminApi`.
+//! The commands of `cairn admin`, performed by the first gateway. The simulated gateway has no admin port, so an
+//! operation is called directly.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bytes::Bytes;
-use cairn_admin_listener::AdminApi;
+use cairn_admin_listener::AdminOperation;
 use cairn_catalog::command::FinishRestore;
 use cairn_catalog::query::MemberNode;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
-use cairn_model::admin::{AdminFailure, AdminOperation, DiskAction, DiskControl, DiskOrder, PATH_PREFIX, SERVICE};
+use cairn_model::Model;
+use cairn_model::admin::{Administrator, DiskAction, DiskControl, DiskOrder, Perform, ProvenSender};
 use cairn_objects::Objects;
 use cairn_placement::{fitting_target, growth};
 use cairn_repair::{BlobStore, CheckPosition, RestoreCheck, change_map};
+use cairn_runtime::Instant;
 use cairn_runtime::sim::log;
-use cairn_runtime::{Context, Instant};
-use cairn_s3::auth::SecretKey;
-use cairn_s3::auth::sign::{Signer, UnsignedRequest};
-use cairn_s3::payload::PayloadMode;
 use cairn_types::{DiskId, Label};
-use http::header::HOST;
-use http::{Method, Request};
 use parking_lot::Mutex;
-use sha2::{Digest, Sha256};
 
-use super::{ACCESS_KEY, Machine, REGION, RunningGateway, SECRET_KEY, SimCluster, deadline};
+use super::{Machine, RunningGateway, SimCluster, deadline};
 
 impl SimCluster {
     /// Performs an operation of the admin API. The error is the message that the command prints.
-    pub(crate) async fn admin<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer, String> {
+    pub(crate) async fn admin<O: Perform + AdminOperation + 'static>(
+        &self,
+        operation: &O,
+    ) -> Result<<O as Perform>::Answer, String> {
         let RunningGateway { gateway, objects, .. } = self.running_gateway();
         let orders = Orders { machines: Arc::clone(&self.machines), client: objects.metadata().clone() };
-        let api = AdminApi::new(gateway.model().clone(), gateway.signature_rules(), Arc::new(orders));
-        let body = serde_json::to_string(operation).expect("an operation can be written as JSON");
-        let request = signed(O::PATH, body.clone().into());
-        let answer = self.gateways[0].spawn("admin", async move { api.answer(request).await }).await;
-        let answer = answer.expect("the first gateway runs");
-        log(format!("admin {} {body}: {}", O::PATH, String::from_utf8_lossy(&answer.body)));
-        if answer.status.is_success() {
-            return Ok(serde_json::from_slice(&answer.body).expect("the answer has the operation's type"));
-        }
-        Err(serde_json::from_slice::<AdminFailure>(&answer.body).expect("a failure has a message").message)
+        let work = perform::<O>(gateway.model().clone(), Arc::new(orders), operation.body());
+        self.gateways[0].spawn("admin", work).await.expect("the first gateway runs")
     }
 
     /// Runs `cairn admin metadata check-restore`.
@@ -70,15 +59,19 @@ impl SimCluster {
     }
 }
 
-pub(crate) fn signed(operation: &str, body: Bytes) -> Request<Bytes> {
-    let path = format!("{PATH_PREFIX}{operation}");
-    let payload = PayloadMode::Signed(Sha256::digest(&body).into());
-    let mut request = Request::post(&path).header(HOST, "gateway").body(body).expect("a good request");
-    let signer = Signer::new(ACCESS_KEY.to_owned(), SecretKey::new(SECRET_KEY.to_owned()), REGION.to_owned());
-    let unsigned = UnsignedRequest { method: &Method::POST, path: &path, query: None };
-    let now = Context::current().clock.wall();
-    signer.with_service(SERVICE).sign_headers(unsigned, request.headers_mut(), payload, now).expect("it can be signed");
-    request
+pub(crate) async fn perform<O: Perform + AdminOperation>(
+    model: Model,
+    disks: Arc<dyn DiskControl>,
+    body: Vec<u8>,
+) -> Result<<O as Perform>::Answer, String> {
+    let by = Administrator::new(model, disks, ProvenSender::new("root", "the simulator".to_owned()));
+    let done = match serde_json::from_slice::<O>(&body).expect("the operation's own JSON").perform(&by).await {
+        Ok(answer) => by.confirm_home().await.map(|()| answer),
+        Err(error) => Err(error),
+    };
+    let done = done.map_err(|error| error.to_string());
+    log(format!("admin {} {}: {}", O::PATH, String::from_utf8_lossy(&body), serde_json::json!(done)));
+    done
 }
 
 /// Takes the place of the orders that `cmd/cairn` sends to the directories of a storage node.

@@ -27,7 +27,7 @@ use cairn_storage::StorageDirectory;
 use cairn_types::{NodeId, SessionId, ShardId};
 use parking_lot::Mutex;
 
-pub(crate) use self::admin::signed;
+pub(crate) use self::admin::perform;
 use self::calls::Breakpoints;
 pub(crate) use self::calls::{Breakpoint, CommandFilter, Moment};
 pub(crate) use self::drive::Drive;

@@ -12,8 +12,9 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
 use std::time::Duration;
 
+use cairn_admin_listener::AdminOperation;
 use cairn_metadata::Health;
-use cairn_model::admin::AdminOperation;
+use cairn_model::admin::Perform;
 use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Clock, Context};
 use cairn_types::UnixMillis;
@@ -106,7 +107,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Repeats a command until it succeeds.
-    async fn command<O: AdminOperation>(&self, operation: O) -> O::Answer {
+    async fn command<O: Perform + AdminOperation + 'static>(&self, operation: O) -> <O as Perform>::Answer {
         self.repeat(O::PATH, async || self.cluster.admin(&operation).await).await
     }
 

@@ -7,26 +7,26 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_admin_listener::AdminApi;
+use cairn_admin_listener::AdminOperation;
 use cairn_catalog::query::MemberNode;
 use cairn_gateway::{Gateway, GatewaySettings};
 use cairn_metadata::{
     Directory, Founder, MetadataClient, MetadataError, MetadataNode, NewCluster, NodeParts, NodeSettings, SessionOwner,
     WriterSession, create_cluster,
 };
-use cairn_model::admin::{AdminOperation, DiskControl, DiskOrder};
+use cairn_model::admin::{DiskControl, DiskOrder, Perform};
 use cairn_model::{Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
 use cairn_regions::admin::Endpoints;
 use cairn_regions::{LinkedRegions, http_link};
-use cairn_runtime::sim::{SimNode, SimWorld, log};
+use cairn_runtime::sim::{SimNode, SimWorld};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::{FragmentService, StorageDirectory};
 use cairn_test_cluster::{NoTransport, StoreSizes, map_of_nodes, set_map, start_storage};
 use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, KIB, MIB, NodeId};
 
 use crate::client::S3Client;
-use crate::cluster::{REGION, Secrets, deadline, init, profile, signed};
+use crate::cluster::{REGION, Secrets, deadline, init, perform, profile};
 
 const S3_PORT: u16 = 9_000;
 const NODE: NodeId = NodeId(1);
@@ -34,14 +34,14 @@ const NODE: NodeId = NodeId(1);
 pub(super) struct Region {
     pub(super) host: SimNode,
     pub(super) s3: S3Client,
-    api: AdminApi,
+    model: Model,
 }
 
 impl Region {
     pub(super) async fn start(world: &SimWorld, name: &str) -> Self {
         let host = world.add_node(name);
-        let api = host.spawn("start", start_server(host.clone())).await.expect("a region starts");
-        Self { s3: S3Client::new(vec![SocketAddr::new(host.address(), S3_PORT)]), host, api }
+        let model = host.spawn("start", start_server(host.clone())).await.expect("a region starts");
+        Self { s3: S3Client::new(vec![SocketAddr::new(host.address(), S3_PORT)]), host, model }
     }
 
     /// Returns the name under which the other regions know this one.
@@ -54,21 +54,17 @@ impl Region {
     }
 
     /// Sends a request to the admin API, as `cairn admin` does. An error is the text of the refusal.
-    pub(super) async fn administer<O: AdminOperation>(&self, operation: O) -> Result<O::Answer, String> {
-        let (api, request) = (self.api.clone(), signed(O::PATH, serde_json::to_vec(&operation).unwrap().into()));
-        let answer = self.host.spawn("admin", async move { api.answer(request).await }).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        if !answer.status.is_success() {
-            let refusal = String::from_utf8_lossy(&answer.body).into_owned();
-            log(format!("{} refuses {}: {refusal}", self.name(), O::PATH));
-            return Err(refusal);
-        }
-        Ok(serde_json::from_slice(&answer.body).expect("the answer has the operation's type"))
+    pub(super) async fn administer<O: Perform + AdminOperation + 'static>(
+        &self,
+        operation: O,
+    ) -> Result<<O as Perform>::Answer, String> {
+        let work = perform::<O>(self.model.clone(), Arc::new(NoDiskCommands), operation.body());
+        self.host.spawn("admin", work).await.map_err(|error| error.to_string())?
     }
 }
 
 /// Must be called in a task of the simulated node `host`.
-async fn start_server(host: SimNode) -> AdminApi {
+async fn start_server(host: SimNode) -> Model {
     let context = Context::current();
     let secrets = Secrets::generate(&context.entropy);
     let (client, cluster) = found(&host, &secrets).await;
@@ -88,7 +84,7 @@ async fn start_server(host: SimNode) -> AdminApi {
     let (serving, tasks) = (gateway.clone(), context.tasks.clone());
     context.tasks.spawn("s3", OnExit::Report, async move { serving.serve(listener).await });
     context.tasks.spawn("replicator", OnExit::Report, async move { regions.run_replicator(&tasks).await });
-    AdminApi::new(model, gateway.signature_rules(), Arc::new(NoDiskCommands))
+    model
 }
 
 /// Starts a metadata node, and makes it a cluster with a root account of its own.
