@@ -90,7 +90,7 @@ mod tests {
         let error = JobError::from(MemberError::Join { node: NodeId(4), source: ServiceError::Busy });
         assert_eq!(
             error.context("cannot add").to_string(),
-            "cannot add: metadata node 4 did not join: the node is busy"
+            "cannot add: metadata node n4 did not join: the node is busy"
         );
     }
 }
