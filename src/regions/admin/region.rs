@@ -36,7 +36,8 @@ pub struct InviteRegion {
     pub valid_for_seconds: u64,
 }
 
-/// The answer to `InviteRegion`. Has no `Debug`, because the token holds a secret.
+/// An invitation for one other cluster.
+// Has no `Debug`, because the token holds a secret.
 #[derive(Serialize, Deserialize)]
 pub struct RegionInvited {
     pub token: String,
