@@ -103,7 +103,7 @@ fn config_subcommand() -> Command {
         )
 }
 
-fn role_named(name: &str) -> Option<Role> {
+pub(crate) fn role_named(name: &str) -> Option<Role> {
     Role::ALL.into_iter().find(|role| role.name() == name)
 }
 

@@ -7,6 +7,8 @@ mod admin;
 mod cli;
 mod completions;
 mod examples;
+#[cfg(test)]
+mod reference_page;
 
 use std::process::ExitCode;
 
