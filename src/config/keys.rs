@@ -414,8 +414,8 @@ const KEYS: &[Key] = &[
             "rebuild-after",
             &[Role::Server, Role::Metadata],
             "duration",
-            "how long to wait for a missing disk before other disks take over its data; use the same value on all \
-             nodes",
+            "how long to wait for a missing or fenced disk before other disks take over its data; data that one more \
+             failure would make unreadable moves at once; use the same value on all nodes",
         ),
     ),
     with_default(
