@@ -1,18 +1,27 @@
 //! Keeps the `log-level` directives of release 0.1.0 working. A directive such as `cairn::roles=debug` names a module,
 //! and that release had some modules at other paths.
 
-/// The path of a module in release 0.1.0, and a path at which its code is today.
+/// The path of a module that logged in release 0.1.0, and a path at which its code is today.
 const MOVED: &[(&str, &str)] = &[
-    ("cairn::admin_listener", "cairn_admin_listener"),
-    ("cairn::default_buckets", "cairn_config::default_buckets"),
+    ("cairn::default_buckets", "cairn_dropin::minio::default_buckets"),
     ("cairn::dropin", "cairn_dropin"),
-    ("cairn::founding", "cairn_node::founding"),
-    ("cairn::register", "cairn_node::register"),
     ("cairn::roles", "cairn_node"),
     ("cairn::roles::frame", "cairn_process::frame"),
     ("cairn::roles::systemd", "cairn_process::systemd"),
+    ("cairn::root_key", "cairn_node::root_key"),
     ("cairn::telemetry", "cairn_telemetry"),
-    ("cairn_gateway::admin::", "cairn_admin::"),
+    ("cairn_gateway::admin::api", "cairn_admin_listener::api"),
+    ("cairn_gateway::admin::api", "cairn_admin_listener::call"),
+    ("cairn_gateway::admin::port", "cairn_admin_listener::port"),
+    ("cairn_gateway::admin::replication", "cairn_regions::admin::replication"),
+    ("cairn_gateway::buckets", "cairn_model::buckets"),
+    ("cairn_gateway::failover", "cairn_regions::failover"),
+    ("cairn_gateway::http1", "cairn_http_server::http1"),
+    ("cairn_gateway::identity", "cairn_model::identity"),
+    ("cairn_gateway::kms", "cairn_model::kms"),
+    ("cairn_gateway::link", "cairn_regions::link"),
+    ("cairn_gateway::request::errors", "cairn_model::generic_error"),
+    ("cairn_gateway::request::refusal_log", "cairn_http_server::refusal_log"),
 ];
 
 /// Returns `directives`, and for each directive that covers a moved module the same directive with today's path.
@@ -53,7 +62,7 @@ mod tests {
             [
                 enabled!(target: "cairn_node::members", Level::DEBUG),
                 enabled!(target: "cairn_process::frame", Level::DEBUG),
-                enabled!(target: "cairn_admin::disk", Level::DEBUG),
+                enabled!(target: "cairn_admin_listener::call", Level::DEBUG),
             ]
         })
     }
