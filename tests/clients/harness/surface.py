@@ -141,6 +141,10 @@ def accepted_values() -> Iterator[Item]:
                 yield Item("value", role, f"{key}={value}")
 
 
+# The folders that define flags and read variables. The releases before 0.2.0 have only the first.
+PROGRAM = ("cmd", *(f"src/{name}" for name in ("cluster", "config", "directories", "dropin", "kubernetes", "process")))
+
+
 def rust_code(sources: Path, *folders: str) -> str:
     """Returns the code in these folders, without the unit tests."""
     files = [file for folder in folders for file in sorted((sources / folder).rglob("*.rs"))]
@@ -149,7 +153,7 @@ def rust_code(sources: Path, *folders: str) -> str:
 
 def variables_in_code(sources: Path) -> Iterator[Item]:
     """Yields the variables that no help shows, such as those of MinIO."""
-    names = set(re.findall(r'"((?:CAIRN|MINIO)_[A-Z_]*[A-Z])"', rust_code(sources, "cmd")))
+    names = set(re.findall(r'"((?:CAIRN|MINIO)_[A-Z_]*[A-Z])"', rust_code(sources, *PROGRAM)))
     # `cluster up` sets the variables `CAIRN_SUPERVISED…` for its own children.
     return (Item("variable", "in the code", name) for name in names if not name.startswith("CAIRN_SUPERVISED"))
 
@@ -162,7 +166,9 @@ def takes_flag(command: str, flag: str) -> bool:
 
 def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
     """Yields the hidden aliases. A hidden flag that is no alias comes from an earlier release, and is in its list."""
-    aliases = set(re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', rust_code(sources, "cmd", "src/bench")))
+    aliases = set(
+        re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', rust_code(sources, *PROGRAM, "src/bench"))
+    )
     return (
         Item("flag", command, f"--{name}")
         for command in commands
