@@ -3,6 +3,8 @@
 //! `link` carries the calls between two regions. `failover` makes two regions agree on the home of each account and on
 //! the writer of each bucket. [`admin`] has the operations with which an administrator directs both, and replication.
 //!
+//! `pairs` has the changes of buckets that both `admin` and `failover` make.
+//!
 //! A process builds one [`LinkedRegions`]. The gateway hands it the calls that arrive on the S3 port.
 //!
 //! # Invariants
@@ -24,6 +26,7 @@ mod failover;
 pub mod limits;
 mod link;
 mod linked_regions;
+mod pairs;
 
 pub use link::http_link;
 pub use linked_regions::LinkedRegions;

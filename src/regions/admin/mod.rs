@@ -4,6 +4,8 @@ mod failover;
 mod region;
 pub(crate) mod replication;
 
+pub use crate::pairs::places::BucketReference;
+pub use crate::pairs::rules::RuleOptions;
 pub use failover::{
     CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine,
     StrandedList, TakeOver, TookOver, Undelivered,
@@ -13,8 +15,8 @@ pub use region::{
     RemoveRegion, SetRegion,
 };
 pub use replication::{
-    AcceptReplication, BucketReference, ChangeReplication, Direction, EnableReplication, FailurePosition,
-    ListDirections, ListReplicationFailures, ListedDirection, ReplicationEnabled, ReplicationFailure,
-    ReplicationFailureList, ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, RuleOptions,
-    ShowReplication, VerifyIdentities, VerifyReplication,
+    AcceptReplication, ChangeReplication, Direction, EnableReplication, FailurePosition, ListDirections,
+    ListReplicationFailures, ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList,
+    ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, ShowReplication, VerifyIdentities,
+    VerifyReplication,
 };

@@ -4,42 +4,23 @@
 //! `NAMESPACE:NAME` if it belongs to an account with its own namespace. A *carried account* is an account that exists
 //! in two linked regions, with its users, keys and policies.
 
-mod consent;
+mod accept;
+mod choice;
 pub(super) mod coverage;
 mod enable;
 mod peer;
-pub(super) mod places;
 mod routes;
 mod verify;
-
-use std::fmt;
 
 use cairn_replication::compare::{ComparisonOptions, Progress};
 use cairn_replication::status::RouteStatus;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::consent::agree_to_standby;
-pub(crate) use self::enable::{add_return_rule, may_pair};
+use crate::pairs::places::BucketReference;
+use crate::pairs::rules::RuleOptions;
+
 pub(crate) use self::peer::{PeerService, SERVICE};
 pub(crate) use self::verify::verify_direction;
-
-/// A bucket, as the administrator of this cluster names it.
-#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
-#[serde(deny_unknown_fields)]
-pub struct BucketReference {
-    /// The name of a linked region; `None` for this cluster.
-    pub region: Option<String>,
-    pub bucket: String,
-}
-
-impl fmt::Display for BucketReference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.region {
-            Some(region) => write!(f, "{} in {region}", self.bucket),
-            None => f.write_str(&self.bucket),
-        }
-    }
-}
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct Direction {
@@ -68,17 +49,6 @@ pub enum ReplicationMode {
     /// Both buckets have replication rules, but only the bucket in this cluster accepts writes. After a failover, only
     /// the other bucket does.
     OneWriter,
-}
-
-/// The options of the rule that [`EnableReplication`] writes.
-#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
-pub struct RuleOptions {
-    /// Whether the versions that exist already are replicated too.
-    pub existing: bool,
-    /// Only keys with one of these prefixes are replicated. An empty list means all keys.
-    pub prefixes: Vec<String>,
-    /// Whether a delete by version id is replicated.
-    pub deletes: bool,
 }
 
 /// Sets up replication between two buckets: turns versioning on, creates the other bucket if it is missing, and writes

@@ -25,8 +25,8 @@ use cairn_types::record::{Record, record};
 use super::calls::{HomeCall, NewPair, PairAddress};
 use super::configuration::BucketImage;
 use super::{HomeError, PeerRegion, run_all, run_each};
-use crate::admin::replication::{RuleOptions, add_return_rule, may_pair};
 use crate::limits::SETTLE_CALL_MAX;
+use crate::pairs::rules::{RuleOptions, add_return_rule, may_pair};
 
 /// The regions that take client writes to a replicated bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

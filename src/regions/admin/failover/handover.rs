@@ -19,11 +19,11 @@ use serde::{Deserialize, Serialize};
 use super::evidence::Evidence;
 use super::homes::HomeList;
 use super::{Failover, Holdings, about_region, address_name, bucket_name, failover};
-use crate::admin::replication::agree_to_standby;
 use crate::admin::replication::coverage::{lacks_return_rule, owner_problem};
-use crate::admin::replication::places::deadline;
 use crate::failover::{HomeError, PairedBucket};
 use crate::limits::HANDOVER_LOOK_PAUSE;
+use crate::pairs::consent::agree_to_standby;
+use crate::pairs::places::deadline;
 
 /// Gives this region's carried accounts and paired buckets to a linked region, without losing a write.
 #[derive(Serialize, Deserialize)]

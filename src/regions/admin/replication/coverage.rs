@@ -21,10 +21,9 @@ use cairn_s3::configuration::VersioningConfiguration;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::ClusterId;
 
-use super::BucketReference;
 use super::enable::find_account;
-use super::peer::{Pair, Task, ask};
-use super::places::{bucket_text, deadline};
+use super::peer::{Task, ask};
+use crate::pairs::places::{BucketReference, Pair, bucket_text, deadline};
 
 /// Describes the kinds of versions that the rules leave out. Looks only at the rules, and does not check whether the
 /// bucket has such versions.

@@ -8,36 +8,33 @@
 //! Every step can be repeated, and rules are written last. So an interrupted `enable` is finished by running it again.
 
 use async_trait::async_trait;
-use cairn_catalog::command::SetBucketDocument;
 use cairn_catalog::query::NamedAccount;
-use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
-use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration, set_bucket_document};
+use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration};
 use cairn_model::Model;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Entity, Perform};
 use cairn_model::kms::ROOT_ACCOUNT;
 use cairn_replication::announcement::announce_now;
-use cairn_replication::coverage::{adopting, skipped_replicas};
-use cairn_replication::homes::is_carried;
+use cairn_replication::coverage::skipped_replicas;
 use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
-use cairn_replication::rules::{self, BaseConfiguration, NewRule, Rules, RulesError};
+use cairn_replication::rules::Rules;
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
-use cairn_s3::S3Error;
-use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
 use cairn_types::s3::ObjectOwnership;
 use cairn_types::{BucketName, CanonicalId};
 use serde::{Deserialize, Serialize};
 
-use super::consent::{
+use super::coverage::carried_owner_problem;
+use super::peer::{Task, ask};
+use super::{EnableReplication, ReplicationEnabled, ReplicationMode, RouteChoice};
+use crate::failover::{self, Writers};
+use crate::pairs::consent::{
     CONSENTS_DOCUMENT, Consents, count_creation, has_consent, list_asking_source, list_source, owner_of, set_consent,
 };
-use super::coverage::carried_owner_problem;
-use super::peer::{Pair, Task, ask};
-use super::places::{bucket_text, cluster_of, deadline, existing_bucket, named_bucket, parse_address};
-use super::{BucketReference, EnableReplication, ReplicationEnabled, ReplicationMode, RouteChoice, RuleOptions};
-use crate::failover::{self, Writers};
-use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
+use crate::pairs::places::{
+    BucketReference, Pair, bucket_text, cluster_of, deadline, existing_bucket, named_bucket, parse_address,
+};
+use crate::pairs::rules::{RuleOptions, add_rule, add_rule_with_consent, is_shared_with, new_rule, turn_versioning_on};
 
 /// Describes a source bucket to its destination.
 #[derive(Serialize, Deserialize)]
@@ -171,15 +168,6 @@ pub(super) async fn other_address(
     Ok(other)
 }
 
-/// Returns whether `account` also exists in the cluster of `other`: either that is this cluster, or the account is
-/// carried there.
-async fn is_shared_with(model: &Model, account: &CanonicalId, other: &BucketAddress) -> Result<bool, AdminError> {
-    if other.cluster == model.replication().cluster {
-        return Ok(true);
-    }
-    is_carried(model.metadata(), account, other.cluster, deadline(model)).await.map_err(AdminError::Catalog)
-}
-
 /// Makes `pair.here` ready to receive from `pair.there`. Returns whether the bucket was created.
 pub(super) async fn prepare(model: &Model, pair: Pair<'_>, source: &Preparation) -> Result<bool, AdminError> {
     let owner = CanonicalId { digits: source.owner.clone() };
@@ -215,12 +203,6 @@ pub(super) async fn prepare(model: &Model, pair: Pair<'_>, source: &Preparation)
     // it.
     let recorded = record_configuration(model.objects().session(), bucket.view.id, deadline(model)).await;
     recorded.map(|_| false).map_err(AdminError::Catalog)
-}
-
-/// Returns whether the region of `other` may register the two buckets as a pair for failover. A failover can then make
-/// `bucket` replicate to `other`. So `bucket` must replicate to `other` already, or have given its consent.
-pub(crate) fn may_pair(bucket: &LocalBucket, other: &BucketAddress) -> bool {
-    bucket.sources().accepts(other) && (has_consent(bucket, other) || bucket.route_to(other).is_some())
 }
 
 /// Withdraws the consent, so that the other region can no longer make `pair.here` replicate to `pair.there`. If
@@ -309,136 +291,4 @@ pub(super) async fn add_asked_rule(model: &Model, pair: Pair<'_>, options: &Rule
     let bucket = existing_bucket(model, pair.here).await?;
     // A rule that this cluster's administrator has written stays as it is.
     if bucket.route_to(pair.there).is_some() { Ok(()) } else { Err(consent_needed(model, pair).await?) }
-}
-
-/// Makes a bucket of this cluster replicate its new versions to `there`, unless it has a rule for `there` already. The
-/// other region is not called, so this also works while that region is down.
-///
-/// Returns whether the bucket has a rule now. The other region can trigger this function at any time, by starting a
-/// failover. So the bucket gets a new rule only if [`may_get_rule`] allows it.
-pub(crate) async fn add_return_rule(
-    model: &Model,
-    here: &BucketAddress,
-    there: &BucketAddress,
-    options: &RuleOptions,
-) -> Result<bool, AdminError> {
-    let bucket = existing_bucket(model, here).await?;
-    if bucket.route_to(there).is_some() {
-        return Ok(true);
-    }
-    if !may_get_rule(model, &bucket, there).await? {
-        return Ok(false);
-    }
-    turn_versioning_on(model, here).await?;
-    add_rule_with_consent(model, Pair { here, there }, options).await
-}
-
-/// Returns whether the other region may make `bucket` replicate to `other`. No explicit consent is needed if `other`
-/// is a source of `bucket` and both belong to the same carried account. The other region has that account's keys
-/// anyway.
-async fn may_get_rule(model: &Model, bucket: &LocalBucket, other: &BucketAddress) -> Result<bool, AdminError> {
-    let owner = &bucket.row.owner;
-    let is_same_owner = bucket.sources().find(other).is_some_and(|listed| listed.owner == *owner);
-    Ok(has_consent(bucket, other) || (is_same_owner && is_shared_with(model, owner, other).await?))
-}
-
-/// Adds a rule if [`may_get_rule`] allows it, and returns whether it was allowed. The rule is stored only if the bucket
-/// did not change after the check. So a request that races with a revocation cannot add the rule.
-async fn add_rule_with_consent(model: &Model, pair: Pair<'_>, options: &RuleOptions) -> Result<bool, AdminError> {
-    for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
-        let bucket = existing_bucket(model, pair.here).await?;
-        if !may_get_rule(model, &bucket, pair.there).await? {
-            return Ok(false);
-        }
-        let rule = new_rule(model, &bucket, pair.there, options).await?;
-        let mut new = Rules::of_documents(&bucket.documents).map_err(|error| AdminError::Refused(error.to_string()))?;
-        insert_rule(&mut new, &bucket, rule)
-            .and_then(|()| rules::check_source(&bucket.row.settings))
-            .and_then(|()| new.configuration().check())
-            .map_err(|error| AdminError::Refused(error.message.to_string()))?;
-        let (id, config_version) = (bucket.view.id, bucket.view.config_version);
-        let checked = BaseConfiguration { id, config_version, documents: &bucket.documents };
-        match rules::store(model.objects().session(), checked, new, deadline(model)).await {
-            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
-            result => return result.map(|()| true).map_err(AdminError::Catalog),
-        }
-    }
-    Err(AdminError::Changed(Entity::Bucket(bucket_text(pair.here))))
-}
-
-async fn new_rule(
-    model: &Model,
-    bucket: &LocalBucket,
-    destination: &BucketAddress,
-    options: &RuleOptions,
-) -> Result<NewRule, AdminError> {
-    let rule = NewRule {
-        destination: destination.clone(),
-        region: BucketReference::of(model, destination).await?.region,
-        existing: options.existing,
-        prefixes: options.prefixes.clone(),
-        removals: options.deletes,
-        adopted: Vec::new(),
-    };
-    Ok(adopting(model.replication(), bucket, rule).await?)
-}
-
-async fn add_rule(model: &Model, bucket: &LocalBucket, rule: NewRule) -> Result<(), AdminError> {
-    change_rules(model, bucket, |rules: &mut Rules| insert_rule(rules, bucket, rule.clone())).await
-}
-
-/// Adds `rule` to `rules`, and records which account is expected to own the rule's destination. The other region might
-/// be unreachable. But the destination is also in the bucket's list of sources, so the owner is taken from there.
-fn insert_rule(rules: &mut Rules, bucket: &LocalBucket, rule: NewRule) -> Result<(), S3Error> {
-    let destination = rule.destination.clone();
-    rules.add(rule)?;
-    if let Some(listed) = bucket.sources().find(&destination) {
-        rules.expect_owner(&destination, &listed.owner);
-    }
-    Ok(())
-}
-
-pub(super) async fn change_rules(
-    model: &Model,
-    bucket: &LocalBucket,
-    edit: impl Fn(&mut Rules) -> Result<(), S3Error> + Send + Sync,
-) -> Result<(), AdminError> {
-    match rules::change(model.objects().session(), bucket.view.id, deadline(model), edit).await {
-        Ok(()) => Ok(()),
-        Err(RulesError::Metadata(error)) => Err(AdminError::Catalog(error)),
-        Err(other) => Err(AdminError::Refused(other.to_string())),
-    }
-}
-
-async fn turn_versioning_on(model: &Model, address: &BucketAddress) -> Result<(), AdminError> {
-    change_bucket(model, address, |bucket| {
-        let settings = BucketSettings { versioning: VersioningMode::Enabled, ..bucket.row.settings.clone() };
-        if settings == bucket.row.settings {
-            return Ok(None);
-        }
-        // Also remove the bucket's versioning document. If versioning was suspended, that document would still say
-        // "Suspended".
-        let sub_resource = BucketConfiguration::Versioning.parameter().to_owned();
-        Ok(Some(SetBucketDocument { sub_resource, settings: Some(settings), ..Default::default() }))
-    })
-    .await
-}
-
-/// Reads the bucket, asks `plan` for a change, and stores that change. `plan` returns `None` if there is nothing to do.
-/// Begins again if somebody else has changed the bucket meanwhile.
-pub(super) async fn change_bucket(
-    model: &Model,
-    address: &BucketAddress,
-    plan: impl Fn(&LocalBucket) -> Result<Option<SetBucketDocument>, AdminError> + Send + Sync,
-) -> Result<(), AdminError> {
-    for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
-        let bucket = existing_bucket(model, address).await?;
-        let Some(change) = plan(&bucket)? else { return Ok(()) };
-        let change = SetBucketDocument { bucket: bucket.view.id, expected: bucket.view.config_version, ..change };
-        match set_bucket_document(model.objects().session(), change, deadline(model)).await {
-            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
-            result => return result.map(drop).map_err(AdminError::Catalog),
-        }
-    }
-    Err(AdminError::Changed(Entity::Bucket(bucket_text(address))))
 }

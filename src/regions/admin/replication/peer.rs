@@ -11,7 +11,6 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::rows::BucketAddress;
 use cairn_model::Model;
 use cairn_model::admin::AdminError;
 use cairn_replication::compare::{ComparisonOptions, Progress};
@@ -24,9 +23,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::enable::{self, Preparation};
-use super::places::{bucket_text, parse_address};
-use super::{RuleOptions, coverage, verify};
+use super::{coverage, verify};
 use crate::limits::{PEER_ANSWER_BYTES_MAX, PEER_SIGN_OF_LIFE_PERIOD};
+use crate::pairs::places::{Pair, bucket_text, parse_address};
+use crate::pairs::rules::RuleOptions;
 
 /// The name of the service.
 pub(crate) const SERVICE: &str = "admin";
@@ -58,15 +58,6 @@ pub(super) enum Task {
     /// The answer is the number of blobs that the bucket's cluster cannot read now. It is `null` if that number is
     /// unknown, or if the bucket does not accept the caller's bucket as a source.
     UnreadableBlobs,
-}
-
-/// The two buckets that a task is about.
-#[derive(Clone, Copy)]
-pub(super) struct Pair<'a> {
-    /// The bucket of this cluster.
-    pub(super) here: &'a BucketAddress,
-    /// The other bucket, in this cluster or in a linked region.
-    pub(super) there: &'a BucketAddress,
 }
 
 /// Asks the cluster that holds the bucket `pair.there` to perform `task` on that bucket.

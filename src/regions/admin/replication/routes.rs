@@ -14,14 +14,14 @@ use cairn_replication::site::{LocalBucket, SiteError};
 use cairn_replication::status::route_status;
 use cairn_types::{BucketId, ConfigVersion, VersionId, VersionOrder};
 
-use super::enable::{change_rules, withdraw_consent};
-use super::peer::Pair;
-use super::places::{deadline, existing_bucket, named_bucket};
+use super::enable::withdraw_consent;
 use super::{
-    BucketReference, ChangeReplication, FailurePosition, ListReplicationFailures, ReplicationFailure,
-    ReplicationFailureList, RouteAction, RouteInfo, RouteList, ShowReplication,
+    ChangeReplication, FailurePosition, ListReplicationFailures, ReplicationFailure, ReplicationFailureList,
+    RouteAction, RouteInfo, RouteList, ShowReplication,
 };
 use crate::failover;
+use crate::pairs::places::{BucketReference, Pair, deadline, existing_bucket, named_bucket};
+use crate::pairs::rules::change_rules;
 
 #[async_trait]
 impl Perform for ShowReplication {

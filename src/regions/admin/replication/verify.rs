@@ -13,11 +13,11 @@ use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
 
 use super::coverage::{carried_owner_problem, enabled_destinations, excluded_keys, left_out, lost_originals};
-use super::peer::{Pair, Task, ask};
-use super::places::named_bucket;
-use super::{BucketReference, Direction, ListDirections, ListedDirection, VerifyIdentities, VerifyReplication};
+use super::peer::{Task, ask};
+use super::{Direction, ListDirections, ListedDirection, VerifyIdentities, VerifyReplication};
 use crate::failover;
 use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
+use crate::pairs::places::{BucketReference, Pair, named_bucket};
 
 fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
     bucket.routes.iter().map(|route| route.destination.clone()).collect()

@@ -1,5 +1,4 @@
-//! Implements `cairn admin replication accept`, and the two lists in which a bucket names the other buckets that it
-//! trusts.
+//! The two lists in which a bucket names the other buckets that it trusts.
 //!
 //! The first list of a bucket B holds its *sources*: they may deliver versions to B. The second list holds the buckets
 //! that have B's *consent*: they may also ask B to turn versioning on, and to add a rule that replicates back to them.
@@ -10,27 +9,21 @@
 //! has added the entry. Second, the linked region has created this cluster's bucket. Third, both buckets belong to the
 //! same *carried account* (an account that exists in both regions).
 
-use async_trait::async_trait;
 use cairn_catalog::command::{SetBucketDocument, VersionCheck};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::MetadataError;
 use cairn_model::Model;
-use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
-use cairn_replication::rules::Rules;
+use cairn_model::admin::{AdminError, Entity};
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
 use cairn_types::CanonicalId;
 use cairn_types::record::{Record, record};
 
-use super::AcceptReplication;
-use super::enable::{change_bucket, change_rules, other_address};
-use super::peer::Pair;
-use super::places::{bucket_text, deadline, named_bucket};
-use crate::failover;
+use super::places::{Pair, bucket_text, change_bucket, deadline};
 use crate::limits::{ACCEPTED_BUCKETS_MAX, CREATED_BUCKETS_MAX, CREATION_COUNTED_MIN};
 
 /// The bucket document that holds [`Consents`].
-pub(super) const CONSENTS_DOCUMENT: &str = "replication-consents";
+pub(crate) const CONSENTS_DOCUMENT: &str = "replication-consents";
 
 record! {
     pub struct Consents {
@@ -38,53 +31,15 @@ record! {
     }
 }
 
-#[async_trait]
-impl Perform for AcceptReplication {
-    type Answer = Done;
-
-    fn about(&self) -> String {
-        format!("{}: {}", self.route, if self.allow { "accepted" } else { "revoked" })
-    }
-
-    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let model = &by.model;
-        let bucket = named_bucket(model, &self.route.bucket).await?;
-        let there = other_address(model, &bucket, &self.route).await?;
-        let pair = Pair { here: &bucket.address, there: &there };
-        if self.allow {
-            let owner = owner_of(model, &there).await?;
-            set_consent(model, pair, true).await?;
-            list_source(model, pair, &owner, |_| Acceptance::Agreed).await?;
-        } else {
-            set_consent(model, pair, false).await?;
-            // `Creator` means that the other region created this bucket. So assume that the other region also
-            // added the rules that replicate back to `there`, and remove them. Remove the `Creator` entry only
-            // afterwards. Otherwise a crash could leave a bucket that looks like the root account's own, but still
-            // replicates to the other region.
-            if bucket.sources().find(&there).is_some_and(|listed| listed.acceptance == Acceptance::Creator) {
-                let remove = |rules: &mut Rules| {
-                    rules.remove(&there);
-                    Ok(())
-                };
-                change_rules(model, &bucket, remove).await?;
-            }
-            change_source(model, pair, |_, _| None).await?;
-            failover::unpair_bucket(model, pair.here, pair.there).await?;
-        }
-        free_creation(model, pair).await?;
-        Ok(Done {})
-    }
-}
-
 /// Returns the owner of a bucket of this cluster or of a linked region.
-pub(super) async fn owner_of(model: &Model, address: &BucketAddress) -> Result<CanonicalId, AdminError> {
+pub(crate) async fn owner_of(model: &Model, address: &BucketAddress) -> Result<CanonicalId, AdminError> {
     let described = model.replication().sites.of(address.cluster).describe(address).await?;
     described.map(|bucket| bucket.owner).ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
 }
 
 /// Returns whether `other` has the consent of `bucket`. Two buckets of the same cluster always have each other's
 /// consent, because they have the same administrator.
-pub(super) fn has_consent(bucket: &LocalBucket, other: &BucketAddress) -> bool {
+pub(crate) fn has_consent(bucket: &LocalBucket, other: &BucketAddress) -> bool {
     other.cluster == bucket.address.cluster || consents_of(bucket).buckets.contains(other)
 }
 
@@ -93,7 +48,7 @@ fn consents_of(bucket: &LocalBucket) -> Consents {
     bucket.document(CONSENTS_DOCUMENT).and_then(|bytes| Consents::decode(bytes.clone()).ok()).unwrap_or_default()
 }
 
-pub(super) async fn set_consent(model: &Model, pair: Pair<'_>, is_given: bool) -> Result<(), AdminError> {
+pub(crate) async fn set_consent(model: &Model, pair: Pair<'_>, is_given: bool) -> Result<(), AdminError> {
     change_bucket(model, pair.here, |bucket| {
         let mut list = consents_of(bucket);
         if list.buckets.contains(pair.there) == is_given {
@@ -109,7 +64,7 @@ pub(super) async fn set_consent(model: &Model, pair: Pair<'_>, is_given: bool) -
 /// Lists `pair.there` as a source of `pair.here`. The closure `acceptance` returns the entry's `Acceptance`, which says
 /// why the source is trusted. Its argument is the present `Acceptance` if `pair.there` is already listed with the same
 /// owner, and `None` otherwise.
-pub(super) async fn list_source(
+pub(crate) async fn list_source(
     model: &Model,
     pair: Pair<'_>,
     owner: &CanonicalId,
@@ -124,7 +79,7 @@ pub(super) async fn list_source(
 
 /// Lists `pair.there` as a source of `pair.here`, at the request of the other region. The entry is stored only if
 /// the consent is still in force, so a request that races with a revocation cannot add the source again.
-pub(super) async fn list_asking_source(model: &Model, pair: Pair<'_>, owner: &CanonicalId) -> Result<(), AdminError> {
+pub(crate) async fn list_asking_source(model: &Model, pair: Pair<'_>, owner: &CanonicalId) -> Result<(), AdminError> {
     change_source(model, pair, |bucket, _| asked_entry(bucket, pair.there, owner)).await
 }
 
@@ -159,7 +114,7 @@ pub(crate) async fn agree_to_standby(
 }
 
 /// Replaces the entry for `pair.there` among the sources of `pair.here`. `None` stands for no entry.
-async fn change_source(
+pub(crate) async fn change_source(
     model: &Model,
     pair: Pair<'_>,
     change: impl Fn(&LocalBucket, Option<&AcceptedSource>) -> Option<AcceptedSource> + Send + Sync,
@@ -194,7 +149,7 @@ fn stored_list(name: &str, list: &impl Record, length: usize) -> Result<SetBucke
 ///
 /// # Errors
 /// Fails if the region has already created too many buckets that no administrator has accepted.
-pub(super) async fn count_creation(model: &Model, pair: Pair<'_>) -> Result<(), AdminError> {
+pub(crate) async fn count_creation(model: &Model, pair: Pair<'_>) -> Result<(), AdminError> {
     require_room(model, pair).await?;
     let (session, any) = (model.objects().session(), VersionCheck::Any);
     let stored = session.put_region_document(&creation_name(pair), any, pair.here.encode(), deadline(model)).await;
@@ -239,7 +194,7 @@ async fn require_room(model: &Model, pair: Pair<'_>) -> Result<(), AdminError> {
 }
 
 /// Takes `pair.here` out of the count of [`count_creation`].
-async fn free_creation(model: &Model, pair: Pair<'_>) -> Result<(), AdminError> {
+pub(crate) async fn free_creation(model: &Model, pair: Pair<'_>) -> Result<(), AdminError> {
     let (session, any) = (model.objects().session(), VersionCheck::Any);
     match session.delete_region_document(&creation_name(pair), any, deadline(model)).await {
         Ok(()) | Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(()),

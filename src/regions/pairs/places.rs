@@ -3,7 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use cairn_catalog::command::SetBucketDocument;
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketAddress;
+use cairn_metadata::{MetadataError, set_bucket_document};
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Entity};
 use cairn_model::limits::CATALOG_WAIT_MAX;
@@ -11,15 +14,43 @@ use cairn_replication::site::LocalBucket;
 use cairn_runtime::Instant;
 use cairn_s3::address::Namespace;
 use cairn_types::{BucketName, ClusterId};
+use serde::{Deserialize, Serialize};
 
-use super::{BucketReference, RouteChoice};
+use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
 
-pub(in crate::admin) fn deadline(model: &Model) -> Instant {
+/// The two buckets that a task is about.
+#[derive(Clone, Copy)]
+pub(crate) struct Pair<'a> {
+    /// The bucket of this cluster.
+    pub(crate) here: &'a BucketAddress,
+    /// The other bucket, in this cluster or in a linked region.
+    pub(crate) there: &'a BucketAddress,
+}
+
+/// A bucket, as the administrator of this cluster names it.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
+#[serde(deny_unknown_fields)]
+pub struct BucketReference {
+    /// The name of a linked region; `None` for this cluster.
+    pub region: Option<String>,
+    pub bucket: String,
+}
+
+impl fmt::Display for BucketReference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.region {
+            Some(region) => write!(f, "{} in {region}", self.bucket),
+            None => f.write_str(&self.bucket),
+        }
+    }
+}
+
+pub(crate) fn deadline(model: &Model) -> Instant {
     model.context().clock.now() + CATALOG_WAIT_MAX
 }
 
 /// Parses `NAME` or `NAMESPACE:NAME` as a bucket of `cluster`.
-pub(super) fn parse_address(cluster: ClusterId, text: &str) -> Result<BucketAddress, AdminError> {
+pub(crate) fn parse_address(cluster: ClusterId, text: &str) -> Result<BucketAddress, AdminError> {
     let (namespace, name) = text.split_once(':').unwrap_or(("", text));
     if Namespace::parse(namespace).is_err() || BucketName::parse(name).is_err() {
         return Err(AdminError::Refused(format!("{text:?} is not the name of a bucket")));
@@ -28,7 +59,7 @@ pub(super) fn parse_address(cluster: ClusterId, text: &str) -> Result<BucketAddr
 }
 
 /// Formats an address as `NAME` or `NAMESPACE:NAME`. The opposite of [`parse_address`].
-pub(super) fn bucket_text(address: &BucketAddress) -> String {
+pub(crate) fn bucket_text(address: &BucketAddress) -> String {
     match address.namespace.as_str() {
         "" => address.name.clone(),
         namespace => format!("{namespace}:{}", address.name),
@@ -36,7 +67,7 @@ pub(super) fn bucket_text(address: &BucketAddress) -> String {
 }
 
 /// Returns the cluster of a linked region, or this cluster if `region` is `None`.
-pub(super) async fn cluster_of(model: &Model, region: Option<&str>) -> Result<ClusterId, AdminError> {
+pub(crate) async fn cluster_of(model: &Model, region: Option<&str>) -> Result<ClusterId, AdminError> {
     let replication = model.replication();
     let Some(name) = region else { return Ok(replication.cluster) };
     let found = replication.regions.named(name).await?;
@@ -46,20 +77,20 @@ pub(super) async fn cluster_of(model: &Model, region: Option<&str>) -> Result<Cl
     }
 }
 
-pub(super) async fn existing_bucket(model: &Model, address: &BucketAddress) -> Result<Arc<LocalBucket>, AdminError> {
+pub(crate) async fn existing_bucket(model: &Model, address: &BucketAddress) -> Result<Arc<LocalBucket>, AdminError> {
     let found = model.replication().bucket(address).await?;
     found.ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
 }
 
 /// Looks up a bucket of this cluster.
-pub(super) async fn named_bucket(model: &Model, text: &str) -> Result<Arc<LocalBucket>, AdminError> {
+pub(crate) async fn named_bucket(model: &Model, text: &str) -> Result<Arc<LocalBucket>, AdminError> {
     existing_bucket(model, &parse_address(model.replication().cluster, text)?).await
 }
 
 impl BucketReference {
     /// Returns the names of a bucket and its region. If the region is no longer linked, its cluster id serves as its
     /// name.
-    pub(super) async fn of(model: &Model, address: &BucketAddress) -> Result<Self, AdminError> {
+    pub(crate) async fn of(model: &Model, address: &BucketAddress) -> Result<Self, AdminError> {
         let (replication, bucket) = (model.replication(), bucket_text(address));
         if address.cluster == replication.cluster {
             return Ok(Self { region: None, bucket });
@@ -69,47 +100,8 @@ impl BucketReference {
         Ok(Self { region: Some(name), bucket })
     }
 
-    pub(super) async fn address(&self, model: &Model) -> Result<BucketAddress, AdminError> {
+    pub(crate) async fn address(&self, model: &Model) -> Result<BucketAddress, AdminError> {
         parse_address(cluster_of(model, self.region.as_deref()).await?, &self.bucket)
-    }
-}
-
-impl RouteChoice {
-    /// Filters `others` by this choice's `region` and `other_bucket`, and removes duplicates.
-    pub(super) async fn among(
-        &self,
-        model: &Model,
-        others: impl IntoIterator<Item = BucketAddress>,
-    ) -> Result<Vec<BucketAddress>, AdminError> {
-        let mut chosen = Vec::new();
-        for other in others {
-            let place = BucketReference::of(model, &other).await?;
-            let is_other_bucket = |name: &String| *name == place.bucket || *name == other.name;
-            if (self.region.is_none() || self.region == place.region)
-                && self.other_bucket.as_ref().is_none_or(is_other_bucket)
-                && !chosen.contains(&other)
-            {
-                chosen.push(other);
-            }
-        }
-        Ok(chosen)
-    }
-
-    /// Returns the error for a choice that matches no route.
-    pub(super) fn not_found(&self) -> AdminError {
-        AdminError::Refused(format!("there is no replication of {self}: see `cairn admin replication status`"))
-    }
-}
-
-impl fmt::Display for RouteChoice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "bucket '{}'", self.bucket)?;
-        match (&self.other_bucket, &self.region) {
-            (None, None) => Ok(()),
-            (None, Some(region)) => write!(f, " with region '{region}'"),
-            (Some(other), None) => write!(f, " with bucket '{other}'"),
-            (Some(other), Some(region)) => write!(f, " with bucket '{other}' in region '{region}'"),
-        }
     }
 }
 
@@ -126,4 +118,23 @@ mod tests {
             assert!(parse_address(ClusterId::default(), text).is_err(), "{text:?}");
         }
     }
+}
+
+/// Reads the bucket, asks `plan` for a change, and stores that change. `plan` returns `None` if there is nothing to do.
+/// Begins again if somebody else has changed the bucket meanwhile.
+pub(crate) async fn change_bucket(
+    model: &Model,
+    address: &BucketAddress,
+    plan: impl Fn(&LocalBucket) -> Result<Option<SetBucketDocument>, AdminError> + Send + Sync,
+) -> Result<(), AdminError> {
+    for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
+        let bucket = existing_bucket(model, address).await?;
+        let Some(change) = plan(&bucket)? else { return Ok(()) };
+        let change = SetBucketDocument { bucket: bucket.view.id, expected: bucket.view.config_version, ..change };
+        match set_bucket_document(model.objects().session(), change, deadline(model)).await {
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
+            result => return result.map(drop).map_err(AdminError::Catalog),
+        }
+    }
+    Err(AdminError::Changed(Entity::Bucket(bucket_text(address))))
 }
