@@ -1,29 +1,17 @@
 //! `cairn admin metadata restore` makes a new metadata member from a backup, in the directory of a stopped process.
-//!
-//! # Crash
-//! The member is built in the folder `restoring`, and is moved into place only after the whole backup has been read
-//! without errors. After a crash, run the command again. While `restoring` exists, Cairn refuses to create a new, empty
-//! member in that data directory. If the directory still holds the old member, that member can still start. It deletes
-//! `restoring` when it starts.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow};
 use cairn_admin_listener::backup_file::BackupReader;
 use cairn_directories::cluster_key::{ClusterKeySource, cluster_key_argument, known_cluster_key};
-use cairn_directories::{self as directories, METADATA, RESTORING, ROWS};
-use cairn_metadata::{BackupHeader, Restore, RestoredMember, read_identity};
-use cairn_node::register;
-use cairn_runtime::Context;
+use cairn_node::restore::{RestoreOrder, restore};
 use cairn_runtime::production::OpenDiskError;
-use cairn_tls::Identity;
-use cairn_types::{NodeId, Role};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::backup::{file, file_argument};
-use super::recover::{open_files, with_added_directories};
 
 pub(super) fn command() -> Command {
     Command::new("restore")
@@ -42,45 +30,17 @@ pub(super) fn command() -> Command {
 pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     let source = ClusterKeySource::of(matches)?.or_else(|| known_cluster_key(data));
     let source = source.context("a restore needs the cluster key: name its file with --cluster-key-file")?;
-    let input: Box<dyn BufRead> = match file(matches) {
+    let input: Box<dyn BufRead + Send> = match file(matches) {
         Some(path) => {
             Box::new(BufReader::new(File::open(path).with_context(|| format!("cannot open {}", path.display()))?))
         }
-        None => Box::new(std::io::stdin().lock()),
+        None => Box::new(BufReader::new(std::io::stdin())),
     };
     let backup = BackupReader::open(input, &source.read(&cairn_runtime::production::system_entropy())?)?;
     let header = backup.header.clone();
     let process = if header.is_server { "the server" } else { "this node" };
-    let node = cairn_process::run_client(async |context| {
-        let (target, member) = choose_target(&context, &header, data, matches.get_one("name")).await?;
-        std::fs::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
-        let folder = File::open(&target)?;
-        folder.try_lock().with_context(|| format!("cannot lock {}: is another restore running?", target.display()))?;
-        if let Some(old) = old_members(&header, data).await?.first().filter(|_| !matches.get_flag("replace")) {
-            bail!(
-                "{} still has metadata. `cairn admin metadata recover` can continue from it, and loses less unless \
-                 that member stopped before the backup. To use the backup anyway, add --replace",
-                old.display()
-            );
-        }
-        let node = build(&context, backup, &target, member).await?;
-        // Call `old_members` again, because a process may have been started during the build.
-        for old in old_members(&header, data).await?.iter().chain([&target]) {
-            directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
-        }
-        // Delete the directory's list of removed nodes. The list belongs to the old metadata, and might contain the
-        // restored node's own name. When the node starts, it would send that list to the other processes, and they
-        // would then refuse the node.
-        directories::forget_removed(&target)?;
-        // Move `METADATA` last. It holds the member's identity file, and the member counts as present as soon as that
-        // file is there.
-        for name in [ROWS, METADATA] {
-            std::fs::rename(target.join(RESTORING).join(name), target.join(name))?;
-            folder.sync_all()?;
-        }
-        std::fs::remove_dir_all(target.join(RESTORING))?;
-        Ok(node)
-    });
+    let order = RestoreOrder { data, name: matches.get_one("name"), replaces: matches.get_flag("replace") };
+    let node = cairn_process::run_client(async |context| restore(&context, backup, &order).await);
     let node = node.map_err(|error| match error.downcast_ref() {
         Some(OpenDiskError::InUse { .. }) => anyhow!("{error:#}: stop {process} first"),
         _ => error,
@@ -90,85 +50,4 @@ pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     let certificate = matches.get_one::<String>("name").map(|name| format!(" with the certificate of {name}"));
     println!("start {process}{}, then run `cairn admin metadata check-restore`", certificate.unwrap_or_default());
     Ok(())
-}
-
-/// Returns the directory for the new member, and the values with which the member is registered in the cluster.
-async fn choose_target(
-    context: &Context,
-    header: &BackupHeader,
-    data: &[PathBuf],
-    name: Option<&String>,
-) -> Result<(PathBuf, RestoredMember)> {
-    let examined = cairn_node::examine(data).await?;
-    for one in &examined {
-        if let Some(other) = one.cluster().filter(|other| *other != header.cluster) {
-            bail!("the backup is of cluster {}, but {} is a disk of cluster {other}", header.cluster, one.path());
-        }
-    }
-    let random = context.entropy.bytes::<16>();
-    if !header.is_server {
-        let ([directory], Some(name)) = (data, name) else {
-            bail!("the backup is of a cluster of many processes: give --data and --name of one metadata node");
-        };
-        Identity::new(Role::Metadata, name).map_err(anyhow::Error::msg).context("--name")?;
-        // The node registers its address when it starts.
-        let profile = register::profile(name, String::new(), &["metadata"], "");
-        return Ok((directory.clone(), RestoredMember { profile, claim: random.to_vec().into() }));
-    }
-    ensure!(name.is_none(), "the backup is of a `cairn server`: leave --name out");
-    let disk = examined.iter().find(|one| one.cluster().is_some());
-    let disk = disk.context("none of these directories is a disk of the server: mount the disks, or correct --data")?;
-    let directory = PathBuf::from(disk.path());
-    // A claim is the random bytes that identify a disk or a node. The member's claim must begin with the claim of its
-    // directory, because the server uses this prefix to find the disk that the member lives on.
-    let claim = [&directories::claim(&directory, &context.entropy)?[..], &random].concat().into();
-    Ok((directory.clone(), RestoredMember { profile: cairn_node::member_profile(&directory), claim }))
-}
-
-/// Returns the directories that hold a metadata member. Fails if a process is using one of them, or if one of them
-/// belongs to another cluster.
-async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for directory in with_added_directories(data).into_iter().filter(|directory| directory.join(METADATA).is_dir()) {
-        match read_identity(directories::open(&directory, METADATA)?.as_ref()).await {
-            Ok(None) => {}
-            Ok(Some(identity)) if identity.cluster != header.cluster => bail!(
-                "the backup is of cluster {}, but {} has the metadata of cluster {}",
-                header.cluster,
-                directory.display(),
-                identity.cluster
-            ),
-            Ok(Some(_)) | Err(_) => found.push(directory),
-        }
-    }
-    Ok(found)
-}
-
-/// Builds the member in the folder `restoring` of `target`.
-async fn build(
-    context: &Context,
-    mut backup: BackupReader<impl BufRead>,
-    target: &Path,
-    member: RestoredMember,
-) -> Result<NodeId> {
-    let staging = target.join(RESTORING);
-    let was_interrupted = staging.exists();
-    for folder in [ROWS, METADATA].map(|name| staging.join(name)).iter().filter(|folder| folder.exists()) {
-        std::fs::remove_dir_all(folder).with_context(|| format!("cannot delete {}", folder.display()))?;
-    }
-    let built: Result<NodeId> = async {
-        let mut restore = Restore::new(open_files(&staging)?, backup.header.clone());
-        while let Some(piece) = backup.next_piece()? {
-            restore.add(piece).await?;
-        }
-        Ok(restore.finish(context, member).await?)
-    }
-    .await;
-    // After a failure, delete the folder `restoring`, unless it comes from an earlier, interrupted restore. That
-    // restore might have moved only half of its files into place. The folder must then stay, because it prevents Cairn
-    // from creating an empty member here.
-    if built.is_err() && !was_interrupted {
-        let _ = std::fs::remove_dir_all(&staging);
-    }
-    built
 }

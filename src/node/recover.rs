@@ -1,0 +1,370 @@
+//! Repairs the metadata of stopped processes after members were lost. Here a *member* is the metadata in one data
+//! directory. A member holds copies of several shards. `cairn admin metadata recover` lets the last member continue
+//! alone. `cairn admin metadata remove --data` gives up (permanently excludes) a single member.
+//!
+//! These steps are never automatic. Recovery loses any change that was stored only on the missing members, and only a
+//! person can know that those members will not return. At the next start the remaining member leads all shards, and new
+//! members are added. If several members remain, a shard that has lost its majority continues on one of them: the
+//! member that has the newest log of that shard.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use cairn_directories as directories;
+use cairn_directories::release::{self, WrongRelease};
+use cairn_metadata::limits::DATA_SHARDS;
+use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards};
+use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError};
+use cairn_runtime::{Context, boxed, files};
+use cairn_types::{ClusterId, NodeId, ShardId, UnixMillis};
+use serde::Serialize;
+
+use crate::format0;
+
+/// The last lines of a recovery's output.
+const CHECK_ADVICE: &str = "Cairn deletes no data until you have run `cairn admin metadata check-restore` and \
+                            `finish-restore`. If you have a backup that is newer than the changes above, restore it \
+                            instead\n";
+
+#[derive(Debug)]
+struct Member {
+    data_directory: PathBuf,
+    cluster: ClusterId,
+    node: NodeId,
+    /// Shards of which the member has a complete copy. A new member lacks the shards that it is still copying.
+    shards: Vec<ShardId>,
+    /// Number of shards in the cluster, besides the root shard.
+    data_shards: u32,
+    /// The other members that this member has marked as given up.
+    given_up: Vec<NodeId>,
+    /// All members with an id below this one are given up too. A restore from a backup sets this id.
+    given_up_below: NodeId,
+    /// Why the member is quarantined, for example because its log is damaged. `None` if it is undamaged.
+    quarantine: Option<String>,
+}
+
+impl Member {
+    /// Returns whether the member has all data shards and the root shard.
+    fn has_all_shards(&self) -> bool {
+        // `>`, because `data_shards` does not count the root shard.
+        self.shards.len() > self.data_shards as usize
+    }
+}
+
+/// The result of a recovery, as `--json` prints it.
+#[derive(Serialize)]
+pub struct Recovery {
+    shards: Vec<ShardLine>,
+    /// Damage in the log of the member that continues.
+    faults: Vec<String>,
+    /// The same result for people.
+    #[serde(skip)]
+    pub text: String,
+}
+
+/// A shard that continues on a single member.
+#[derive(Serialize)]
+struct ShardLine {
+    shard: u32,
+    member: u64,
+    last_kept_entry: u64,
+    /// The time of the last change that is kept. `None` if it is unknown.
+    last_kept_change: Option<String>,
+    lost_members: Vec<u64>,
+}
+
+impl ShardLine {
+    fn new(member: NodeId, shard: &RecoveredShard) -> Self {
+        let lost_members = shard.lost_members.iter().map(|lost| lost.0).collect();
+        let last_kept_change = shard.last_change.map(|time| time.to_string());
+        Self { shard: shard.shard.0, member: member.0, last_kept_entry: shard.last.0, last_kept_change, lost_members }
+    }
+}
+
+/// Finds the metadata member that can continue alone, recovers its directory, and says which changes are lost.
+/// `data_shards` is the number of shards with which the cluster was made.
+#[boxed]
+pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> Result<Recovery> {
+    let members = members(context, data, data_shards).await?;
+    if let Some(survivors) = partial_survivors(&members)? {
+        return recover_each_shard(context, &survivors).await;
+    }
+    let data_directory = &survivor(&members)?.data_directory;
+    let MemberFiles { disk, kv, release } = open_files(data_directory)?;
+    let recovered = cairn_metadata::recover(context, disk, kv, release).await;
+    let recovered = recovered.with_context(|| format!("cannot recover {}", data_directory.display()))?;
+    let shards = recovered.shards.iter().map(|shard| ShardLine::new(recovered.node, shard)).collect();
+    let faults = recovered.faults.iter().map(ToString::to_string).collect();
+    let mut text = format!("metadata member {} of cluster {} continues alone\n", recovered.node, recovered.cluster);
+    text.extend(recovered.faults.iter().map(|fault| format!("its log was damaged: {fault}\n")));
+    text += &describe_shards(&recovered.shards, context.clock.wall());
+    let text = text + "start the server again: it adds new metadata members\n" + CHECK_ADVICE;
+    Ok(Recovery { shards, faults, text })
+}
+
+/// Recovers from several members. Each shard that has no majority among `survivors` continues on a single one of them.
+async fn recover_each_shard(context: &Context, survivors: &[&Member]) -> Result<Recovery> {
+    let files = survivors.iter().map(|member| open_files(&member.data_directory)).collect::<Result<_>>()?;
+    let recovered = recover_shards(context, files).await.context("recovery is unfinished: repeat the command")?;
+    ensure!(!recovered.alone.is_empty(), "a majority of each shard is here: just start the nodes, without recovery");
+    let (mut lines, mut text) = (Vec::new(), String::new());
+    for (node, shards) in &recovered.alone {
+        lines.extend(shards.iter().map(|shard| ShardLine::new(*node, shard)));
+        let title = format!("metadata member {node} continues alone in these shards:\n");
+        text.extend([title, describe_shards(shards, context.clock.wall())]);
+    }
+    let describe_root = |node| format!("metadata member {node} has the only copy of the root shard until the start\n");
+    text.extend(recovered.root_member.map(describe_root));
+    text += "start the nodes of all these directories again, and then remove the lost nodes:\n";
+    text.extend(recovered.given_up.iter().map(|node| format!("  cairn admin metadata remove {}\n", node.0)));
+    Ok(Recovery { shards: lines, faults: Vec::new(), text: text + CHECK_ADVICE })
+}
+
+pub(super) fn open_files(data_directory: &Path) -> Result<MemberFiles> {
+    let disk = directories::open(data_directory, directories::METADATA)?;
+    let rows = directories::engine(data_directory, directories::ROWS);
+    let kv = files::open_engine(&rows, KvProfile::Metadata, &KvBudget::new(16 << 20, 16 << 20))?;
+    Ok(MemberFiles { disk, kv, release: release::own() })
+}
+
+/// Says which changes of each shard are kept, and how old the newest of them is.
+fn describe_shards(shards: &[RecoveredShard], now: UnixMillis) -> String {
+    let age = match shards.iter().filter_map(|shard| shard.last_change).max() {
+        Some(time) => format!("the last kept change is {} min old ({time})\n", now.since(time).as_secs() / 60),
+        None => "the age of the last kept change is unknown here: after the start, `cairn admin status` shows it\n"
+            .to_owned(),
+    };
+    shards.iter().map(describe_shard).chain([age]).collect()
+}
+
+fn describe_shard(shard: &RecoveredShard) -> String {
+    let lost: Vec<String> = shard.lost_members.iter().map(ToString::to_string).collect();
+    let later = match lost.is_empty() {
+        true => String::new(),
+        false => format!("; later changes are lost if only member {} had them", lost.join(" and ")),
+    };
+    format!(
+        "  shard {}: changes up to log entry {}{} are kept{later}\n",
+        shard.shard,
+        shard.last,
+        shard.last_change.map(|time| format!(" ({time})")).unwrap_or_default(),
+    )
+}
+
+/// Marks `member` as given up in the directories of all other members. They reject it from now on, and the server
+/// replaces it at the next start.
+#[boxed]
+pub async fn remove(context: &Context, data: &[PathBuf], member: NodeId) -> Result<()> {
+    let members = members(context, data, DATA_SHARDS).await?;
+    for other in remaining_members(&members, member)? {
+        let disk = directories::open(&other.data_directory, directories::METADATA)?;
+        give_up_members(&disk, &[member]).await.context("cannot record that the member is given up")?;
+    }
+    Ok(())
+}
+
+/// Reads the members in these directories. A member that cannot be read is reported and skipped.
+async fn members(context: &Context, data: &[PathBuf], data_shards: u32) -> Result<Vec<Member>> {
+    let mut members = Vec::new();
+    // The directory of a metadata node has the same layout as a data directory of `cairn server`.
+    for data_directory in &with_added_directories(data) {
+        match member(context, data_directory, data_shards).await {
+            Err(_) if format0::is_due(data_directory) => format0::refuse(data_directory)?,
+            Ok(member) => members.extend(member),
+            Err(error) if matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => return Err(error),
+            Err(error) if error.is::<WrongRelease>() => return Err(error),
+            Err(error) => eprintln!("the metadata in {} cannot be read: {error:#}", data_directory.display()),
+        }
+    }
+    if members.is_empty() {
+        bail!(
+            "none of these directories contains a metadata member: name all directories of the server with --data. \
+             If all members are lost for good, use a backup: `cairn admin metadata restore`"
+        );
+    }
+    Ok(members)
+}
+
+/// Returns the directories in `data`, plus those that were added with `cairn admin disk add`. An added directory may
+/// hold a member too.
+pub(super) fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
+    let added = data.iter().flat_map(|directory| directories::added_directories(directory).unwrap_or_default());
+    added.chain(data.iter().filter_map(|directory| std::path::absolute(directory).ok())).collect()
+}
+
+async fn member(context: &Context, data_directory: &Path, data_shards: u32) -> Result<Option<Member>> {
+    release::check_directory(data_directory)?;
+    if !directories::has_metadata(data_directory)? {
+        return Ok(None);
+    }
+    let disk = directories::open(data_directory, directories::METADATA)?;
+    let stopped = examine_member(context, disk).await?;
+    Ok(stopped.map(|stopped| Member {
+        data_directory: data_directory.to_owned(),
+        cluster: stopped.identity.cluster,
+        node: stopped.identity.node,
+        shards: stopped.copied,
+        data_shards,
+        given_up: stopped.identity.given_up,
+        given_up_below: stopped.identity.given_up_below,
+        quarantine: stopped.quarantine,
+    }))
+}
+
+/// Filters out every member that another member has marked as given up.
+fn not_given_up(members: &[Member]) -> Vec<&Member> {
+    let given_up: BTreeSet<NodeId> = members.iter().flat_map(|member| &member.given_up).copied().collect();
+    let first = members.iter().map(|member| member.given_up_below).max().unwrap_or_default();
+    members.iter().filter(|member| member.node >= first && !given_up.contains(&member.node)).collect()
+}
+
+/// Decides whether the recovery must combine the shards of several members. If so, returns the undamaged members, and
+/// fails if some shard is on none of them. Otherwise returns `None`, and [`survivor`] then chooses a single member.
+fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
+    let mut present = not_given_up(members);
+    if present.is_empty() || (present.iter().any(|member| member.has_all_shards()) && !should_combine(&present)) {
+        return Ok(None);
+    }
+    present.retain(|member| member.quarantine.is_none());
+    let nodes: BTreeSet<NodeId> = present.iter().map(|member| member.node).collect();
+    ensure!(
+        nodes.len() == present.len() && present.iter().all(|member| member.cluster == present[0].cluster),
+        "these directories hold one node twice, or nodes of different clusters: correct --data"
+    );
+    let shards: BTreeSet<&ShardId> = present.iter().flat_map(|member| &member.shards).collect();
+    ensure!(
+        shards.len() > members[0].data_shards as usize,
+        "the undamaged members here have only {} of {} shards: name the directories of all remaining metadata nodes \
+         with --data, or bring a missing node back",
+        shards.len(),
+        members[0].data_shards + 1
+    );
+    Ok(Some(present))
+}
+
+/// Returns whether to combine the shards of the undamaged members. That is useful even if one member has all shards,
+/// because the others might have newer changes. All three conditions must hold: At least two undamaged members have
+/// shards. Together they have all shards. At most one of them has all shards by itself.
+fn should_combine(present: &[&Member]) -> bool {
+    let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
+    let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();
+    let complete = usable().filter(|member| member.has_all_shards()).count();
+    usable().count() >= 2 && complete <= 1 && shards.len() > present[0].data_shards as usize
+}
+
+/// Chooses the member that continues alone. Normally this is the only usable member that has all shards. A damaged
+/// member is chosen only if it is the sole candidate.
+fn survivor(members: &[Member]) -> Result<&Member> {
+    let present = not_given_up(members);
+    let candidates: Vec<&Member> = present.iter().copied().filter(|member| member.has_all_shards()).collect();
+    let copies = |shard| present.iter().filter(|one| one.quarantine.is_none() && one.shards.contains(shard)).count();
+    let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
+    match (usable.as_slice(), candidates.as_slice()) {
+        ([one], _) if one.shards.iter().all(|shard| copies(shard) >= 2) => {
+            bail!("two members of each shard are here, a majority: just start, no recovery is needed")
+        }
+        ([one], _) | ([], [one]) => Ok(*one),
+        ([], []) => {
+            bail!("all metadata members in these directories were given up: mount the disk of the member that was kept")
+        }
+        ([], damaged) => {
+            let why = |member: &&Member| {
+                let reason = member.quarantine.as_deref().unwrap_or_default();
+                format!("\n  member {} in {}: {reason}", member.node.0, member.data_directory.display())
+            };
+            let list: String = damaged.iter().map(why).collect();
+            bail!(
+                "all metadata members are damaged. Choose one to continue with, and name only its directory with \
+                 --data:{list}"
+            )
+        }
+        ([_, _], _) => bail!("two of three members are here, a majority: just start, no recovery is needed"),
+        (_, _) => bail!("all members are here: just start, no recovery is needed"),
+    }
+}
+
+/// Returns the members other than `member`. Fails if fewer than two of them can be used.
+fn remaining_members(members: &[Member], member: NodeId) -> Result<Vec<&Member>> {
+    let others: Vec<&Member> = not_given_up(members).into_iter().filter(|other| other.node != member).collect();
+    let usable = others.iter().filter(|other| other.quarantine.is_none()).count();
+    if usable < 2 {
+        bail!(
+            "only {usable} of the other metadata members can be used, and two are needed. Mount the missing disks and \
+             try again. If they are lost for good, run `cairn admin metadata recover --data …`"
+        );
+    }
+    Ok(others)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ClusterId, Member, NodeId, ShardId, partial_survivors, remaining_members, survivor};
+
+    fn member(node: u64, quarantine: Option<&str>) -> Member {
+        let data_directory = format!("/d{node}").into();
+        Member {
+            data_directory,
+            cluster: ClusterId::default(),
+            node: NodeId(node),
+            shards: (0..9).map(ShardId).collect(),
+            data_shards: 8,
+            given_up: Vec::new(),
+            given_up_below: NodeId(0),
+            quarantine: quarantine.map(str::to_owned),
+        }
+    }
+
+    #[test]
+    fn the_only_usable_member_is_chosen_as_the_survivor() {
+        let damaged = || member(2, Some("its log is damaged"));
+        let chosen =
+            |members: &[Member]| survivor(members).map(|member| member.node.0).map_err(|error| error.to_string());
+        assert_eq!(chosen(&[member(1, None)]), Ok(1));
+        assert_eq!(chosen(&[member(1, None), damaged(), member(3, Some("its disk is damaged"))]), Ok(1));
+        assert_eq!(chosen(&[damaged()]), Ok(2), "the only member goes on, even if it is damaged");
+        assert!(chosen(&[member(1, None), damaged(), member(3, None)]).unwrap_err().contains("just start"));
+        assert!(chosen(&[damaged(), damaged()]).unwrap_err().contains("member 2 in /d2: its log is damaged"));
+    }
+
+    #[test]
+    fn members_that_lack_shards_go_on_only_if_they_have_all_shards_between_them() {
+        let first = || Member { shards: (0..6).map(ShardId).collect(), ..member(1, None) };
+        let rest = |member| Member { shards: (4..9).map(ShardId).collect(), ..member };
+        let refusal = |members: &[Member]| partial_survivors(members).unwrap_err().to_string();
+        assert!(refusal(&[first()]).contains("only 6 of 9 shards"));
+        assert!(refusal(&[first(), rest(member(2, Some("damaged")))]).contains("only 6 of 9 shards"));
+        assert!(refusal(&[first(), rest(member(1, None))]).contains("one node twice"));
+        assert_eq!(partial_survivors(&[first(), rest(member(2, None))]).unwrap().unwrap().len(), 2);
+        let combined = |members: &[Member]| partial_survivors(members).unwrap().map(|survivors| survivors.len());
+        assert_eq!(combined(&[first(), member(2, None)]), Some(2), "the member with all shards may lag");
+        assert_eq!(combined(&[first(), rest(member(2, None)), member(3, Some("damaged"))]), Some(2));
+        assert_eq!(combined(&[member(2, None)]), None);
+        assert_eq!(combined(&[first(), member(3, Some("damaged"))]), None);
+    }
+
+    #[test]
+    fn a_member_that_still_copies_is_neither_chosen_nor_part_of_a_majority() {
+        let copying = || Member { shards: vec![ShardId::ROOT], ..member(4, None) };
+        assert_eq!(survivor(&[copying(), member(1, None)]).unwrap().node, NodeId(1));
+        assert_eq!(survivor(&[copying(), member(1, Some("damaged"))]).unwrap().node, NodeId(1));
+        let leaving = Member { shards: (1..9).map(ShardId).collect(), ..member(3, None) };
+        assert!(survivor(&[copying(), leaving, member(1, None)]).unwrap_err().to_string().contains("just start"));
+    }
+
+    #[test]
+    fn a_member_that_was_given_up_neither_goes_on_nor_is_counted() {
+        let survived = Member { given_up: vec![NodeId(2), NodeId(3)], ..member(1, None) };
+        let all = [survived, member(2, None), member(3, None)];
+        assert_eq!(survivor(&all).map(|member| member.node.0).map_err(drop), Ok(1));
+        assert!(remaining_members(&all, NodeId(2)).is_err());
+    }
+
+    #[test]
+    fn a_member_is_given_up_only_if_two_others_can_be_used() {
+        let all = [member(1, None), member(2, Some("damaged")), member(3, None)];
+        assert_eq!(remaining_members(&all, NodeId(2)).map(|others| others.len()).map_err(drop), Ok(2));
+        let refused = remaining_members(&all, NodeId(1)).map(drop).map_err(|error| error.to_string());
+        assert!(refused.unwrap_err().contains("cairn admin metadata recover"));
+    }
+}
