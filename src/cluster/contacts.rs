@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use cairn_metadata::{Directory, MetadataClient, RemoteMetadata};
 use cairn_node::{Survey, Trust};
+use cairn_process::RealPlatform;
 use cairn_rpc::{CallError, Peer};
 use cairn_runtime::Context;
 use cairn_types::{Address, Role};
@@ -57,7 +58,7 @@ impl Contacts {
 
     /// Loads the operator's certificate, for connections to the nodes of the cluster.
     pub fn trust(&self, context: &Context) -> Result<Trust> {
-        Trust::open(context, &self.certificates, Role::Operator)
+        Trust::open(context, Arc::new(RealPlatform), &self.certificates, Role::Operator)
     }
 
     /// Returns a client of the metadata nodes. Fails at once if the connections to all reachable nodes fail because of

@@ -17,10 +17,11 @@ use cairn_catalog::rows::NodeProfile;
 use cairn_directories::cluster_key::{ClusterKeySource, cluster_key_argument};
 use cairn_directories::credentials::{self, RootPair, RootPairSource, Secret};
 use cairn_metadata::{Directory, MetadataClient, NodeStatus, RemoteMetadata};
+use cairn_model::ClusterKey;
 use cairn_node::founding::{self, FounderNode, Founding};
-use cairn_node::{register, root_key};
+use cairn_node::{Trust, register, root_key};
 use cairn_rpc::{CallError, Peer, Transport};
-use cairn_runtime::{Context, Instant};
+use cairn_runtime::{Context, Instant, boxed};
 use cairn_types::{Address, ClusterId, ErrorKind, NodeId};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
@@ -156,38 +157,57 @@ pub enum Initialised {
 pub fn initialise(request: &InitRequest<'_>) -> Result<Initialised> {
     let key = request.cluster_key.read(&cairn_runtime::production::system_entropy())?;
     cairn_process::run_client(async |context| {
-        let deadline = context.clock.now() + NODES_WAIT_MAX;
-        let transport = request.contacts.trust(&context)?.metadata_transport();
-        let mut waiting: Vec<(Address, NodeStatus)> = Vec::new();
-        for address in request.contacts.addresses()? {
-            let status = answer(&context, &transport, &address, deadline).await?;
-            require_single_node(&context, &transport, &address, &status).await?;
-            if let Some((other, _)) = waiting.iter().find(|(_, other)| other.name == status.name) {
-                bail!("{other} and {address} both have the name {}: give each node its own certificate", status.name);
-            }
-            waiting.push((address, status));
-        }
-        let deadline = context.clock.now() + INIT_WAIT_MAX;
-        let directory = Directory::new();
-        let founders = founders(&waiting);
-        for (founder, (address, _)) in founders.iter().zip(&waiting) {
-            directory.put_remote(founder.node, &transport, Peer::named(address.clone(), &founder.profile.name));
-        }
-        let client = MetadataClient::new(context.clone(), directory);
-        let begun = waiting.iter().find(|(_, status)| status.node != NodeId(0)).map(|(_, status)| status.cluster);
-        let is_complete = async || client.refresh_shard_map(context.clock.now() + ANSWER_WAIT_MAX).await.is_ok();
-        let cluster = match begun {
-            Some(cluster) if is_complete().await => {
-                let is_repeat = root_key::is_valid(&client, &key, request.pair, deadline).await?;
-                return Ok(if is_repeat { Initialised::Created } else { Initialised::AlreadyExists(cluster) });
-            }
-            Some(cluster) => cluster,
-            None => ClusterId(context.entropy.bytes()),
-        };
-        let founding = Founding { cluster, region: request.region.clone(), founders, root: request.pair, key: &key };
-        founding::found_cluster(&context, &client, founding, deadline).await?;
-        Ok(Initialised::Created)
+        let trust = request.contacts.trust(&context)?;
+        let addresses = request.contacts.addresses()?;
+        found_on(&context, &trust, &NewNodes { addresses, region: &request.region, pair: request.pair, key: &key })
+            .await
     })
+}
+
+/// An [`InitRequest`] whose files have been read.
+pub struct NewNodes<'a> {
+    pub addresses: Vec<Address>,
+    pub region: &'a str,
+    pub pair: &'a RootPair,
+    pub key: &'a ClusterKey,
+}
+
+/// Does the work of [`initialise`] in a given runtime.
+#[boxed]
+pub async fn found_on(context: &Context, trust: &Trust, nodes: &NewNodes<'_>) -> Result<Initialised> {
+    let NewNodes { region, pair, key, .. } = *nodes;
+    let deadline = context.clock.now() + NODES_WAIT_MAX;
+    let transport = trust.metadata_transport();
+    let mut waiting: Vec<(Address, NodeStatus)> = Vec::new();
+    for address in nodes.addresses.clone() {
+        let status = answer(context, &transport, &address, deadline).await?;
+        require_single_node(context, &transport, &address, &status).await?;
+        if let Some((other, _)) = waiting.iter().find(|(_, other)| other.name == status.name) {
+            bail!("{other} and {address} both have the name {}: give each node its own certificate", status.name);
+        }
+        waiting.push((address, status));
+    }
+    let deadline = context.clock.now() + INIT_WAIT_MAX;
+    let directory = Directory::new();
+    let founders = founders(&waiting);
+    for (founder, (address, _)) in founders.iter().zip(&waiting) {
+        directory.put_remote(founder.node, &transport, Peer::named(address.clone(), &founder.profile.name));
+    }
+    let client = MetadataClient::new(context.clone(), directory);
+    let begun = waiting.iter().find(|(_, status)| status.node != NodeId(0)).map(|(_, status)| status.cluster);
+    let is_complete = async || client.refresh_shard_map(context.clock.now() + ANSWER_WAIT_MAX).await.is_ok();
+    let cluster = match begun {
+        Some(cluster) if is_complete().await => {
+            let is_repeat = root_key::is_valid(&client, key, pair, deadline).await?;
+            return Ok(if is_repeat { Initialised::Created } else { Initialised::AlreadyExists(cluster) });
+        }
+        Some(cluster) => cluster,
+        None => ClusterId(context.entropy.bytes()),
+    };
+    let data_shards = trust.platform.sizes().data_shards;
+    let founding = Founding { cluster, region: region.to_owned(), data_shards, founders, root: pair, key };
+    founding::found_cluster(context, &client, founding, deadline).await?;
+    Ok(Initialised::Created)
 }
 
 /// Requests the status of the metadata node at `address`, retrying until `deadline`.

@@ -19,7 +19,7 @@ use clap::{Arg, ArgMatches, Command, value_parser};
 
 pub use cert_directory::LIFETIME_DEFAULT;
 pub use contacts::{Contacts, certificates_argument, metadata_argument};
-pub use init::{InitRequest, Initialised, grow, initialise};
+pub use init::{InitRequest, Initialised, NewNodes, found_on, grow, initialise};
 
 pub fn command() -> Command {
     let directory = || {

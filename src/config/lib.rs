@@ -19,7 +19,7 @@ pub use budget::{MemoryBudget, Part};
 pub use key::Role;
 pub use keys::{keys_of, reference};
 pub use print::print;
-pub use resolve::{Resolved, resolve};
+pub use resolve::{Flags, Resolved, resolve};
 pub use typed::{
     Common, DataPathSettings, DiskLimits, GatewayConfig, MemberSettings, MetadataConfig, ReplicatorConfig, RootPairUse,
     S3Settings, ServerConfig, StorageConfig, check, directories,

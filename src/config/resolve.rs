@@ -24,6 +24,13 @@ pub struct Resolved {
 }
 
 impl Resolved {
+    /// Like [`resolve`], but reads neither the environment nor a file.
+    pub fn of_flags(role: Role, flags: Flags) -> Result<Self, Faults> {
+        let mut faults = Faults::default();
+        let resolved = resolve_from(role, flags, |_| None, None, &mut faults);
+        faults.check().map(|()| resolved)
+    }
+
     /// Returns all values of a key, or an empty slice if the key is not set.
     pub fn list(&self, key: &str) -> &[String] {
         self.values.get(key).map_or(&[], |(values, _)| values)
@@ -51,7 +58,7 @@ impl Resolved {
 }
 
 /// Values given on the command line.
-pub(crate) type Flags = BTreeMap<&'static str, Vec<String>>;
+pub type Flags = BTreeMap<&'static str, Vec<String>>;
 
 /// All errors of a configuration, so that the operator can fix them in one go. The list is never empty when it is
 /// returned as an `Err`.

@@ -19,10 +19,12 @@ use cairn_types::{ClusterId, DiskId, NodeId, ShardId};
 
 use super::directory_use::ExaminedDirectory;
 use super::examine::{in_directory, make_space};
+use super::platform::Platform;
 use crate::register;
 
 pub(crate) struct MountOptions {
     pub context: Context,
+    pub(crate) platform: Arc<dyn Platform>,
     /// Memory that all key-value engines of the process share.
     pub budget: KvBudget,
     pub client: MetadataClient,

@@ -25,7 +25,7 @@ use cairn_metadata::MetadataClient;
 use cairn_metadata::limits::REPLACE_AFTER;
 use cairn_model::ClusterKey;
 use cairn_repair::{Healer, HealerSettings, grow_map};
-use cairn_runtime::{Context, Instant, OnExit, files};
+use cairn_runtime::{Context, Instant, OnExit, boxed, files};
 
 use super::directory_use::{Content, ExaminedDirectory};
 use super::disks::MountOptions;
@@ -33,6 +33,7 @@ use super::examine::examine;
 use super::local_disks::LocalDisks;
 use super::members::{Members, RunningMembers};
 use super::open_member::MemberOpener;
+use super::platform::Sizes;
 use super::process::{Process, Stop};
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
@@ -45,6 +46,7 @@ use crate::{format0, register, root_key};
 const START_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Starts all components. If the directories are empty, creates the cluster first.
+#[boxed]
 pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
     // Check the ports and the directories before anything is written to a directory.
@@ -57,13 +59,13 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
     let root = credentials::configured_even_if_weak(&config.root);
 
     let (members, cluster, key_source) = if is_first {
-        first_start(&context, &config, root?, &process.metadata).await?
+        first_start(&process, &config, root?).await?
     } else {
         let key_source = cluster_key_source(&config, &data)?;
         let key = key_source.read(&context.entropy)?;
         let convert = Box::pin(convert_format_0(&context, &data, &key_source));
         AdminListener::refuse_during(&context, &listeners.admin, "the server converts its metadata\n", convert).await?;
-        let opener = MemberOpener::new(&context, config.members);
+        let opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
         let open = Box::pin(Members::open(opener, &data, &process.metadata));
         let reason = "the server waits for a majority of its metadata members: its log names the missing \
                       directories. If all members are lost for good, use a backup: `cairn admin metadata restore`\n";
@@ -117,6 +119,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         register_node(&context, &members.client, cluster.cluster, &data, profile, deadline(&context)).await?;
     let options = MountOptions {
         context: context.clone(),
+        platform: Arc::clone(&process.platform),
         budget: members.opener.budget.clone(),
         client: members.client.clone(),
         cluster: cluster.cluster,
@@ -154,7 +157,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let stop_edge = start_edge(&process, edge, services, listeners).await?;
     let finish_after = config.finish_upgrade_after;
     let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after };
-    upgrade::watch(&context, &members.client, server);
+    upgrade::watch(&context, &process.platform, &members.client, server);
     announce(&config, &cluster, &readable);
     let completing = context.tasks.child();
     completing.spawn("metadata members", OnExit::Ignore, member_changes::run(members, Arc::clone(&disks)));
@@ -185,11 +188,11 @@ fn is_first_start(data: &[ExaminedDirectory]) -> Result<bool> {
 }
 
 async fn first_start(
-    context: &Context,
+    process: &Process,
     config: &ServerConfig,
     given: Option<RootPair>,
-    nodes: &RunningMembers,
 ) -> Result<(Arc<Members>, ClusterRow, ClusterKeySource)> {
+    let (context, sizes) = (&process.context, process.platform.sizes());
     if let Some(pair) = &given {
         weak_secrets::check(pair, config)?;
     }
@@ -207,10 +210,10 @@ async fn first_start(
         Some(pair) => pair,
         None => find_or_generate_root_pair(config, context)?,
     };
-    let opener = MemberOpener::new(context, config.members);
-    let (members, founders) = Members::open_first(opener, &config.data, nodes).await?;
-    let cluster = members.cluster;
-    let founding = Founding { cluster, region: config.region.clone(), founders, root: &root, key: &key };
+    let opener = MemberOpener::new(context, config.members, &sizes);
+    let (members, founders) = Members::open_first(opener, &config.data, &process.metadata).await?;
+    let (cluster, data_shards) = (members.cluster, sizes.data_shards);
+    let founding = Founding { cluster, region: config.region.clone(), data_shards, founders, root: &root, key: &key };
     let cluster = founding::found_cluster(context, &members.client, founding, deadline(context)).await?;
     tracing::info!("made the new cluster {} with {} disks", cluster.cluster, config.data.len());
     Ok((members, cluster, key_source))
@@ -235,7 +238,7 @@ pub async fn open_metadata(context: &Context, data: &[PathBuf], nodes: &RunningM
         MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER, feed_space: None };
     let data = examine(data).await?;
     data.iter().filter(|one| one.needs_conversion).try_for_each(|one| format0::refuse(&one.directory))?;
-    let open = Members::open(MemberOpener::new(context, settings), &data, nodes);
+    let open = Members::open(MemberOpener::new(context, settings, &Sizes::default()), &data, nodes);
     let opened = context.clock.within(2 * START_WAIT_MAX, open).await;
     let (members, _) = opened.context("a majority of the metadata members is missing: mount their disks first")??;
     Ok(members.client.clone())

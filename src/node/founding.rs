@@ -8,7 +8,6 @@ use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, ClusterRow, 
 use cairn_directories::cluster_key::check_cluster_key;
 use cairn_directories::credentials::RootPair;
 use cairn_directories::hex;
-use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{Founder, MetadataClient, NewCluster, Route, create_cluster, draw_region_number};
 use cairn_model::{ClusterKey, SecretOwner};
 use cairn_placement::ShardInfo;
@@ -31,6 +30,7 @@ pub struct Founding<'a> {
     /// A new cluster id or, if an earlier attempt crashed, the id that it used.
     pub cluster: ClusterId,
     pub region: String,
+    pub data_shards: u32,
     /// The first metadata nodes. They must already be listed in the metadata client's `Directory`.
     pub founders: Vec<FounderNode>,
     pub root: &'a RootPair,
@@ -50,7 +50,7 @@ pub async fn found_cluster(
     let init = init_command(context, &founding);
     let founder = |first: FounderNode| Founder { node: first.node, profile: first.profile, claim: first.claim };
     let founders = founding.founders.into_iter().map(founder).collect();
-    let new = NewCluster { init, founders, data_shards: DATA_SHARDS };
+    let new = NewCluster { init, founders, data_shards: founding.data_shards };
     create_cluster(client, new, deadline).await.context("cannot make the cluster")?;
     wait_for_leaders(client, deadline).await.context("the shards of the new cluster do not answer")?;
     let cluster = register::cluster(context, client, deadline).await?;

@@ -14,7 +14,7 @@ use cairn_directories::cluster_key::check_cluster_key;
 use cairn_directories::release;
 use cairn_metadata::{Directory, MetadataClient, identity_of};
 use cairn_model::ClusterKey;
-use cairn_runtime::Context;
+use cairn_runtime::{Context, boxed};
 use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState, Role};
 
 use super::process::{Process, Stop};
@@ -28,6 +28,7 @@ use crate::register;
 /// How long to wait for the cluster to be initialised and reachable.
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);
 
+#[boxed]
 pub async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> {
     let trust = process.open_trust(&config.certificates, Role::Gateway)?;
     let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
@@ -82,12 +83,16 @@ impl Joining<'_> {
         let cluster = AdminListener::refuse_during(context, admin, reason, find).await?;
         check_cluster_key(&cluster, &cluster_key)?;
         upgrade::check_can_join(&client, &release::own().info(), deadline).await?;
-        upgrade::watch(context, &client, Participant::Gateway);
+        upgrade::watch(context, &trust.platform, &client, Participant::Gateway);
         let profile = register::profile(&trust.name(), address.to_string(), &["gateway"], "");
         let claim = claim_of(&profile, &trust.read_roster(&client, deadline).await?);
         let node = register::node(&client, cluster.cluster, claim, profile.clone(), deadline).await?;
         let restore = last_restore(&cluster);
-        Registration { node, profile, storage: None, restore }.watch(context, client.clone());
+        Registration { node, profile, storage: None, restore }.watch(
+            context,
+            Arc::clone(&trust.platform),
+            client.clone(),
+        );
         Ok(Joined { client, cluster: cluster.cluster, node, region: cluster.region_name, cluster_key })
     }
 }

@@ -31,6 +31,7 @@ use tokio::sync::Notify;
 use super::directory_use::{Content, DirectoryUse, ExaminedDirectory, Origin, directory_uses, report};
 use super::disks::{MountOptions, open_disk, prepare_directory};
 use super::examine::{examine_one, in_directory, join_in_order, join_until, make_space_on_all};
+use super::platform::OpenedDisk;
 use super::reopening;
 use crate::register;
 
@@ -340,6 +341,8 @@ impl LocalDisks {
         let open = OpenDisk { id: disk.id, device_number, opened, background: self.maintenance.start(&disk) };
         let may_have_losses = disk.store.may_have_unknown_losses();
         self.storage.add(disk);
+        let opened = OpenedDisk { directory: &directory.path, disk: open.id, node, storage: &self.storage };
+        self.options.platform.note_disk(opened);
         if may_have_losses {
             self.possible_loss.notify_one();
         }

@@ -56,6 +56,11 @@ impl RunningMembers {
         self.all().iter().map(MetadataNode::health_board).find(|board| board.is_leading())
     }
 
+    /// Returns each member with its data directory.
+    pub fn by_directory(&self) -> Vec<(PathBuf, MetadataNode)> {
+        self.0.lock().iter().map(|(path, member)| (path.clone(), member.node.clone())).collect()
+    }
+
     pub(super) fn all(&self) -> Vec<MetadataNode> {
         self.0.lock().values().map(|member| member.node.clone()).collect()
     }

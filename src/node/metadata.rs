@@ -12,17 +12,17 @@ use cairn_catalog::rows::NodeProfile;
 use cairn_config::MetadataConfig;
 use cairn_directories as directories;
 use cairn_directories::release;
-use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity, SERVICE_NAME};
+use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity};
 use cairn_repair::{Healer, HealerSettings};
-use cairn_rpc::{Router, serve_grpc};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::{Context, OnExit, Tasks};
+use cairn_runtime::{Context, OnExit, Tasks, boxed};
 use cairn_types::{NodeId, NodeState, Role};
 use parking_lot::Mutex;
 
 use super::examine::in_directory;
 use super::finder;
 use super::open_member::{MemberOpener, OpenMember, set_aside};
+use super::platform::MetadataPort;
 use super::process::{Process, Stop};
 use super::status::{ClusterStatus, ShardsInNeed, metadata_obstacle};
 use super::trust::Trust;
@@ -39,6 +39,7 @@ const CALLS_WAIT_MAX: Duration = Duration::from_secs(2);
 const OPEN_RETRY: Duration = Duration::from_secs(10);
 
 /// Starts the node. It serves requests at once, because a new node can join a cluster only by receiving a request.
+#[boxed]
 pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop> {
     let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Metadata)?;
@@ -46,7 +47,7 @@ pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop>
     in_directory(&config.data, directories::refuse_minio_data).await?;
     in_directory(&config.data, |data| release::check_metadata_directory(&release::own().info(), data)).await?;
     let admin_listener = AdminListener::bind(&context, &config.common, process.credentials()).await?;
-    let opener = MemberOpener::new(&context, config.members);
+    let opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
     let client = MetadataClient::new(context.clone(), opener.directory.clone());
     process.readiness.depend_on(client.clone());
     let admin = AdminListener {
@@ -67,7 +68,7 @@ pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop>
             tracing::error!("cannot start again as a new metadata node: {error:#}");
         }
     });
-    Ok(Box::pin(async move { running.shutdown(stop_timeout).await }))
+    Ok(Box::pin(async move { running.shutdown(stop_timeout).await }) as Stop)
 }
 
 struct MetadataRole {
@@ -107,7 +108,12 @@ impl MetadataRole {
         let node = member.node.clone();
         finder::find(&context, self.trust.clone(), contacts, Some(node.clone()), self.opener.directory.clone());
 
-        upgrade::watch(&context, &self.client, Participant::Metadata { node: node.clone(), directory: data.clone() });
+        upgrade::watch(
+            &context,
+            &self.trust.platform,
+            &self.client,
+            Participant::Metadata { node: node.clone(), directory: data.clone() },
+        );
 
         let board = node.health_board();
         let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));
@@ -117,8 +123,10 @@ impl MetadataRole {
         Healer::new(healing, self.client.clone(), leading_board, settings).start();
 
         let handler = MetadataHandler::new(node.service()).with_credentials(self.trust.credentials.clone());
-        let router = Router::new(self.trust.security.clone()).with(SERVICE_NAME, Arc::new(handler));
-        context.tasks.spawn("metadata service", OnExit::Ignore, serve_grpc(context.clone(), listener, router));
+        let (platform, security) = (Arc::clone(&self.trust.platform), self.trust.security.clone());
+        let port = MetadataPort { listener, security, handler: Arc::new(handler), node: node.clone() };
+        let serve = async move { platform.serve_metadata(Context::current(), port).await };
+        context.tasks.spawn("metadata service", OnExit::Ignore, serve);
         let in_need = ShardsInNeed::watch(&context, self.client.clone(), node.clone());
         *self.wrong_name.lock() = None;
         let wrong_name = Arc::clone(&self.wrong_name);

@@ -20,6 +20,7 @@ use cairn_runtime::{Context, Instant};
 use cairn_types::{MIB, NodeId};
 
 use super::examine::in_directory;
+use super::platform::Sizes;
 use super::reopening;
 use crate::format0;
 
@@ -48,7 +49,7 @@ pub(super) struct OpenMember {
 }
 
 impl MemberOpener {
-    pub(super) fn new(context: &Context, settings: MemberSettings) -> Self {
+    pub(super) fn new(context: &Context, settings: MemberSettings, sizes: &Sizes) -> Self {
         let bytes = |part| settings.memory.bytes(part);
         tracing::info!("the cache of the metadata takes up to {} MiB", bytes(Part::MetadataCache) / MIB);
         Self {
@@ -60,6 +61,7 @@ impl MemberOpener {
                 feed_bytes_max: settings.feed_space,
                 log_bytes_before_flush: bytes(Part::MetadataLog),
                 proposed_bytes_max: bytes(Part::MetadataQueue),
+                log_file_bytes: sizes.log_file_bytes,
                 release: release::own(),
                 ..NodeSettings::default()
             },

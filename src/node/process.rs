@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use anyhow::Result;
 use cairn_admin_listener::Readiness;
@@ -11,11 +12,13 @@ use cairn_tls::Credentials;
 use cairn_types::Role;
 
 use super::members::RunningMembers;
+use super::platform::Platform;
 use super::trust::Trust;
 
 /// The parts of a process that every role gets when it starts.
 pub struct Process {
     pub context: Context,
+    pub(super) platform: Arc<dyn Platform>,
     pub readiness: Readiness,
     /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
     pub metadata: RunningMembers,
@@ -26,13 +29,20 @@ pub struct Process {
 }
 
 impl Process {
-    pub fn new(context: Context, name: Option<String>) -> Self {
-        Self { context, readiness: Readiness::default(), metadata: RunningMembers::default(), trust: None, name }
+    pub fn new(context: Context, platform: Arc<dyn Platform>, name: Option<String>) -> Self {
+        Self {
+            context,
+            platform,
+            readiness: Readiness::default(),
+            metadata: RunningMembers::default(),
+            trust: None,
+            name,
+        }
     }
 
     /// Reads the certificate of this process. Every role except `cairn server` does this first.
     pub(super) fn open_trust(&mut self, certificates: &Path, role: Role) -> Result<Trust> {
-        let trust = Trust::open(&self.context, certificates, role)?;
+        let trust = Trust::open(&self.context, Arc::clone(&self.platform), certificates, role)?;
         // Other processes grant rights by the name in the certificate, so a setting cannot replace that name.
         match (self.name.as_deref(), trust.name()) {
             (Some(name), certified) if name == certified => tracing::info!(name, "the name of this process"),

@@ -12,6 +12,7 @@ use cairn_directories::release;
 use cairn_metadata::SessionOwner;
 use cairn_model::{Components, Model, ModelSettings};
 use cairn_regions::{LinkedRegions, http_link};
+use cairn_runtime::boxed;
 use cairn_types::Role;
 
 use super::gateway::{Joined, Joining};
@@ -22,6 +23,7 @@ use super::status::ClusterStatus;
 /// The purpose of a replicator's session. The status page recognises a replicator by this text.
 pub(crate) const SESSION_PURPOSE: &str = "replicator";
 
+#[boxed]
 pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Stop> {
     let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Gateway)?;
@@ -38,7 +40,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
 
     let owner = SessionOwner { node, purpose: SESSION_PURPOSE.to_owned(), release: release::own() };
     let services = fragment_services(&process, None, config.disk_calls_max);
-    let objects = open_data_path(&context, client.clone(), owner, services, &config.data_path).await?;
+    let objects = open_data_path(&process, client.clone(), owner, services, &config.data_path).await?;
     let session = objects.session().clone();
     let settings = ModelSettings { encrypt_all: config.data_path.encrypt_all, ..ModelSettings::new(&region) };
     let model = Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, http_link);
@@ -51,5 +53,5 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     Ok(Box::pin(async move {
         stop_replicator.await;
         close_session(&context, &session).await;
-    }))
+    }) as Stop)
 }

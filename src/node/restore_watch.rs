@@ -15,6 +15,7 @@ use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::StorageNode;
 use cairn_types::NodeId;
 
+use super::platform::Platform;
 use crate::register;
 
 /// Pause between two checks, and the longest wait for one.
@@ -35,7 +36,7 @@ pub(super) fn last_restore(cluster: &ClusterRow) -> Option<ClusterRestore> {
 }
 
 impl Registration {
-    pub(super) fn watch(mut self, context: &Context, client: MetadataClient) {
+    pub(super) fn watch(mut self, context: &Context, platform: Arc<dyn Platform>, client: MetadataClient) {
         let Context { clock, tasks, .. } = context.clone();
         let watch = async move {
             // Ignore errors: other tasks already log that the root shard does not answer.
@@ -44,7 +45,7 @@ impl Registration {
             }
             tracing::error!("this process stops because the restored metadata does not know it: start it again");
             // Exiting without an orderly stop is safe, because it has the same effect as a crash.
-            std::process::exit(1);
+            platform.exit().await
         };
         context.tasks.spawn("watch for a restore", OnExit::Report, async move {
             select(tasks.shutdown_requested(), watch).await;

@@ -74,7 +74,7 @@ pub(super) fn fragment_services(
 
 /// Opens a session for `owner`, and builds the data path that writes with this session.
 pub(super) async fn open_data_path(
-    context: &Context,
+    process: &Process,
     client: MetadataClient,
     owner: SessionOwner,
     services: Arc<dyn FragmentServices>,
@@ -83,6 +83,7 @@ pub(super) async fn open_data_path(
     let DataPathSettings { inline_bytes_max, upload_bytes, download_bytes, .. } = *settings;
     let settings = Settings::new(inline_bytes_max, BLOB_BYTES_DEFAULT, upload_bytes, download_bytes)
         .context("upload-memory or inline-limit is not valid")?;
+    let (context, settings) = (&process.context, process.platform.sizes().objects.unwrap_or(settings));
     let deadline = context.clock.now() + SESSION_WAIT_MAX;
     let session = WriterSession::open(client, owner, deadline).await.context("cannot open a session")?;
     let objects = Objects::new(context.clone(), session, services, settings);
@@ -132,7 +133,7 @@ pub(super) async fn start_edge(
     listeners: Listeners,
 ) -> Result<Stop> {
     let context = &process.context;
-    let objects = edge.start_data_path(context, Arc::clone(&services)).await?;
+    let objects = edge.start_data_path(process, Arc::clone(&services)).await?;
     let session = objects.session().clone();
     let collector = edge.start_collector(context, services, session.clone());
     let jobs = edge.admin_jobs(context, &objects, collector);
@@ -185,10 +186,10 @@ pub(super) async fn start_edge(
 }
 
 impl Edge {
-    async fn start_data_path(&self, context: &Context, services: Arc<dyn FragmentServices>) -> Result<Objects> {
+    async fn start_data_path(&self, process: &Process, services: Arc<dyn FragmentServices>) -> Result<Objects> {
         let owner =
             SessionOwner { node: self.node, purpose: "gateway".to_owned(), release: cairn_directories::release::own() };
-        let objects = open_data_path(context, self.client.clone(), owner, services, &self.settings.data_path).await?;
+        let objects = open_data_path(process, self.client.clone(), owner, services, &self.settings.data_path).await?;
         objects.start_reencoding();
         Ok(objects)
     }

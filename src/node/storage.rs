@@ -14,7 +14,7 @@ use cairn_rpc::{HttpTransport, Router, serve_within};
 use cairn_runtime::net::Listener;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::production::KvBudget;
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::{Context, OnExit, boxed};
 use cairn_storage::{FragmentService, StorageDirectory, StorageHandler};
 use cairn_types::Role;
 
@@ -39,6 +39,7 @@ use crate::register;
 const CLUSTER_WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// Starts the node: finds the cluster, registers the node and its disks, serves them.
+#[boxed]
 pub async fn start(mut process: Process, config: StorageConfig) -> Result<Stop> {
     let context = process.context.clone();
     let trust = process.open_trust(&config.certificates, Role::Storage)?;
@@ -120,6 +121,7 @@ impl Startup {
         let memory = self.config.disk_limits.memory;
         let options = MountOptions {
             context: self.process.context.clone(),
+            platform: Arc::clone(&self.process.platform),
             budget: KvBudget::new(memory.bytes(Part::Index) as usize, memory.bytes(Part::WriteBuffers) as usize),
             client: self.client.clone(),
             cluster: joined.cluster.cluster,
@@ -137,10 +139,13 @@ impl Startup {
     fn start_background_work(&self, joined: Joined, disks: &Arc<LocalDisks>, given_up: GivenUp) {
         let Self { process, config, trust, client } = self;
         let (context, node) = (&process.context, joined.registered.node);
-        upgrade::watch(context, client, Participant::Storage(Arc::clone(disks)));
+        upgrade::watch(context, &trust.platform, client, Participant::Storage(Arc::clone(disks)));
         let restore = last_restore(&joined.cluster);
-        Registration { node, profile: joined.profile, storage: Some(disks.storage()), restore }
-            .watch(context, client.clone());
+        Registration { node, profile: joined.profile, storage: Some(disks.storage()), restore }.watch(
+            context,
+            Arc::clone(&trust.platform),
+            client.clone(),
+        );
 
         let transport =
             HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(config.disk_calls_max);

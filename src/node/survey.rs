@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_metadata::{NodeStatus, RemoteMetadata};
-use cairn_rpc::{GrpcTransport, Peer};
+use cairn_rpc::{Peer, Transport};
 use cairn_runtime::Context;
 use cairn_tls::{CertificateFacts, ExpectedName, Refusals, Serial};
 use cairn_types::{Address, ClusterId, NodeId};
@@ -30,12 +30,12 @@ pub struct Survey {
     trust: Trust,
     /// The connections to the nodes. Only the survey uses them, so the last certificate seen at an address belongs to
     /// the node that just answered.
-    transport: Arc<GrpcTransport>,
+    transport: Arc<dyn Transport>,
 }
 
 struct Answer {
     address: Address,
-    /// `None` in a build without TLS.
+    /// `None` on a platform without TLS.
     certificate: Option<CertificateFacts>,
     status: NodeStatus,
 }
@@ -49,7 +49,7 @@ impl Answer {
 
 impl Survey {
     pub fn new(context: &Context, trust: Trust) -> Self {
-        let transport = Arc::new(GrpcTransport::new(context.clone(), trust.security.clone()));
+        let transport = trust.metadata_transport();
         Self { context: context.clone(), trust, transport }
     }
 
@@ -94,12 +94,12 @@ impl Survey {
         // Also ask a node that others have reported as revoked. The report may be false, and only that node's answer
         // lets the process find this out.
         let peer = Peer { address: address.clone(), name: ExpectedName::AnyEvenReported };
-        let node = RemoteMetadata::new(Arc::<GrpcTransport>::clone(&self.transport), peer.clone());
+        let node = RemoteMetadata::new(Arc::clone(&self.transport), peer.clone());
         let status = node.probe(self.context.clock.now() + ANSWER_WAIT_MAX).await.ok()?;
         let certificate = self.transport.certificate_of(&peer);
         let has_own_name = match &certificate {
             Some(certificate) => certificate.identity.name() == status.name,
-            None => cfg!(feature = "measure-without-tls"),
+            None => !self.trust.platform.has_tls(),
         };
         let has_own_id = status.node != NodeId(0) && !self.trust.is_other_metadata_node(&status.name, status.node);
         (has_own_name && has_own_id).then(|| Answer { address: address.clone(), certificate, status })

@@ -12,13 +12,14 @@ use cairn_catalog::query::Roster;
 use cairn_catalog::rows::NodeProfile;
 use cairn_directories as directories;
 use cairn_metadata::{MetadataClient, known_peers};
-use cairn_rpc::{GrpcTransport, Security, Transport};
+use cairn_rpc::{Security, Transport};
 use cairn_runtime::select::{select, select3};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_tls::{Credentials, Identity, Refusals};
 use cairn_types::{NodeId, Role};
 
 use super::examine::in_directory;
+use super::platform::Platform;
 use super::rights::METHOD_RIGHTS;
 use crate::register;
 
@@ -39,6 +40,7 @@ const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
 #[derive(Clone)]
 pub struct Trust {
     context: Context,
+    pub platform: Arc<dyn Platform>,
     pub credentials: Credentials,
     pub(super) security: Security,
 }
@@ -46,19 +48,18 @@ pub struct Trust {
 impl Trust {
     /// Reads the certificate files in `directory`, and reloads them when they change. If the directory has a file
     /// `revoked`, the certificates listed there are refused.
-    pub fn open(context: &Context, directory: &Path, role: Role) -> Result<Self> {
-        let credentials = Credentials::read(directory, role)
+    pub fn open(context: &Context, platform: Arc<dyn Platform>, directory: &Path, role: Role) -> Result<Self> {
+        let credentials = platform
+            .credentials(context, directory, role)
             .with_context(|| format!("a certificate with the role {role} is needed (see `cairn cluster cert`)"))?;
         credentials.add_refusals(directories::known_refusals(directory)?);
-        credentials.follow(context);
         credentials.register_gauges(REVOKED_CERTIFICATES_MAX as u64);
-        let security = if cfg!(feature = "measure-without-tls") {
-            tracing::warn!("this build is only for measuring: connections between processes are not protected");
-            Security::NONE
-        } else {
+        let security = if platform.has_tls() {
             Security::tls(context.clock.clone(), credentials.clone(), METHOD_RIGHTS)
+        } else {
+            Security::NONE
         };
-        Ok(Self { context: context.clone(), credentials, security })
+        Ok(Self { context: context.clone(), platform, credentials, security })
     }
 
     /// Returns the name in the certificate.
@@ -79,7 +80,7 @@ impl Trust {
 
     /// Returns a new transport for calls to metadata nodes.
     pub fn metadata_transport(&self) -> Arc<dyn Transport> {
-        Arc::new(GrpcTransport::new(self.context.clone(), self.security.clone()))
+        self.platform.metadata_transport(&self.context, self.security.clone())
     }
 
     /// Returns whether the roster lists the id `node` under a name other than `name`, or with a role other than

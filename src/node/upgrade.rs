@@ -23,6 +23,7 @@ use futures::future::join_all;
 
 use super::examine::in_directory;
 use super::local_disks::LocalDisks;
+use super::platform::Platform;
 use crate::register;
 
 /// Pause between two reads of the format during an upgrade. `cairn cluster upgrade finish` may have to wait this long
@@ -49,9 +50,14 @@ pub(super) async fn check_can_join(client: &MetadataClient, running: &ReleaseInf
 }
 
 /// Starts the task that watches the format of the cluster.
-pub(super) fn watch(context: &Context, client: &MetadataClient, participant: Participant) {
-    let own = release::own().info();
-    let watcher = Watcher { context: context.clone(), client: client.clone(), own, participant };
+pub(super) fn watch(
+    context: &Context,
+    platform: &Arc<dyn Platform>,
+    client: &MetadataClient,
+    participant: Participant,
+) {
+    let (own, platform) = (release::own().info(), Arc::clone(platform));
+    let watcher = Watcher { context: context.clone(), client: client.clone(), platform, own, participant };
     context.tasks.spawn("watch the format", OnExit::Report, async move {
         select(watcher.context.tasks.shutdown_requested(), watcher.run()).await
     });
@@ -60,6 +66,7 @@ pub(super) fn watch(context: &Context, client: &MetadataClient, participant: Par
 struct Watcher {
     context: Context,
     client: MetadataClient,
+    platform: Arc<dyn Platform>,
     own: ReleaseInfo,
     participant: Participant,
 }
@@ -108,7 +115,7 @@ impl Watcher {
         if let Err(error) = release::check_knows(&self.own, &required) {
             // Exit at once, because an orderly stop would go on serving for a while. This is as safe as a crash.
             tracing::error!("{error}");
-            std::process::exit(1);
+            match self.platform.exit().await {}
         }
         self.mark_directories(root).await?;
         // A new cluster has the first format for a moment, until its founders have raised the format.

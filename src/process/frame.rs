@@ -4,6 +4,7 @@
 use std::io::ErrorKind;
 use std::os::fd::AsFd;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -17,6 +18,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::unix::pipe::Receiver;
 
 use super::inherited;
+use super::platform::RealPlatform;
 use super::systemd::Systemd;
 
 /// Marks an error that the log already contains, so that `main` does not print it again.
@@ -65,7 +67,7 @@ async fn run_until_stopped(
         cairn_telemetry::traces::start(&context, settings, role.name(), common.admin_listen.port())?;
     }
     let systemd = Systemd::from_environment().context("cannot use NOTIFY_SOCKET")?;
-    let process = Process::new(context.clone(), common.name.clone());
+    let process = Process::new(context.clone(), Arc::new(RealPlatform), common.name.clone());
     let (readiness, metadata) = (process.readiness.clone(), process.metadata.clone());
     // Use one listener during and after the start. A signal that arrives between two listeners would be lost.
     let mut told = pin!(told_to_stop());

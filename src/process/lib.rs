@@ -6,6 +6,7 @@
 mod exchange;
 mod frame;
 mod inherited;
+mod platform;
 mod systemd;
 
 use std::process::ExitCode;
@@ -17,6 +18,7 @@ use cairn_node::{format0, gateway, metadata, replicator, start_server, storage};
 pub use exchange::{Answer, exchange};
 pub use frame::{SUPERVISED, run_client, run_process};
 pub use inherited::LISTENERS;
+pub use platform::RealPlatform;
 
 /// Runs a role until it is told to stop.
 pub fn run(role: Role, resolved: &Resolved) -> Result<()> {

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use cairn_runtime::Instant;
+use cairn_tls::CertificateFacts;
 use cairn_types::{Address, DiskId, ErrorKind, HasKind};
 
 use crate::message::{Failure, Message, Method};
@@ -74,5 +75,10 @@ pub trait Transport: Send + Sync + 'static {
         deadline: Instant,
     ) -> Result<Message, CallError> {
         self.call(peer, method, message, deadline).await
+    }
+
+    /// Returns the certificate that `peer` showed on its latest connection, if the transport remembers it.
+    fn certificate_of(&self, _peer: &Peer) -> Option<CertificateFacts> {
+        None
     }
 }

@@ -58,13 +58,6 @@ impl GrpcTransport {
         Self { context, security, clients: Mutex::default() }
     }
 
-    /// Returns the certificate that `peer` showed on its latest connection. Returns `None` without TLS, or if this
-    /// transport has dropped its client for `peer`. To learn who sent an answer, use this method before another call to
-    /// `peer` begins: that call might reconnect and get a different certificate.
-    pub fn certificate_of(&self, peer: &Peer) -> Option<CertificateFacts> {
-        self.clients.lock().by_peer.get(peer)?.certificate.lock().clone()
-    }
-
     fn peer(&self, peer: &Peer) -> PeerClient<Channel> {
         let mut clients = self.clients.lock();
         let security_version = self.security.version();
@@ -153,6 +146,13 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
 
 #[async_trait]
 impl Transport for GrpcTransport {
+    /// Returns the certificate that `peer` showed on its latest connection. Returns `None` without TLS, or if this
+    /// transport has dropped its client for `peer`. To learn who sent an answer, use this method before another call to
+    /// `peer` begins: that call might reconnect and get a different certificate.
+    fn certificate_of(&self, peer: &Peer) -> Option<CertificateFacts> {
+        self.clients.lock().by_peer.get(peer)?.certificate.lock().clone()
+    }
+
     async fn call(
         &self,
         peer: &Peer,

@@ -54,7 +54,9 @@ impl Network for NodeNetwork {
 
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>> {
         let asked = if address.ip().is_loopback() { SocketAddr::new(self.host, address.port()) } else { address };
-        let (address, incoming) = self.fabric.listen(self.host, asked)?;
+        let (bound, incoming) = self.fabric.listen(self.host, asked)?;
+        // The admin port serves plain HTTP only if its listener reports a loopback address.
+        let address = if address.ip().is_loopback() { SocketAddr::new(address.ip(), bound.port()) } else { bound };
         Ok(Arc::new(SimListener { address, incoming: Mutex::new(incoming) }))
     }
 }

@@ -1,6 +1,7 @@
 //! A simulated node. Its process can be killed, lose power and restart. Its disks outlive the process.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::future::Future;
 use std::net::IpAddr;
 use std::path::Path;
@@ -14,6 +15,7 @@ use tokio::runtime::Handle;
 use super::event_log::on_node;
 use super::{EventLog, World};
 use crate::clock::WallClock;
+use crate::files::FileSystem as _;
 use crate::sim::files::SimFiles;
 use crate::sim::net::NodeNetwork;
 use crate::sim::{CrashPolicy, KvCrash, SeededEntropy, SimDisk, SimKv, SimVolume};
@@ -132,6 +134,11 @@ impl SimNode {
     /// Unplugs the volume at `path`, which [loses its power](SimVolume::lose_power). The mount point stays.
     pub fn unmount(&self, path: impl AsRef<Path>) -> Option<SimVolume> {
         self.0.files.unmount(path.as_ref())
+    }
+
+    /// Returns the names in a folder, also while the node is down. A missing folder has none.
+    pub fn names_in(&self, folder: impl AsRef<Path>) -> Vec<OsString> {
+        self.0.files.names(folder.as_ref()).into_iter().flatten().flatten().collect()
     }
 
     /// Sets how far the node's wall clock is ahead. Negative values mean that it is behind.
