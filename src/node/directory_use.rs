@@ -137,10 +137,11 @@ pub(crate) fn absolute(path: &Path) -> String {
 
 /// Returns the claim (the identifying random bytes) of the node that owns these directories. The directories can hold
 /// different claims, because a disk might have been moved here from another node. The most frequent claim is then
-/// returned.
-pub(crate) fn node_claim(examined: &[ExaminedDirectory]) -> Option<Bytes> {
+/// returned. In a tie, the claim wins that is registered in `nodes` under `name`, the name of this process.
+pub(crate) fn node_claim(examined: &[ExaminedDirectory], nodes: &[MemberNode], name: &str) -> Option<Bytes> {
     let claims = || examined.iter().filter_map(|one| one.node_claim.as_ref());
-    claims().max_by_key(|claim| (claims().filter(|other| other == claim).count(), *claim)).cloned()
+    let has_name = |claim: &Bytes| nodes.iter().any(|node| node.row.claim == claim && node.row.profile.name == name);
+    claims().max_by_key(|claim| (claims().filter(|other| other == claim).count(), has_name(claim), *claim)).cloned()
 }
 
 /// Returns the node under which this process was registered before its restart. The node is found by `claim`. If all
@@ -314,8 +315,21 @@ mod tests {
     #[test]
     fn a_node_is_known_by_most_of_its_directories() {
         let of = |claim: &'static str| ExaminedDirectory { node_claim: Some(claim.into()), ..empty("/d") };
-        assert_eq!(node_claim(&[empty("/d")]), None);
-        assert_eq!(node_claim(&[of("a"), empty("/d"), of("b"), of("a")]), Some("a".into()));
+        assert_eq!(node_claim(&[empty("/d")], &[], ""), None);
+        assert_eq!(node_claim(&[of("a"), empty("/d"), of("b"), of("a")], &[], ""), Some("a".into()));
+    }
+
+    #[test]
+    fn a_node_with_one_disk_stays_itself_when_a_second_disk_is_moved_in() {
+        let of = |claim: &'static str| ExaminedDirectory { node_claim: Some(claim.into()), ..empty("/d") };
+        let nodes = ["a", "b"].map(|name| {
+            let profile = NodeProfile { name: name.into(), ..NodeProfile::default() };
+            MemberNode { row: NodeRow { claim: name.into(), profile, ..NodeRow::default() }, ..MemberNode::default() }
+        });
+        for name in ["a", "b"] {
+            assert_eq!(node_claim(&[of("a"), of("b")], &nodes, name), Some(name.into()));
+        }
+        assert_eq!(node_claim(&[of("a"), of("b"), of("b")], &nodes, "a"), Some("b".into()), "only in a tie");
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub(super) async fn register_node(
         }
     }
     let members = register::members(client, deadline).await?;
-    let claim = node_claim(data);
+    let claim = node_claim(data, &members.nodes, &profile.name);
     // `cairn cluster cert readmit` allows the name of a removed node to be used again. It creates a row with that name
     // and no address. Use that row if no row has this node's claim. Example: this node joined under such a name. Then
     // the cluster was restored from an older backup, and so forgot this node's claim. Then the operator ran `readmit`

@@ -107,7 +107,7 @@ impl Startup {
         upgrade::check_can_join(client, &release::own().info(), deadline).await?;
         // The node must know the revoked certificates before it answers its first call.
         let roster = trust.read_roster(client, deadline).await?;
-        let claim = node_claim(data);
+        let claim = node_claim(data, &roster.nodes, &trust.name());
         if let Some(owner) = roster.nodes.iter().find(|node| Some(&node.row.claim) == claim.as_ref()) {
             trust.check_name(&owner.row.profile)?;
         }
