@@ -3,6 +3,7 @@
 //!
 //! `CAIRN_SIM_LOG=info` (or debug, trace) prints events to standard error as they come.
 
+use std::cell::RefCell;
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
@@ -18,7 +19,25 @@ use tracing::{Event, Level, Metadata, Subscriber};
 const EXPECTED: &[(&str, &str)] = &[
     // The operator pulls drives out of running nodes, also in the middle of a write.
     ("cairn_journal::writer", "the simulated disk lost power"),
+    // A process asks the operator for a drive that was pulled.
+    ("cairn_node::directory_use", "is missing: mount the disk"),
+    // A process that joined after the last change that a recovery has kept exits, and is started again.
+    ("cairn_node::restore_watch", "the restored metadata does not know it"),
 ];
+
+thread_local! {
+    /// Substrings of errors that this thread's run has provoked. Each excuses one line.
+    static PROVOKED: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Lets the next error that contains `part` pass.
+pub(crate) fn expect_once(part: &'static str) {
+    PROVOKED.with_borrow_mut(|parts| parts.push(part));
+}
+
+fn take_excuse(line: &str) -> bool {
+    PROVOKED.with_borrow_mut(|parts| parts.extract_if(.., |part| line.contains(*part)).next().is_some())
+}
 
 /// Collects what this thread logs, until dropped.
 pub(crate) struct LogWatch {
@@ -28,6 +47,7 @@ pub(crate) struct LogWatch {
 
 impl LogWatch {
     pub(crate) fn install() -> Self {
+        PROVOKED.take();
         let errors = Arc::new(Mutex::new(Vec::new()));
         let print =
             std::env::var("CAIRN_SIM_LOG").ok().and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::OFF);
@@ -73,7 +93,7 @@ impl Subscriber for Watcher {
             log(line.clone());
         }
         let is_expected = |(begin, part): &(&str, &str)| target.starts_with(begin) && line.contains(part);
-        if level == Level::ERROR && !EXPECTED.iter().any(is_expected) {
+        if level == Level::ERROR && !EXPECTED.iter().any(is_expected) && !take_excuse(&line) {
             self.errors.lock().push(line);
         }
     }

@@ -124,7 +124,7 @@ async fn check(cluster: &SimCluster, s3: &S3Client, shared: &Shared) {
         let counted = counters_equal_the_versions(cluster, &shared.bodies, (bucket, listed)).await;
         broken.extend(counted.err().map(|how| ("E8", how)));
     }
-    broken.extend(checks::runs_have_one_holder(&cluster.metadata[0]).err().map(|how| ("E2", how)));
+    broken.extend(checks::runs_have_one_holder(cluster).err().map(|how| ("E2", how)));
     let broken: Vec<String> = broken.iter().map(|(promise, how)| format!("{promise} is broken: {how}")).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
     if let Err(error) = retained_versions_are_left_when_all_is_deleted(s3, shared).await {

@@ -9,15 +9,20 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cairn_catalog::keys::{ObjectRowKey, Table};
 use cairn_catalog::rows::{BodyPlace, Holder, PartHolder, PartRow, Row, RunRow, VersionRow};
-use cairn_runtime::sim::SimNode;
+use cairn_runtime::kv::KvRead;
 use cairn_types::{BlobId, BucketId, ObjectKey, RunId};
+
+use crate::cluster::SimCluster;
 
 /// Location of a run's row.
 type Place = (BucketId, ObjectKey, RunId);
 
-/// Compares the version and part rows of a metadata node with its run rows.
-pub(crate) fn runs_have_one_holder(metadata: &SimNode) -> Result<(), String> {
-    let view = metadata.kv("rows").mount().snapshot();
+/// Compares the version and part rows of each metadata node with its run rows.
+pub(crate) fn runs_have_one_holder(cluster: &SimCluster) -> Result<(), String> {
+    cluster.metadata_rows().iter().try_for_each(|view| check_member(view.as_ref()))
+}
+
+fn check_member(view: &dyn KvRead) -> Result<(), String> {
     let rows = |table: Table| {
         let (start, end) = ([table.byte()], [table.byte() + 1]);
         let rows = view.scan(&start..&end).map(|row| row.expect("simulated engines can be read"));

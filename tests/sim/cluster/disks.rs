@@ -1,6 +1,5 @@
 //! Lets tests destroy and remove the disks of a simulated cluster, and list their fragments.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,8 @@ use cairn_storage::limits::LIST_FRAGMENTS_MAX;
 use cairn_storage::{FragmentService, ListRange, ListedFragment, RemoteStorage};
 use cairn_types::DiskId;
 
-use super::{STORAGE_PORT, SimCluster, deadline};
+use super::installation::node_address;
+use super::{SimCluster, deadline};
 
 /// Interval at which the healer's summary is polled.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -29,13 +29,14 @@ pub(crate) struct StoredFragment {
 }
 
 impl SimCluster {
-    /// Cuts the power of a storage node and destroys its disk. The next start of the node finds an empty disk.
+    /// Cuts the power of a storage node and destroys its disk. The next start of the node finds a bare mount point,
+    /// and an empty drive in another directory.
     pub(crate) async fn destroy_disk(&self, index: usize) {
         let machine = self.machine(index);
         machine.crash().await;
         for bay in machine.bays() {
             machine.pull(&bay.directory);
-            machine.insert(&bay.directory, machine.new_drive());
+            machine.install(machine.new_drive());
         }
     }
 
@@ -83,7 +84,7 @@ impl SimCluster {
     pub(crate) fn storage_service(&self, index: usize) -> RemoteStorage {
         let context = Context::current();
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(context.clone(), Security::NONE));
-        RemoteStorage::new(context, transport, SocketAddr::new(self.storage[index].address(), STORAGE_PORT).into())
+        RemoteStorage::new(context, transport, node_address(&self.storage[index]).into())
     }
 
     /// Returns the fragments of a storage node.

@@ -1,66 +1,159 @@
-//! A metadata node's process.
+//! Lets tests stop, add, remove, recover and restore the metadata nodes of a simulated cluster, and look into them.
 
-use std::net::SocketAddr;
+use std::io::Cursor;
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
-use cairn_catalog::format::Release;
-use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeParts, NodeSettings, SERVICE_NAME};
-use cairn_repair::{Healer, HealerSettings};
-use cairn_rpc::{Router, Security, serve_http};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use cairn_admin_listener::backup_file::BackupReader;
+use cairn_admin_listener::{AddMetadataNode, ReadBackup, RemoveMetadataNode};
+use cairn_metadata::{MetadataNode, NodeStatus};
+use cairn_node::recover::recover;
+use cairn_node::restore::{RestoreOrder, restore};
+use cairn_runtime::Context;
 use cairn_runtime::kv::KvRead;
-use cairn_runtime::sim::SimNode;
-use cairn_runtime::{Context, OnExit};
-use cairn_types::MIB;
+use cairn_types::ShardId;
 
-use super::calls::{Breakpoints, ServiceWithBreakpoints};
-use super::{Healing, METADATA_PORT, directory};
+use super::installation::node_address;
+use super::{Machine, PATIENCE, SimCluster};
 
-/// Names of the simulated disk, and of the key-value engine that holds the metadata rows.
-const DISK: &str = "metadata";
-const ROWS: &str = "rows";
-
-/// Empties the directory of a stopped node.
-pub(super) fn wipe(host: &SimNode) {
-    host.disk(DISK).wipe();
-    host.kv(ROWS).wipe();
-}
-
-/// Returns the rows that the node has now.
-pub(super) fn rows(host: &SimNode) -> Arc<dyn KvRead> {
-    host.kv(ROWS).mount().snapshot()
-}
-
-/// Makes the node the only member of its shards. Must be called in a task of the simulated node `host`.
-pub(super) async fn recover(host: SimNode) {
-    let (disk, kv) = (host.disk(DISK).mount(), host.kv(ROWS).mount());
-    let recovered = cairn_metadata::recover(&Context::current(), disk, kv, Release::Current).await;
-    recovered.expect("an undamaged member can continue alone");
-}
-
-/// Starts a metadata node as `cmd/cairn` does. Must be called in a task of the simulated node `host`.
-pub(super) async fn start(
-    host: SimNode,
-    metadata: Vec<SimNode>,
-    breakpoints: Breakpoints,
-    healing: Healing,
-) -> MetadataNode {
-    let context = Context::current();
-    let listener = context.net.listen(SocketAddr::new(host.address(), METADATA_PORT)).await.expect("the port is free");
-    let directory = directory(&context, &metadata);
-    let client = MetadataClient::new(context.clone(), directory.clone());
-    let parts =
-        NodeParts { context: context.clone(), disk: host.disk(DISK).mount(), kv: host.kv(ROWS).mount(), directory };
-    // Use small files for the Raft log, so that every simulated run fills some and deletes them.
-    let settings = NodeSettings { log_file_bytes: MIB, ..NodeSettings::default() };
-    let node = MetadataNode::open(parts, settings).await.expect("the metadata node opens");
-    if let Healing::After(rebuild_after) = healing {
-        let board = node.health_board();
-        let leading_board = Box::new(move || board.is_leading().then(|| Arc::clone(&board)));
-        Healer::new(context.clone(), client, leading_board, HealerSettings { rebuild_after }).start();
+impl SimCluster {
+    /// Returns the metadata node with this index.
+    pub(crate) fn metadata_machine(&self, index: usize) -> &Machine {
+        &self.metadata_machines[index]
     }
-    let service = Arc::new(MetadataHandler::new(node.service()));
-    let service = ServiceWithBreakpoints { service, node: host.name().to_owned(), breakpoints };
-    let router = Router::new(Security::NONE).with(SERVICE_NAME, Arc::new(service));
-    context.tasks.spawn("metadata service", OnExit::Report, serve_http(context.clone(), listener, router));
-    node
+
+    /// Starts the process of a metadata node, unless it runs.
+    pub(crate) async fn start_metadata(&self, index: usize) {
+        self.metadata_machines[index].start().await;
+    }
+
+    /// Cuts the power of a metadata node. A random part of its unsynced data survives.
+    pub(crate) async fn crash_metadata(&self, index: usize) {
+        self.metadata[index].crash().await;
+    }
+
+    /// Cuts the power of a metadata node, and replaces its drive with an empty one. The caller starts the node.
+    pub(crate) async fn destroy_metadata(&self, index: usize) {
+        self.crash_metadata(index).await;
+        let machine = &self.metadata_machines[index];
+        for bay in machine.bays() {
+            machine.pull(&bay.directory);
+            machine.mount(&bay.directory, machine.new_drive());
+        }
+    }
+
+    /// Starts a spare metadata node, runs `cairn admin metadata add`, and adds the node to the setting `metadata`.
+    pub(crate) async fn add_metadata(&self, index: usize) -> Result<(), String> {
+        let address = node_address(&self.metadata[index]);
+        self.start_metadata(index).await;
+        self.admin(&AddMetadataNode { address: address.to_string() }).await?;
+        self.installation.contacts.lock().push(address.into());
+        self.note_metadata_id(index);
+        Ok(())
+    }
+
+    /// Runs `cairn admin metadata remove`, and takes the node out of the setting `metadata`.
+    pub(crate) async fn remove_metadata(&self, index: usize) -> Result<(), String> {
+        self.admin(&RemoveMetadataNode { node: self.metadata_machines[index].node().0 }).await?;
+        let address = node_address(&self.metadata[index]).into();
+        self.installation.contacts.lock().retain(|contact| *contact != address);
+        Ok(())
+    }
+
+    pub(super) fn note_metadata_id(&self, index: usize) {
+        let machine = &self.metadata_machines[index];
+        let identity = machine.members().pop().and_then(|(_, member)| member.identity());
+        machine.note_node(identity.expect("the node has joined").node);
+    }
+
+    /// Cuts the power of a metadata node whose rows a recovery or a restore is about to supersede. If the node starts
+    /// again, `metadata_statuses` and `metadata_rows` leave it out.
+    pub(crate) async fn lose_metadata(&self, index: usize) {
+        self.crash_metadata(index).await;
+        self.superseded.lock().insert(self.metadata_machines[index].node());
+    }
+
+    /// Returns whether a metadata node runs a member that is not quarantined.
+    pub(crate) fn has_active_member(&self, index: usize) -> bool {
+        let members = self.metadata_machines[index].members();
+        members.iter().any(|(_, member)| member.identity().is_some() && member.quarantine().is_none())
+    }
+
+    /// Runs `cairn admin metadata recover` on a stopped node. The caller starts the node.
+    pub(crate) async fn recover_metadata(&self, index: usize) {
+        let machine = &self.metadata_machines[index];
+        let (context, data_shards) = (machine.host.restart(), self.installation.shape.data_shards);
+        let recovered = context.clone().scope(recover(&context, &data_of(machine), data_shards)).await;
+        recovered.expect("an undamaged member can continue alone");
+        machine.kill().await;
+    }
+
+    /// Runs `cairn admin metadata backup`, and returns the file.
+    pub(crate) async fn back_up(&self) -> Result<Vec<u8>, String> {
+        let (mut file, mut next) = (Vec::new(), Some(ReadBackup::default()));
+        while let Some(request) = next {
+            let answer = self.admin(&request).await?;
+            file.extend(BASE64_STANDARD.decode(answer.base64).expect("the answer is base64"));
+            next = answer.next;
+        }
+        Ok(file)
+    }
+
+    /// Runs `cairn admin metadata restore --replace` on a stopped node. The caller starts the node.
+    pub(crate) async fn restore_metadata(&self, index: usize, file: Vec<u8>) {
+        let machine = &self.metadata_machines[index];
+        let (context, data) = (machine.host.restart(), data_of(machine));
+        let backup =
+            BackupReader::open(Box::new(Cursor::new(file)) as _, &self.cluster_key()).expect("the backup can be read");
+        let order = RestoreOrder { data: &data, name: Some(&machine.name), replaces: true };
+        let restored = context.clone().scope(restore(&context, backup, &order)).await;
+        machine.note_node(restored.expect("a whole backup can be restored"));
+        machine.kill().await;
+    }
+
+    /// Returns the status of each metadata member that runs, without a call over the network.
+    pub(crate) fn metadata_statuses(&self) -> Vec<NodeStatus> {
+        self.members().iter().map(|(member, _)| member.status()).collect()
+    }
+
+    /// Returns the rows of each metadata member that runs.
+    pub(crate) fn metadata_rows(&self) -> Vec<Arc<dyn KvRead>> {
+        self.members().into_iter().map(|(_, rows)| rows).collect()
+    }
+
+    fn members(&self) -> Vec<(MetadataNode, Arc<dyn KvRead>)> {
+        // In a server, the first gateway is the process that has the members.
+        let all = self.metadata_machines.iter().chain([&self.first_gateway]).flat_map(Machine::mounted_members);
+        let superseded = self.superseded.lock();
+        all.filter(|(member, _)| member.identity().is_some_and(|own| !superseded.contains(&own.node))).collect()
+    }
+
+    /// Waits until `shard` has a leader; returns the index of its node.
+    pub(crate) async fn leader(&self, shard: ShardId) -> usize {
+        let clock = Context::current().clock;
+        let give_up = clock.now() + PATIENCE;
+        let leads = |(_, member): &(PathBuf, MetadataNode)| {
+            let status = member.status();
+            status.shards.iter().any(|shown| shown.shard == shard && shown.leader == Some(status.node))
+        };
+        loop {
+            if let Some(index) = self.metadata_machines.iter().position(|machine| machine.members().iter().any(leads)) {
+                return index;
+            }
+            assert!(clock.now() < give_up, "{shard} has no leader");
+            clock.sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Returns the index of the metadata node with this name.
+    pub(crate) fn metadata_index(&self, name: &str) -> usize {
+        self.metadata.iter().position(|host| host.name() == name).expect("it is a metadata node")
+    }
+}
+
+fn data_of(machine: &Machine) -> Vec<PathBuf> {
+    machine.configured().into_iter().map(PathBuf::from).collect()
 }

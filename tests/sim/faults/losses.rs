@@ -9,7 +9,7 @@ use std::time::Duration;
 use cairn_metadata::Health;
 use cairn_runtime::Context;
 use cairn_runtime::sim::{Random, log};
-use cairn_types::{BlobId, BucketId, DiskId};
+use cairn_types::{BlobId, BucketId, DiskId, ShardId};
 
 use crate::checks::{
     assert_kept, blobs_of_missing_disks_count, is_healed, is_missing, nothing_is_lacking, only_commands_remove_disks,
@@ -84,8 +84,10 @@ impl<'a> Losses<'a> {
     pub(crate) async fn destroy_metadata(&self, index: usize) {
         log(format!("loss of metadata node {index}"));
         self.cluster.destroy_metadata(index).await;
-        self.cluster.add_metadata(Shape::HEALING.metadata + index).await;
-        self.cluster.remove_metadata(index).await;
+        self.cluster.start_metadata(index).await;
+        self.cluster.leader(ShardId::ROOT).await;
+        self.cluster.add_metadata(Shape::HEALING.metadata + index).await.expect("a spare node joins");
+        self.cluster.remove_metadata(index).await.expect("other nodes take over");
         self.wait_until("has three voters in every shard", |health| health.fewest_voters == Some(3)).await;
     }
 

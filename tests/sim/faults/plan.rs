@@ -143,7 +143,7 @@ impl<'a> Faults<'a> {
 
     async fn cut_for_a_while(&mut self, host: &SimNode) {
         let cluster = self.cluster;
-        let all = cluster.metadata.iter().chain(&cluster.storage).chain(&cluster.gateways);
+        let all = cluster.hosts();
         let others: Vec<_> = all.map(SimNode::address).filter(|address| *address != host.address()).collect();
         cluster.world.net().partition(&[host.address()], &others);
         self.sleep(LENGTH_MS).await;
@@ -163,17 +163,9 @@ async fn heal(cluster: &SimCluster) {
     cluster.world.net().heal_all();
     cluster.world.net().reset_one_in(0);
     for index in 0..cluster.metadata.len() {
-        if !is_running(&cluster.metadata[index]) {
-            cluster.start_metadata(index).await;
-        }
+        cluster.start_metadata(index).await;
     }
     for index in 0..cluster.storage.len() {
-        if !is_running(&cluster.storage[index]) {
-            cluster.start_storage(index).await;
-        }
+        cluster.start_storage(index).await;
     }
-}
-
-fn is_running(host: &SimNode) -> bool {
-    host.state() == cairn_runtime::sim::SimNodeState::Running
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use cairn_admin::{AddDisk, DrainDisk, RemoveDisk, RemoveNode, ReplaceDisk};
+use cairn_admin::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, RemoveNode, ReplaceDisk};
+use cairn_admin_listener::AdminOperation;
 use cairn_metadata::Health;
 use cairn_runtime::sim::log;
-use cairn_types::DiskId;
+use cairn_types::{DiskId, UnixMillis};
 
 use super::Operator;
 use crate::cluster::{Bay, Drive};
@@ -28,12 +29,38 @@ impl Operator<'_> {
         self.take_away(first).await;
     }
 
-    pub(super) async fn add_disk(&self, machine: usize) {
-        let machine = self.cluster.machine(machine);
+    /// Runs `disk add`, and then adds the directory to `data`.
+    pub(super) async fn add_disk(&self, index: usize) {
+        let machine = self.cluster.machine(index);
         self.repeat("the start of a node", async || machine.is_running().then_some(()).ok_or("it is down")).await;
         let directory = machine.new_directory();
-        machine.insert_for_command(&directory);
-        self.command(AddDisk { node: machine.node().0, directory, unmounted: false }).await;
+        machine.mount(&directory, machine.new_drive());
+        let add = AddDisk { node: machine.node().0, directory: directory.clone(), unmounted: false };
+        let needs_restart = self.is_restart_advised(&add).await;
+        machine.configure(&directory);
+        if needs_restart {
+            machine.stop().await;
+            self.start_again(index).await;
+        }
+    }
+
+    /// Repeats a command until it succeeds, or advises a restart. A node gives that advice when it has lost all disks
+    /// that were in `data` at its start.
+    async fn is_restart_advised<O: AdminOperation>(&self, operation: &O) -> bool {
+        self.repeat(O::PATH, async || match self.cluster.admin(operation).await {
+            Err(refusal) if refusal.contains("add the directory to `data`, and restart the node") => Ok(true),
+            answer => answer.map(|_| false),
+        })
+        .await
+    }
+
+    /// Runs a command for a disk whose directory is in `data`. Restarts the node first if the command asks for that.
+    pub(super) async fn command_at<O: AdminOperation>(&self, site: &Site, operation: O) {
+        if self.is_restart_advised(&operation).await {
+            self.cluster.machine(site.machine).stop().await;
+            self.start_again(site.machine).await;
+            self.command(operation).await;
+        }
     }
 
     pub(super) async fn add_node(&self) {
@@ -47,7 +74,7 @@ impl Operator<'_> {
         })
         .await;
         self.oracle.check_removal(site.disk).await;
-        self.pull(&site);
+        self.pull_for_good(&site);
         self.retire_if_empty(site.machine).await;
     }
 
@@ -74,9 +101,10 @@ impl Operator<'_> {
 
     pub(super) async fn replace_disk(&self) {
         let site = self.let_a_disk_die().await;
-        self.cluster.machine(site.machine).insert_for_command(&site.directory);
+        let machine = self.cluster.machine(site.machine);
+        machine.mount(&site.directory, machine.new_drive());
         let replace = ReplaceDisk { disk: site.disk.0, unmounted: false, lose: 0 };
-        self.with_outage(async { drop(self.command(replace).await) }).await;
+        self.with_outage(self.command_at(&site, replace)).await;
     }
 
     /// Removes a dead disk. Adds a disk later, so that the cluster keeps its failure domains.
@@ -85,6 +113,32 @@ impl Operator<'_> {
         self.command(RemoveDisk { disk: site.disk.0, lose: 0 }).await;
         self.clock.sleep(self.seconds(0, 10)).await;
         self.add_disk(site.machine).await;
+    }
+
+    /// Unmounts a disk, and mounts it again later. The process must leave the bare mount point alone, also at a start.
+    pub(super) async fn unmount_disk(&self) {
+        self.wait_until_healed().await;
+        let site = self.any_disk();
+        let (machine, drive) = (self.cluster.machine(site.machine), self.pull(&site));
+        self.clock.sleep(self.seconds(0, 8)).await;
+        if self.chance(1, 2) {
+            machine.crash().await;
+            self.start_again(site.machine).await;
+        }
+        let is_removed = self.chance(1, 3);
+        if is_removed {
+            self.command(RemoveDisk { disk: site.disk.0, lose: 0 }).await;
+        }
+        self.clock.sleep(self.seconds(3, 12)).await;
+        log(format!("{site:?} is mounted again"));
+        machine.mount(&site.directory, drive);
+        if is_removed {
+            self.command_at(&site, AdmitDisk { disk: site.disk.0 }).await;
+        }
+        let is_used = async || machine.bays().iter().all(|bay| bay.is_served).then_some(()).ok_or(&site);
+        self.repeat("the return of a disk", is_used).await;
+        self.note_fault();
+        self.oracle.look().await;
     }
 
     async fn let_a_disk_die(&self) -> Site {
@@ -96,26 +150,39 @@ impl Operator<'_> {
         site
     }
 
-    /// Carries a disk to a new machine, or to a free bay of a running one. If that empties the old machine, the cluster
-    /// has lost a failure domain. The operator then adds a node, but not at once.
+    /// Carries a disk to a free bay of another node. If that empties the old machine, the cluster has lost a failure
+    /// domain. The operator then adds a node, but not at once.
     pub(super) async fn move_disk(&self) {
         let site = self.any_disk();
-        let others: Vec<usize> = self.machines().into_iter().filter(|other| *other != site.machine).collect();
-        let is_new = self.chance(1, 4);
-        let target = if is_new { self.cluster.add_machine(0) } else { others[self.index(others.len())] };
+        if self.chance(1, 4) {
+            return self.replace_machine(site.machine).await;
+        }
+        let target = self.other_machine(site.machine);
         let (from, to) = (self.cluster.machine(site.machine), self.cluster.machine(target));
         log(format!("{site:?} moves to storage node {target}"));
         if from.bays().len() == 1 {
             from.crash().await;
         }
         to.crash().await;
-        to.insert(&to.new_directory(), self.pull(&site));
+        to.install(self.pull_for_good(&site));
         self.clock.sleep(self.seconds(0, 8)).await;
         self.start_again(target).await;
-        if self.retire_if_empty(site.machine).await && !is_new {
+        if self.retire_if_empty(site.machine).await {
             self.clock.sleep(CLAIM_LAG + self.seconds(0, 10)).await;
             self.add_node().await;
         }
+    }
+
+    /// Carries the disks and the certificate of a failed machine to a new one, which has another address.
+    async fn replace_machine(&self, old: usize) {
+        self.cluster.machine(old).crash().await;
+        let new = self.cluster.add_successor(&self.cluster.machine(old));
+        log(format!("storage node {old} moves to machine {new}"));
+        for site in self.sites().iter().filter(|site| site.machine == old) {
+            self.cluster.machine(new).install(self.pull_for_good(site));
+        }
+        self.clock.sleep(self.seconds(0, 8)).await;
+        self.start_again(new).await;
     }
 
     /// Takes a snapshot of a disk. Some writes later, the node starts with the copy.
@@ -129,7 +196,7 @@ impl Operator<'_> {
         machine.crash().await;
         log(format!("{site:?} goes back in time"));
         self.pull(&site);
-        machine.insert(&site.directory, copy);
+        machine.mount(&site.directory, copy);
         self.start_and_wait_until_ready(site.machine).await;
     }
 
@@ -140,17 +207,27 @@ impl Operator<'_> {
         self.start_and_wait_until_ready(machine).await;
     }
 
-    async fn start_again(&self, machine: usize) {
+    pub(super) async fn restart_in_turn(&self) {
+        let first = self.any_disk().machine;
+        for machine in [first, self.other_machine(first)] {
+            self.repeat("the permission to stop", async || self.oracle.ask_may_stop(machine).await).await;
+            self.cluster.machine(machine).stop().await;
+            self.clock.sleep(self.seconds(1, 12)).await;
+            self.start_again(machine).await;
+        }
+    }
+
+    /// Starts a node, and returns the time of the oracle's first picture afterwards.
+    async fn start_again(&self, machine: usize) -> UnixMillis {
         self.cluster.start_storage(machine).await;
         self.note_fault();
         // The node may stop again before the next regular picture. The oracle would then see one long outage.
-        self.oracle.look().await;
+        self.oracle.look().await
     }
 
     async fn start_and_wait_until_ready(&self, machine: usize) {
-        self.start_again(machine).await;
-        let is_ready = async || self.oracle.is_ready(machine).await.then_some(()).ok_or(machine);
-        self.repeat("the readiness of a node", is_ready).await;
+        let started = self.start_again(machine).await;
+        self.repeat("the readiness of a node", async || self.oracle.ask_ready(machine, started).await).await;
     }
 
     /// Runs `work`. In one of three cases, a storage node loses its power for a while meanwhile.
@@ -181,6 +258,17 @@ impl Operator<'_> {
     fn pull(&self, site: &Site) -> Drive {
         log(format!("{site:?} is pulled"));
         self.cluster.machine(site.machine).pull(&site.directory)
+    }
+
+    /// Pulls a drive, and takes its directory out of `data`.
+    fn pull_for_good(&self, site: &Site) -> Drive {
+        self.cluster.machine(site.machine).unconfigure(&site.directory);
+        self.pull(site)
+    }
+
+    fn other_machine(&self, machine: usize) -> usize {
+        let others: Vec<usize> = self.machines().into_iter().filter(|other| *other != machine).collect();
+        others[self.index(others.len())]
     }
 
     pub(super) fn any_disk(&self) -> Site {

@@ -4,12 +4,13 @@ use std::ops::Range;
 use std::time::Duration;
 
 use cairn_admin::{AdmitDisk, RemoveNode};
-use cairn_metadata::{add_member, remove_member};
-use cairn_runtime::sim::log;
+use cairn_admin_listener::{CheckRestore, FinishRestore};
+use cairn_runtime::Instant;
 
 use super::Operator;
 use crate::checks::assert_kept;
-use crate::cluster::{Shape, deadline, metadata_id};
+use crate::cluster::Shape;
+use crate::log_watch::expect_once;
 
 /// A member that runs has each acknowledged command within this time.
 const REPLICATION_TIME: Duration = Duration::from_secs(1);
@@ -38,7 +39,7 @@ impl Operator<'_> {
                 let members = self.metadata.borrow().members.clone();
                 let victim = members[self.index(members.len())];
                 self.clock.sleep(self.seconds(0, 2)).await;
-                self.cluster.kill_metadata(victim).await;
+                self.cluster.metadata_machine(victim).kill().await;
                 self.clock.sleep(self.seconds(10, 15)).await;
                 self.cluster.start_metadata(victim).await;
             }
@@ -50,13 +51,47 @@ impl Operator<'_> {
         self.wait_for_three_voters().await;
     }
 
-    /// Loses two metadata nodes, and recovers from the third. That node may have missed some writes, or a whole drain.
+    /// Loses two metadata nodes, and recovers from the third.
     pub(super) async fn recover_metadata(&self) {
         self.wait_until_healed().await;
         let lost = [self.take_member(), self.take_member()];
         let survivor = self.metadata.borrow().members[0];
         let last_known = self.clock.now() - REPLICATION_TIME;
         self.cluster.crash_metadata(survivor).await;
+        self.go_back_to(last_known, lost, async {
+            self.cluster.recover_metadata(survivor).await;
+            self.cluster.start_metadata(survivor).await;
+        })
+        .await;
+        for node in lost {
+            self.remove_for_good(node).await;
+        }
+        self.wait_for_three_voters().await;
+    }
+
+    /// Takes a backup, loses all metadata nodes, and restores one of them: on an empty drive, or over its old member.
+    pub(super) async fn restore_metadata(&self) {
+        self.wait_until_healed().await;
+        let lost = [self.take_member(), self.take_member()];
+        let restored = self.metadata.borrow().members[0];
+        let last_known = self.clock.now();
+        let backup = self.repeat("metadata backup", async || self.cluster.back_up().await).await;
+        self.go_back_to(last_known, lost, async {
+            self.cluster.lose_metadata(restored).await;
+            if self.chance(1, 2) {
+                self.cluster.destroy_metadata(restored).await;
+            }
+            self.cluster.restore_metadata(restored, backup).await;
+            self.cluster.start_metadata(restored).await;
+        })
+        .await;
+        self.wait_for_three_voters().await;
+    }
+
+    /// Lets some writes or a whole drain pass, and loses two metadata nodes. `repair` then starts one node with the
+    /// metadata of the time `last_known`, and two new nodes join it. Sometimes the lost nodes return first: together
+    /// they are a majority of the old members, and no process may follow them.
+    async fn go_back_to(&self, last_known: Instant, lost: [usize; 2], repair: impl Future<Output = ()>) {
         let drained = self.chance(1, 2).then(|| self.any_disk());
         match &drained {
             Some(site) => self.drain(site, self.wants_narrower()).await,
@@ -64,47 +99,57 @@ impl Operator<'_> {
         }
         let recovery = async {
             for node in lost {
-                self.cluster.crash_metadata(node).await;
+                self.cluster.lose_metadata(node).await;
             }
             self.clock.sleep(self.seconds(1, 5)).await;
             self.writers.ledger().forget_after(last_known);
-            self.cluster.recover_metadata(survivor).await;
-            self.cluster.start_metadata(survivor).await;
-            self.restart_forgotten_nodes().await;
+            repair.await;
+            self.wait_until_all_disks_are_listed().await;
             self.check_and_finish_restore().await;
         };
         self.oracle.pause_during(recovery).await;
         self.note_fault();
+        if self.chance(1, 2) {
+            futures::future::join_all(lost.map(|node| self.start_given_up_node(node))).await;
+        }
         if let Some(site) = drained {
-            self.command(AdmitDisk { disk: site.disk.0 }).await;
+            self.command_at(&site, AdmitDisk { disk: site.disk.0 }).await;
         }
         for _ in lost {
             self.add_metadata_node().await;
         }
-        for node in lost {
-            self.remove_for_good(node).await;
-        }
-        self.wait_for_three_voters().await;
     }
 
-    /// Restarts the storage nodes with a disk that the recovered metadata does not know. A real process exits in this
-    /// case, and its supervisor starts it again.
-    async fn restart_forgotten_nodes(&self) {
-        let known = self.repeat("disk list", async || self.cluster.registered_disks().await).await;
-        for (index, machine) in self.cluster.machines().iter().enumerate() {
-            if machine.bays().iter().filter_map(|bay| bay.drive.disk).any(|disk| !known.contains(&disk)) {
-                machine.crash().await;
-                self.cluster.start_storage(index).await;
-            }
-        }
+    async fn start_given_up_node(&self, node: usize) {
+        expect_once("was given up: the directory is an old copy");
+        self.cluster.start_metadata(node).await;
+        let is_out = async || if self.cluster.has_active_member(node) { Err(node) } else { Ok(()) };
+        self.repeat("the quarantine of a node that was given up", is_out).await;
+    }
+
+    /// Waits for the storage nodes with a disk that the old metadata does not know. Such a process exits by itself, and
+    /// registers the disk at its next start.
+    async fn wait_until_all_disks_are_listed(&self) {
+        self.repeat("the return of forgotten disks", async || {
+            let known = self.cluster.registered_disks().await.map_err(|error| error.to_string())?;
+            let mut bays = self.cluster.machines().into_iter().flat_map(|machine| machine.bays());
+            let absent = bays.find(|bay| !bay.is_served || bay.drive.disk.is_none_or(|disk| !known.contains(&disk)));
+            absent.map_or(Ok(()), |bay| Err(bay.directory))
+        })
+        .await;
     }
 
     /// Runs `check-restore`, deletes the objects that it calls lost, and runs `finish-restore`.
     async fn check_and_finish_restore(&self) {
         let complete = async || {
-            let check = self.cluster.check_restore().await?;
+            let check = self.cluster.admin(&CheckRestore::default()).await?;
+            assert!(check.next.is_none(), "a run has so few blobs that one step checks them");
             let is_complete = check.not_stored.is_empty() && check.disks_down.is_empty();
-            if is_complete { Ok(check) } else { Err(format!("{check:?}")) }
+            if is_complete {
+                Ok(check)
+            } else {
+                Err(format!("disks down: {:?}, {:?}", check.disks_down, check.store_failure))
+            }
         };
         for lost in self.repeat("check-restore", complete).await.lost {
             let key = lost.key.as_str();
@@ -112,23 +157,19 @@ impl Operator<'_> {
             assert_kept("D1", if is_kept { Err(format!("check-restore calls {key:?} lost")) } else { Ok(()) });
             self.repeat("a delete", async || self.writers.delete(key).await.then_some(()).ok_or(key)).await;
         }
-        self.cluster.finish_restore().await;
+        self.command(FinishRestore {}).await;
     }
 
     /// Runs `metadata remove`, stops the node when that command says so, and runs `node remove`.
     async fn remove_for_good(&self, node: usize) {
-        log(format!("metadata remove {}", metadata_id(node)));
-        let remove = async || remove_member(&self.cluster.catalog, metadata_id(node), deadline()).await;
-        self.repeat("metadata remove", remove).await;
+        self.repeat("metadata remove", async || self.cluster.remove_metadata(node).await).await;
         self.cluster.crash_metadata(node).await;
-        self.command(RemoveNode { node: metadata_id(node).0, lose: 0 }).await;
+        self.command(RemoveNode { node: self.cluster.metadata_machine(node).node().0, lose: 0 }).await;
     }
 
     async fn add_metadata_node(&self) {
         let spare = self.metadata.borrow_mut().spares.next().expect("the script has counted the spare nodes");
-        log(format!("metadata add {}", metadata_id(spare)));
-        let add = async || add_member(&self.cluster.catalog, metadata_id(spare), deadline()).await;
-        self.repeat("metadata add", add).await;
+        self.repeat("metadata add", async || self.cluster.add_metadata(spare).await).await;
         self.metadata.borrow_mut().members.push(spare);
     }
 

@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use cairn_admin_listener::AdminOperation;
 use cairn_metadata::Health;
-use cairn_model::admin::Perform;
 use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Clock, Context};
 use cairn_types::UnixMillis;
@@ -35,6 +34,7 @@ pub(crate) struct Operator<'a> {
     cluster: &'a SimCluster,
     oracle: &'a Oracle<'a>,
     writers: &'a Writers,
+    shape: Shape,
     clock: Clock,
     random: RefCell<Random>,
     metadata: RefCell<MetadataNodes>,
@@ -46,7 +46,7 @@ impl<'a> Operator<'a> {
     pub(crate) fn new(cluster: &'a SimCluster, shape: Shape, oracle: &'a Oracle<'a>, writers: &'a Writers) -> Self {
         let clock = Context::current().clock;
         let (random, metadata) = (cluster.world.random().into(), MetadataNodes::of(shape).into());
-        Self { cluster, oracle, writers, trusts_from: clock.wall().into(), clock, random, metadata }
+        Self { cluster, oracle, writers, shape, trusts_from: clock.wall().into(), clock, random, metadata }
     }
 
     /// Takes the steps at random moments. Most of them begin during a slow upload, which ends within the step, after
@@ -78,17 +78,22 @@ impl<'a> Operator<'a> {
             Step::TakeDiskAway => self.take_away(self.any_disk()).await,
             Step::ReplaceDisk => self.replace_disk().await,
             Step::RemoveDeadDisk => self.remove_dead_disk().await,
+            Step::UnmountDisk => self.unmount_disk().await,
             Step::MoveDisk => self.move_disk().await,
             Step::PutBackOldCopy => self.put_back_old_copy().await,
             Step::RestartNode => self.restart_node().await,
+            Step::RestartInTurn => self.restart_in_turn().await,
             Step::RemoveMetadataNode => self.remove_metadata_node().await,
             Step::RecoverMetadata => self.recover_metadata().await,
+            Step::RestoreMetadata => self.restore_metadata().await,
         }
     }
 
-    /// Waits for "blobs below full redundancy: 0 (all places whole, …)".
+    /// Waits for "blobs below full redundancy: 0 (all places whole, …)". The members of a server live on its disks,
+    /// so there the line must also say "3 voters each".
     pub(crate) async fn wait_until_healed(&self) {
-        self.wait_for("says that all is healed", says_healed).await;
+        let has_voters = |health: &Health| !self.shape.is_server() || health.fewest_voters == Some(3);
+        self.wait_for("says that all is healed", |health| says_healed(health) && has_voters(health)).await;
     }
 
     /// Waits for a summary that is made from now on, and for which `is_so` holds.
@@ -107,7 +112,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Repeats a command until it succeeds.
-    async fn command<O: Perform + AdminOperation + 'static>(&self, operation: O) -> <O as Perform>::Answer {
+    async fn command<O: AdminOperation>(&self, operation: O) -> O::Answer {
         self.repeat(O::PATH, async || self.cluster.admin(&operation).await).await
     }
 

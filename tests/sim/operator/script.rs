@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cairn_runtime::sim::Random;
 
-use crate::cluster::{Healing, Shape};
+use crate::cluster::Shape;
 
 /// Number of steps in a run.
 const STEPS: usize = 3;
@@ -22,22 +22,37 @@ pub(crate) enum Step {
     ReplaceDisk,
     /// A disk dies, and is removed without a replacement.
     RemoveDeadDisk,
-    /// Carries a disk to another node.
+    /// A disk is unmounted for a while. Sometimes the node restarts meanwhile, or the disk is removed by mistake.
+    UnmountDisk,
+    /// Carries a disk to another node, or all disks of a node to a new machine.
     MoveDisk,
     /// Puts an old copy of a disk in its place.
     PutBackOldCopy,
     /// Stops a storage node for a while, starts it, and waits until it is ready.
     RestartNode,
+    /// Stops two storage nodes in order, one after the other, each as soon as it says that it may stop.
+    RestartInTurn,
     /// Removes a metadata node. Often another one is killed just after the command.
     RemoveMetadataNode,
     /// Two of three metadata nodes are lost, and the last one continues alone.
     RecoverMetadata,
+    /// All metadata nodes are lost, and one is restored from a backup.
+    RestoreMetadata,
 }
 
-const ON_ONE_NODE: &[Step] =
-    &[Step::AddDisk, Step::TakeDiskAway, Step::ReplaceDisk, Step::RemoveDeadDisk, Step::PutBackOldCopy];
-const ON_MANY_NODES: &[Step] = &[Step::AddNode, Step::MoveDisk, Step::MoveDisk, Step::RestartNode];
-const ON_METADATA: &[Step] = &[Step::RemoveMetadataNode, Step::RemoveMetadataNode, Step::RecoverMetadata];
+const ON_A_SERVER: &[Step] =
+    &[Step::AddDisk, Step::TakeDiskAway, Step::ReplaceDisk, Step::RemoveDeadDisk, Step::UnmountDisk];
+const ON_ONE_NODE: &[Step] = &[
+    Step::AddDisk,
+    Step::TakeDiskAway,
+    Step::ReplaceDisk,
+    Step::RemoveDeadDisk,
+    Step::UnmountDisk,
+    Step::PutBackOldCopy,
+];
+const ON_MANY_NODES: &[Step] = &[Step::AddNode, Step::MoveDisk, Step::MoveDisk, Step::RestartNode, Step::RestartInTurn];
+const ON_METADATA: &[Step] =
+    &[Step::RemoveMetadataNode, Step::RemoveMetadataNode, Step::RecoverMetadata, Step::RestoreMetadata];
 
 #[derive(Clone)]
 pub(crate) struct Script {
@@ -49,11 +64,14 @@ impl Script {
     pub(crate) fn of(seed: u64) -> Self {
         let mut random = Random::new(seed);
         // With the long time, only the operator's commands end the wait for a missing disk.
-        let healing = Healing::After(Duration::from_secs(if random.chance(1, 2) { 4 } else { 900 }));
+        let rebuild_after = Duration::from_secs(if random.chance(1, 2) { 4 } else { 900 });
         // Idle shards and nodes take most of a run's time, so a cluster has few of them.
-        let one = Shape { metadata: 1, data_shards: 1, storage: 1, gateways: 1, healing, ..Shape::WHOLE };
+        let one = Shape { metadata: 1, data_shards: 1, storage: 1, gateways: 1, rebuild_after, ..Shape::WHOLE };
         let (shape, choices) = match seed % 5 {
             0 => (one, ON_ONE_NODE.to_vec()),
+            1 if seed % 10 == 6 => {
+                (Shape { disks_per_node: 3 + random.index(5), rebuild_after, ..Shape::SERVER }, ON_A_SERVER.to_vec())
+            }
             1 => (Shape { disks_per_node: 3 + random.index(5), ..one }, ON_ONE_NODE.to_vec()),
             2 => (Shape { storage: 6 + random.index(2), ..one }, [ON_ONE_NODE, ON_MANY_NODES].concat()),
             3 => {
@@ -69,9 +87,9 @@ impl Script {
         if shape.storage * shape.disks_per_node == 1 {
             steps[0] = Step::OutgrowFirstDisk;
         }
-        // A recovery uses up two spare metadata nodes, and a removal uses up one.
+        // A recovery or a restore uses up two spare metadata nodes, and a removal uses up one.
         let spare_metadata = steps.iter().map(|step| match step {
-            Step::RecoverMetadata => 2,
+            Step::RecoverMetadata | Step::RestoreMetadata => 2,
             Step::RemoveMetadataNode => 1,
             _ => 0,
         });

@@ -116,6 +116,20 @@ impl Truth {
         Ok(())
     }
 
+    /// Checks a claim, made at `asked`, that a machine may stop: no blob with a fragment there lacks a fragment on
+    /// another machine.
+    pub(super) fn may_stop(&self, machine: usize, asked: UnixMillis) -> Result<(), String> {
+        let is_there = |disk: &DiskId| self.picture.served.get(disk) == Some(&machine);
+        for (blob, defect) in self.defects.already_at(asked) {
+            let (Defect::Missing(_), blob) = (defect, self.blob(*blob)) else { continue };
+            let mut found = blob.place.geometry.indexes().map(|index| self.picture.found_on(blob, index));
+            if found.any(|disks| !disks.is_empty() && disks.iter().all(is_there)) {
+                return Err(format!("storage node {machine} may stop, but there is {defect:?} in {}", blob.describe()));
+            }
+        }
+        Ok(())
+    }
+
     fn blob(&self, id: BlobId) -> &Blob {
         self.picture.blobs.iter().find(|blob| blob.place.blob == id).expect("only blobs of the picture have defects")
     }
@@ -225,5 +239,12 @@ mod tests {
     fn a_node_that_lacks_a_fragment_is_not_ready() {
         let truth = truth(|blob, _| drop(blob.copies.remove(&index(1))));
         assert!(truth.has_caught_up(1, FIRST).is_err() && truth.has_caught_up(2, FIRST).is_ok());
+    }
+
+    #[test]
+    fn a_node_may_not_stop_while_one_of_its_blobs_lacks_a_fragment() {
+        let truth = truth(|blob, _| drop(blob.copies.remove(&index(1))));
+        assert!(truth.may_stop(2, FIRST).is_err());
+        assert!(truth.may_stop(1, FIRST).is_ok() && truth.may_stop(4, FIRST).is_ok());
     }
 }

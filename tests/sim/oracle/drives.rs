@@ -47,7 +47,7 @@ pub(super) struct FrozenDrive {
 
 impl FrozenDrive {
     pub(super) fn of(drive: &Drive) -> Self {
-        let device = drive.device.fork();
+        let device = drive.fragments().fork();
         device.set_latency(Duration::ZERO..Duration::ZERO);
         Self { index: drive.index(), files: device.mount() }
     }

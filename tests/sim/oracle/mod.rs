@@ -20,12 +20,15 @@ pub(crate) use self::claims::{says_drained, says_healed};
 use self::picture::Camera;
 use self::voters::Voters;
 use crate::checks::{assert_kept, bucket_id};
-use crate::cluster::{SimCluster, deadline};
+use crate::cluster::{Machine, SimCluster, deadline};
 use crate::workload::{BUCKET, Ledger};
 
 /// A summary must show each defect that is this old when the summary is made. A node counts as missing after 5 s of
 /// silence. The healer reads the rows of nodes and disks up to 5 s before it publishes a summary.
 pub(crate) const CLAIM_LAG: Duration = Duration::from_secs(10);
+
+/// A health check answers from memory. The process renews that answer after a second, which takes some time too.
+const HEALTH_LAG: Duration = Duration::from_secs(2);
 
 /// Pause between two pictures of the drives, and between two looks at the voters.
 const PICTURE_INTERVAL: Duration = Duration::from_secs(1);
@@ -75,6 +78,7 @@ impl<'a> Oracle<'a> {
     pub(crate) async fn pause_during(&self, work: impl Future<Output = ()>) {
         self.is_paused.set(true);
         work.await;
+        self.camera.lock().await.forget_rows();
         self.truth.take();
         self.voters.take();
         self.is_paused.set(false);
@@ -86,15 +90,23 @@ impl<'a> Oracle<'a> {
         assert_kept("\"can be pulled\"", self.truth.borrow().is_spare(disk));
     }
 
-    /// Asks a storage node whether it is ready, and checks a yes.
-    pub(crate) async fn is_ready(&self, machine: usize) -> bool {
-        let asked = self.look().await;
-        let is_ready = self.cluster.machine(machine).is_ready().await;
-        if is_ready {
-            self.look().await;
-            assert_kept("\"ready\"", self.truth.borrow().has_caught_up(machine, asked));
-        }
-        is_ready
+    /// Asks a storage node whether it is ready, and checks a yes. `started` is the time of the first picture after the
+    /// node's start. The defects of that picture count without a lag.
+    pub(crate) async fn ask_ready(&self, machine: usize, started: UnixMillis) -> Result<(), String> {
+        let known_by = before(self.look().await, HEALTH_LAG).max(started);
+        self.cluster.machine(machine).check_health("/health/ready").await?;
+        self.look().await;
+        assert_kept("\"ready\"", self.truth.borrow().has_caught_up(machine, known_by));
+        Ok(())
+    }
+
+    /// Asks a storage node whether it may stop, and checks a yes.
+    pub(crate) async fn ask_may_stop(&self, machine: usize) -> Result<(), String> {
+        let known_by = before(self.look().await, HEALTH_LAG);
+        self.cluster.machine(machine).check_health("/health/cluster?maintenance=true").await?;
+        self.look().await;
+        assert_kept("\"may stop\"", self.truth.borrow().may_stop(machine, known_by));
+        Ok(())
     }
 
     /// Checks the last summary without any lag. The cluster must be idle.
@@ -132,7 +144,8 @@ impl<'a> Oracle<'a> {
         }
     }
 
-    /// Takes a picture, checks that no acknowledged object is lost, and returns the time of the picture.
+    /// Takes a picture, checks that no acknowledged object is lost and that bare mount points are empty, and returns
+    /// the time of the picture.
     pub(crate) async fn look(&self) -> UnixMillis {
         let mut camera = self.camera.lock().await;
         let now = self.clock.wall();
@@ -140,6 +153,8 @@ impl<'a> Oracle<'a> {
         let mut truth = self.truth.borrow_mut();
         truth.update(picture, now);
         assert_kept("D1", truth.nothing_is_lost());
+        let stray = self.cluster.machines().iter().find_map(Machine::file_in_bare_mount_point);
+        assert_kept("mount points", stray.map_or(Ok(()), |file| Err(format!("{file} is on no drive"))));
         now
     }
 }
@@ -196,7 +211,7 @@ mod tests {
             assert_eq!(picture.defects(&picture.blobs[0]), []);
             let drive = cluster.machine(0).bays().remove(0).drive;
             let (_, row) = FrozenDrive::of(&drive).rows(&[picture.blobs[0].place.blob].into()).remove(0);
-            drive.device.flip_bit(&row.place.file_name(), row.place.payload_offset + 7, 0).unwrap();
+            drive.fragments().flip_bit(&row.place.file_name(), row.place.payload_offset + 7, 0).unwrap();
             oracle.look().await;
         });
     }

@@ -97,17 +97,26 @@ pub(super) struct Camera {
     shard: ShardId,
     /// The last cluster map, and its bytes. Decoding it for each picture would take most of the oracle's time.
     map: (Bytes, Arc<ClusterMap>),
+    /// The rows of the last picture. They are the newest ones while a server is down or replays its logs.
+    last_rows: Vec<Arc<dyn KvRead>>,
 }
 
 impl Camera {
     pub(super) fn new(bucket: BucketId, shard: ShardId) -> Self {
-        Self { bucket, shard, map: Default::default() }
+        Self { bucket, shard, map: Default::default(), last_rows: Vec::new() }
+    }
+
+    /// Forgets the rows of the last picture, because the metadata has gone back in time.
+    pub(super) fn forget_rows(&mut self) {
+        self.last_rows.clear();
     }
 
     /// Takes a picture of the objects in `lengths`. All rows and drives are frozen before the first wait.
     pub(super) async fn take(&mut self, cluster: &SimCluster, lengths: &BTreeMap<String, u64>) -> Picture {
-        let members = cluster.metadata_rows();
-        let (map, rows) = (self.map(newest(&members, ShardId::ROOT)), newest(&members, self.shard));
+        let members = [std::mem::take(&mut self.last_rows), cluster.metadata_rows()].concat();
+        let (root, rows) = (newest(&members, ShardId::ROOT), newest(&members, self.shard));
+        self.last_rows = vec![Arc::clone(root), Arc::clone(rows)];
+        let (map, rows) = (self.map(root.as_ref()), rows.as_ref());
         let mut picture = Picture::default();
         for (key, length) in lengths {
             let places = self.blobs_of(rows, key);
@@ -161,9 +170,9 @@ fn blob(map: &ClusterMap, key: &str, place: BlobPlace) -> Blob {
 }
 
 /// Returns the rows of the member that has applied the most commands of `shard`.
-fn newest(members: &[Arc<dyn KvRead>], shard: ShardId) -> &dyn KvRead {
+fn newest(members: &[Arc<dyn KvRead>], shard: ShardId) -> &Arc<dyn KvRead> {
     let applied = |rows: &&Arc<dyn KvRead>| row::<DigestRow>(rows.as_ref(), &digest_key(shard)).map(|row| row.index);
-    members.iter().max_by_key(applied).expect("a metadata node runs").as_ref()
+    members.iter().max_by_key(applied).expect("a metadata node runs")
 }
 
 fn row<T: Row>(rows: &dyn KvRead, key: &[u8]) -> Option<T> {

@@ -172,7 +172,7 @@ impl<'a> Operator<'a> {
     }
 
     async fn cut_link(&mut self) {
-        self.world.net().cut(self.stage.writer().host.address(), self.standby.host.address());
+        self.world.net().partition(&self.stage.writer().addresses(), &self.standby.addresses());
         self.watch_for_a_while().await;
         self.world.net().heal_all();
     }
@@ -180,7 +180,7 @@ impl<'a> Operator<'a> {
     /// Destroys the region that takes the writes, takes over, and pairs the bucket with a new region.
     async fn replace_region(&mut self) {
         let lost = self.stage.writer();
-        lost.host.crash().await;
+        lost.crash().await;
         self.take_over(&lost).await;
         let name = format!("region-{}", self.regions_started);
         self.regions_started += 1;

@@ -14,8 +14,9 @@ fn no_request_fails_while_every_sync_is_slow() {
         let (fixture, clock) = (&fixture, Context::current().clock);
         assert_eq!(status_of(fixture.s3.put(0, BUCKET, "old", body(2, LARGE)).await), 200);
         let sessions = fixture.cluster.sessions().await;
-        let logs = fixture.cluster.metadata.iter().map(|host| host.disk("metadata"));
-        let disks = fixture.cluster.storage.iter().map(|host| host.disk("fragments"));
+        let cluster = &fixture.cluster;
+        let logs = (0..cluster.metadata.len()).map(|index| cluster.metadata_machine(index).bays()[0].drive.log());
+        let disks = cluster.machines().into_iter().map(|machine| machine.bays()[0].drive.fragments());
         // The delays differ a little, so that the disks do not stay in step.
         for (number, device) in (0..).zip(logs.chain(disks)) {
             device.delay_syncs(SLOW_SYNC_MAX - SLOW_SYNC_MAX * number / 40);
