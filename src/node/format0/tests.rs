@@ -20,7 +20,7 @@ use cairn_encryption::{EncryptionId, Layers, PartSalt, SealingKey};
 use cairn_metadata::{LogIdRecord, MembershipRecord, StoredMembershipRecord, VoterSet};
 use cairn_placement::ClusterMap;
 use cairn_runtime::kv::{self, Kv, KvWrite};
-use cairn_runtime::production::{KvBudget, KvProfile, RocksKv};
+use cairn_runtime::production::{KvBudget, KvProfile, ProductionRuntime, RocksKv};
 use cairn_types::record::Record;
 use cairn_types::{
     BlobId, BlobSequence, BucketId, BucketName, GroupId, NodeId, ObjectKey, RegionNumber, RunId, SessionId, ShardId,
@@ -74,7 +74,9 @@ fn convert(more: Vec<KvWrite>) -> Result<NewRows> {
     let (folder, budget) = (tempfile::tempdir()?, KvBudget::new(ENGINE_BYTES, ENGINE_BYTES));
     let open = |name| RocksKv::open(&folder.path().join(name), KvProfile::Metadata, &budget);
     let (old, rows, row) = (open("old")?, open("new")?, ClusterRow { next_node: NodeId(50), ..ClusterRow::default() });
-    let cluster = cairn_process::run_client(async |context| {
+    let runtime = ProductionRuntime::new(1)?;
+    let context = runtime.context();
+    let cluster = runtime.block_on(async {
         let root = put(account_key(&row.root_account), &AccountRow::default());
         let map = put(map_key(MapKind::Shards), &MapRow::default());
         old.write(vec![put(cluster_key(), &row), root, map, node(1, "metadata", "metadata 127.0.0.1:1")]).await?;
