@@ -8,7 +8,9 @@ import os
 import re
 import select
 import signal
+import socket
 import ssl
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -17,10 +19,10 @@ import pytest
 
 from harness.certificates import Authority
 from harness.deployment import Admin
-from harness.processes import cairn_binary, free_port, run
+from harness.processes import cairn_binary, clean_environment, free_port, run
 from harness.raw_http import connect, read_response, send
 from harness.signing import plain
-from harness.waiting import wait_until
+from harness.waiting import DEADLINE_SECONDS, wait_until
 from test_faults import create_filled_bucket, empty
 from test_healing import disks_without_metadata
 
@@ -253,3 +255,17 @@ def test_only_administrators_see_the_names_of_objects_that_cannot_be_rebuilt(own
     assert bucket not in unsigned and "AccessDenied" in unsigned
     without_keys = run([cairn_binary(), "admin", "heal", "status", "--endpoint", server.admin.url], check=False)
     assert not without_keys.stdout and b"CAIRN_ADMIN_ACCESS_KEY" in without_keys.stderr
+
+
+def test_the_command_says_that_a_request_with_a_cut_answer_may_have_been_performed():
+    keys = {**clean_environment(), "CAIRN_ADMIN_ACCESS_KEY": "access", "CAIRN_ADMIN_SECRET_KEY": "secret"}
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+        listener.settimeout(DEADLINE_SECONDS)
+        endpoint = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        command = pool.submit(run, [cairn_binary(), "admin", "collect", "--endpoint", endpoint], keys, check=False)
+        with listener.accept()[0] as connection:
+            connection.recv(1)
+            connection.sendall(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n{")
+            connection.shutdown(socket.SHUT_WR)
+            done = command.result()
+    assert done.returncode == 1 and b"may have performed the request" in done.stderr

@@ -54,6 +54,13 @@ impl AdminEndpoint {
         if error.downcast_ref().is_some_and(HttpError::is_not_http) {
             return anyhow!("the answer is not HTTP: does the endpoint name an admin listener?");
         }
+        if matches!(
+            error.downcast_ref(),
+            Some(HttpError::Broken(_) | HttpError::Stalled(_) | HttpError::TooLarge { .. })
+        ) {
+            return error
+                .context(format!("cannot read the answer of {}, which may have performed the request", self.url));
+        }
         if let Some(HttpError::NotSent { cause: ConnectError::Tls(_), .. }) = error.downcast_ref() {
             error = error.context(
                 "the TLS handshake failed (to trust a private authority, pass --ca-file; --certificates does not work \
