@@ -1,5 +1,6 @@
 //! Opens a data directory as a disk of the cluster.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -127,7 +128,11 @@ async fn open_store(
     let opened = match open_with_index(options, &index, settings.clone(), Arc::clone(&disk)).await? {
         Err(OpenStoreError::Index(error)) if !is_shortage(&error) => {
             tracing::warn!(disk = %id, %error, "the index of the disk is damaged: it is rebuilt from the segments");
-            in_directory(&index, |index| Ok(files::remove_dir_all(index)?)).await?;
+            let delete = |index: &Path| match files::remove_dir_all(index) {
+                Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+                deleted => Ok(deleted?),
+            };
+            in_directory(&index, delete).await?;
             open_with_index(options, &index, settings, disk).await?
         }
         opened => opened,
