@@ -5,7 +5,6 @@
 //! reported at once.
 
 mod budget;
-pub mod default_buckets;
 mod fixed_limits;
 mod key;
 mod keys;

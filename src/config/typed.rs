@@ -26,7 +26,6 @@ use super::key::Role;
 use super::resolve::{Faults, Resolved, Source, list};
 use super::value;
 use super::warnings::warnings;
-use crate::default_buckets::DefaultBuckets;
 
 /// Settings of every role.
 #[derive(Clone, Debug)]
@@ -72,8 +71,6 @@ pub struct S3Settings {
     pub connections_max: usize,
     /// Time for which connections are still accepted after the signal to stop.
     pub stop_delay: Duration,
-    /// Buckets to create at the start. `None` unless this program is started as `minio server`, to replace MinIO.
-    pub default_buckets: Option<DefaultBuckets>,
 }
 
 /// Settings of the roles that read and write objects: gateway, replicator and server.
@@ -420,7 +417,6 @@ impl<'a> Reader<'a> {
             collector: collector?,
             connections_max: usize::try_from(connections_max?).unwrap_or(usize::MAX),
             stop_delay: stop_delay?,
-            default_buckets: None,
         })
     }
 

@@ -47,6 +47,6 @@ pub use finder::find;
 pub use members::{RunningMembers, member_profile};
 pub use metadata_nodes::add_metadata_node;
 pub use platform::{MetadataPort, OpenedDisk, Platform, Sizes};
-pub use process::{Process, Stop};
+pub use process::{BeforeServing, Process, Stop};
 pub use survey::Survey;
 pub use trust::Trust;

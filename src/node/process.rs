@@ -5,10 +5,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use anyhow::Result;
+use async_trait::async_trait;
 use cairn_admin_listener::Readiness;
+use cairn_gateway::Gateway;
 use cairn_rpc::Security;
 use cairn_runtime::Context;
-use cairn_tls::Credentials;
+use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::Role;
 
 use super::members::RunningMembers;
@@ -22,6 +24,7 @@ pub struct Process {
     pub readiness: Readiness,
     /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
     pub metadata: RunningMembers,
+    pub before_serving: Option<Box<dyn BeforeServing>>,
     /// `None` in `cairn server`, which has no connections to other processes.
     trust: Option<Trust>,
     /// The key `name` of an earlier release.
@@ -35,6 +38,7 @@ impl Process {
             platform,
             readiness: Readiness::default(),
             metadata: RunningMembers::default(),
+            before_serving: None,
             trust: None,
             name,
         }
@@ -61,6 +65,13 @@ impl Process {
     pub(super) fn security(&self) -> Security {
         self.trust.as_ref().map_or(Security::NONE, |trust| trust.security.clone())
     }
+}
+
+/// Work that must be done before the first S3 client gets an answer, such as making MinIO's default buckets.
+#[async_trait]
+pub trait BeforeServing: Send + Sync {
+    /// Does the work. `tls` has the certificates of the S3 port. An error ends the start.
+    async fn run(&self, context: &Context, gateway: &Gateway, tls: &[CertificateFiles]) -> Result<()>;
 }
 
 /// Stops a role gracefully: takes no more requests, finishes the accepted ones, flushes the disks.

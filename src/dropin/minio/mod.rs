@@ -2,6 +2,7 @@
 //! `CAIRN_*` variables.
 
 mod console;
+mod default_buckets;
 mod privileges;
 mod variables;
 
@@ -11,7 +12,6 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
-use cairn_config::default_buckets::DefaultBuckets;
 use cairn_config::{Role, RootPairUse, ServerConfig};
 use cairn_directories as directories;
 use cairn_directories::credentials::{self, RootPair, RootPairSource, Secret};
@@ -20,6 +20,7 @@ use cairn_tls::CertificateFiles;
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
 use self::console::ConsolePage;
+use self::default_buckets::DefaultBuckets;
 use self::variables::Variables;
 use super::go_flags::respell;
 
@@ -91,17 +92,17 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
 
     // Up to here nothing was changed, and no port was opened.
     buckets.add_folders(&config.data[0])?;
-    config.s3.default_buckets = Some(buckets);
     let mut warnings = privileges::drop_root(&mut config)?;
     let ignored = IGNORED_FLAGS.iter().filter(|name| matches.contains_id(name)).map(|name| format!("--{name}"));
     warnings.extend(ignored.chain(variables.unused()).map(|name| format!("{name} is ignored")));
     let console = settle_ports(&mut config, console)?;
-    cairn_process::run_process(Role::Server, &config.common.clone(), async |process| {
+    cairn_process::run_process(Role::Server, &config.common.clone(), async |mut process| {
         for warning in warnings {
             tracing::warn!("{warning}");
         }
         let context = process.context.clone();
         let page = ConsolePage::bind(&context, console, &config.s3.certificates).await?;
+        process.before_serving = Some(Box::new(buckets));
         let stop = Box::pin(cairn_node::start_server(process, config)).await?;
         page.start(&context);
         Ok(stop)

@@ -6,10 +6,12 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
+use async_trait::async_trait;
 use cairn_directories::credentials::{RootPair, Secret};
 use cairn_directories::{self as directories, CLUSTER_KEY_FILE, OWN_NAMES};
 use cairn_gateway::Gateway;
 use cairn_http_client::{Endpoint, Origin, Trust};
+use cairn_node::BeforeServing;
 use cairn_runtime::Context;
 use cairn_runtime::select::{Either, select};
 use cairn_s3_client::anonymous::{self, Access};
@@ -19,8 +21,7 @@ use cairn_types::BucketName;
 use clap::ValueEnum as _;
 use http::HeaderMap;
 
-#[derive(Clone, Debug)]
-pub struct DefaultBuckets {
+pub(super) struct DefaultBuckets {
     wanted: BTreeMap<String, Access>,
     /// The folders in the data directory that become buckets, as they would in MinIO. A folder is removed only after
     /// its bucket exists. So if the server crashes before that, the next start still finds the folder.
@@ -32,7 +33,7 @@ pub struct DefaultBuckets {
 impl DefaultBuckets {
     /// Parses a list such as `a,b:public`: a private bucket `a` and a public bucket `b`. Semicolons and spaces also
     /// separate items, as in Bitnami's MinIO image.
-    pub fn parse(list: &str, root: &RootPair) -> Result<Self> {
+    pub(super) fn parse(list: &str, root: &RootPair) -> Result<Self> {
         let mut wanted = BTreeMap::new();
         for item in list.split([',', ';', ' ']).map(str::trim).filter(|item| !item.is_empty()) {
             let (name, access) = item.split_once(':').unwrap_or((item, "none"));
@@ -49,7 +50,7 @@ impl DefaultBuckets {
     /// Adds a bucket for each folder that somebody has made in a data directory. An empty folder is removed once its
     /// bucket exists. A folder with files is not removed, and it gets a bucket only at the first start. Otherwise each
     /// start would create the bucket again, even after a user has deleted that bucket.
-    pub fn add_folders(&mut self, directory: &Path) -> Result<()> {
+    pub(super) fn add_folders(&mut self, directory: &Path) -> Result<()> {
         // Ignore an unreadable directory here. The server reports it when it starts.
         let Ok(entries) = std::fs::read_dir(directory) else { return Ok(()) };
         let is_new = !directory.join(CLUSTER_KEY_FILE).exists()
@@ -75,20 +76,6 @@ impl DefaultBuckets {
         Ok(())
     }
 
-    /// Makes the missing buckets with ordinary S3 requests. The requests go through a temporary port, because a health
-    /// check on the real port must not succeed before the buckets exist.
-    pub async fn make(&self, context: &Context, gateway: &Gateway, tls: &[CertificateFiles]) -> Result<()> {
-        let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await?;
-        let scheme = if tls.is_empty() { "http" } else { "https" };
-        let url = format!("{scheme}://{}", listener.local_address()?).parse()?;
-        let keys = Keys { access_key: self.access_key.clone(), secret_key: self.secret_key.0.clone() };
-        let client = S3Client::new(context, Endpoint::new(Origin::of(&url)?, &Trust::Any)?, Some(keys));
-        match select(self.make_with(&client), gateway.serve(listener)).await {
-            Either::Left(made) => made.context("cannot make the default buckets as MINIO_ROOT_USER"),
-            Either::Right(()) => bail!("the server was stopped while it made the default buckets"),
-        }
-    }
-
     async fn make_with(&self, client: &S3Client) -> Result<()> {
         for (name, access) in &self.wanted {
             // An existing bucket keeps its policy: its owner may have made it private on purpose.
@@ -104,5 +91,22 @@ impl DefaultBuckets {
             }
         }
         Ok(())
+    }
+}
+
+#[async_trait]
+impl BeforeServing for DefaultBuckets {
+    /// Makes the missing buckets with ordinary S3 requests. The requests go through a temporary port, because a health
+    /// check on the real port must not succeed before the buckets exist.
+    async fn run(&self, context: &Context, gateway: &Gateway, tls: &[CertificateFiles]) -> Result<()> {
+        let listener = context.net.listen((Ipv4Addr::LOCALHOST, 0).into()).await?;
+        let scheme = if tls.is_empty() { "http" } else { "https" };
+        let url = format!("{scheme}://{}", listener.local_address()?).parse()?;
+        let keys = Keys { access_key: self.access_key.clone(), secret_key: self.secret_key.0.clone() };
+        let client = S3Client::new(context, Endpoint::new(Origin::of(&url)?, &Trust::Any)?, Some(keys));
+        match select(self.make_with(&client), gateway.serve(listener)).await {
+            Either::Left(made) => made.context("cannot make the default buckets as MINIO_ROOT_USER"),
+            Either::Right(()) => bail!("the server was stopped while it made the default buckets"),
+        }
     }
 }
