@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::rows::NodeProfile;
-use cairn_directories::cluster_key::{ClusterKeySource, cluster_key_argument};
+use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{self, RootPair, RootPairSource, Secret};
 use cairn_metadata::{Directory, MetadataClient, NodeStatus, RemoteMetadata};
 use cairn_model::ClusterKey;
@@ -26,6 +26,7 @@ use cairn_types::{Address, ClusterId, ErrorKind, NodeId};
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::contacts::{Contacts, certificates_argument, metadata_argument};
+use super::key_argument::{cluster_key_argument, given_cluster_key};
 
 /// Name of a temporary folder next to the file `root-credentials`. A generated root key pair is kept in this folder
 /// until the cluster is complete.
@@ -85,7 +86,7 @@ pub(crate) fn grow_command() -> Command {
 }
 
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
-    let key = ClusterKeySource::of(matches)?.context(
+    let key = given_cluster_key(matches)?.context(
         "the cluster key is missing: name its file with --cluster-key-file. The file is created if it does not exist",
     )?;
     let given = credentials::configured(&root_pair_source())?;

@@ -5,6 +5,7 @@ mod cert_directory;
 mod contacts;
 mod file;
 mod init;
+mod key_argument;
 mod layout;
 mod old_layout;
 mod ports;
@@ -20,6 +21,7 @@ use clap::{Arg, ArgMatches, Command, value_parser};
 pub use cert_directory::LIFETIME_DEFAULT;
 pub use contacts::{Contacts, certificates_argument, metadata_argument};
 pub use init::{InitRequest, Initialised, NewNodes, found_on, grow, initialise};
+pub use key_argument::{cluster_key_argument, given_cluster_key};
 
 pub fn command() -> Command {
     let directory = || {

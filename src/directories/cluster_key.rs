@@ -6,7 +6,6 @@ use anyhow::{Context as _, Result, bail};
 use cairn_catalog::rows::ClusterRow;
 use cairn_model::ClusterKey;
 use cairn_runtime::{Entropy, files};
-use clap::{Arg, ArgMatches, value_parser};
 use zeroize::Zeroizing;
 
 use crate::credentials::{self, Secret};
@@ -25,28 +24,7 @@ pub fn known_cluster_key(data: &[PathBuf]) -> Option<ClusterKeySource> {
     copy.map(ClusterKeySource::File)
 }
 
-/// The argument `--cluster-key-file` of commands.
-pub fn cluster_key_argument() -> Arg {
-    Arg::new("cluster-key-file")
-        .long("cluster-key-file")
-        .env("CAIRN_CLUSTER_KEY_FILE")
-        .value_parser(value_parser!(PathBuf))
-        .help("file of the cluster key. CAIRN_CLUSTER_KEY may contain the key itself instead")
-}
-
 impl ClusterKeySource {
-    /// Returns the source given in the arguments or the environment, or `None` if there is none.
-    pub fn of(matches: &ArgMatches) -> Result<Option<Self>> {
-        match (matches.get_one::<PathBuf>("cluster-key-file"), std::env::var("CAIRN_CLUSTER_KEY").ok()) {
-            (Some(_), Some(_)) => bail!(
-                "--cluster-key-file (or CAIRN_CLUSTER_KEY_FILE) and CAIRN_CLUSTER_KEY are both set: remove one of them"
-            ),
-            (Some(file), None) => Ok(Some(Self::File(file.clone()))),
-            (None, Some(key)) => Ok(Some(Self::Value(Secret(key)))),
-            (None, None) => Ok(None),
-        }
-    }
-
     pub fn read(&self, entropy: &Entropy) -> Result<ClusterKey> {
         match self {
             Self::File(path) => {

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
-use cairn_directories::cluster_key::{ClusterKeySource, cluster_key_argument, known_cluster_key};
+use cairn_cluster::{cluster_key_argument, given_cluster_key};
+use cairn_directories::cluster_key::known_cluster_key;
 use cairn_node::format0;
 use clap::{ArgMatches, Command};
 
@@ -19,7 +20,7 @@ pub(super) fn command() -> Command {
 }
 
 pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
-    let key = ClusterKeySource::of(matches)?.or_else(|| known_cluster_key(data));
+    let key = given_cluster_key(matches)?.or_else(|| known_cluster_key(data));
     let key = key.context("the conversion needs the cluster key: name its file with --cluster-key-file")?;
     let converted = cairn_process::run_client(async |context| format0::convert(&context, data, &key, &[]).await)?;
     converted.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));

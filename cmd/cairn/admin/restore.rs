@@ -6,7 +6,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, anyhow};
 use cairn_admin_listener::backup_file::BackupReader;
-use cairn_directories::cluster_key::{ClusterKeySource, cluster_key_argument, known_cluster_key};
+use cairn_cluster::{cluster_key_argument, given_cluster_key};
+use cairn_directories::cluster_key::known_cluster_key;
 use cairn_node::restore::{RestoreOrder, restore};
 use cairn_runtime::production::OpenDiskError;
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -28,7 +29,7 @@ pub(super) fn command() -> Command {
 }
 
 pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
-    let source = ClusterKeySource::of(matches)?.or_else(|| known_cluster_key(data));
+    let source = given_cluster_key(matches)?.or_else(|| known_cluster_key(data));
     let source = source.context("a restore needs the cluster key: name its file with --cluster-key-file")?;
     let input: Box<dyn BufRead + Send> = match file(matches) {
         Some(path) => {

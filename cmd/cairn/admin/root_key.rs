@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use cairn_directories::cluster_key::{ClusterKeySource, check_cluster_key, cluster_key_argument, known_cluster_key};
+use cairn_cluster::{cluster_key_argument, given_cluster_key};
+use cairn_directories::cluster_key::{check_cluster_key, known_cluster_key};
 use cairn_directories::credentials;
 use cairn_metadata::MetadataClient;
 use cairn_model::ClusterKey;
@@ -39,7 +40,7 @@ pub(super) fn command() -> Command {
 /// so the server must be stopped. With `--metadata`, it asks running nodes.
 pub(super) fn run(matches: &ArgMatches) -> Result<()> {
     let is_offline = is_offline(matches)?;
-    let source = ClusterKeySource::of(matches)?;
+    let source = given_cluster_key(matches)?;
     let pair = credentials::generate(&cairn_runtime::production::system_entropy());
     let retired = cairn_process::run_client(async |context| {
         if !is_offline {
