@@ -17,31 +17,15 @@
 //! Routes and authentication (`cairn-admin-listener`), and the operations on regions, replication and failover
 //! (`cairn-regions`).
 
-mod account;
+pub mod account;
 mod chosen_pair;
-mod disk;
-mod key;
-mod key_import;
-mod kms;
-mod node;
-mod policy;
+pub mod disk;
+pub mod key;
+pub mod key_import;
+pub mod kms;
+pub mod node;
+pub mod policy;
 mod redundancy;
-mod user;
+pub mod user;
 
-pub use account::{
-    AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
-};
 pub use chosen_pair::ChosenPair;
-pub use disk::{AddDisk, AdmitDisk, DiskAdded, DiskReplaced, DrainDisk, RemoveDisk, ReplaceDisk};
-pub use key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, KeyPair, ListKeys, SetKeyState, ShownSecret};
-pub use key_import::{ImportKey, KeyImported};
-pub use kms::{
-    CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, KmsKeyDeletion, KmsKeyInfo, KmsKeyList, KmsState, ListKmsKeys,
-    RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
-};
-pub use node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
-pub use policy::{
-    AttachPolicy, CreatePolicy, DeletePolicy, DetachPolicy, ListPolicies, PolicyInfo, PolicyLine, PolicyList,
-    ShowPolicy,
-};
-pub use user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};

@@ -97,7 +97,10 @@ mod tests {
     use std::fmt::Debug;
     use std::sync::Arc;
 
-    use cairn_admin::{AttachPolicy, CreateKey, DeleteKmsKey, DeleteUser, SetKeyState};
+    use cairn_admin::key::{CreateKey, SetKeyState};
+    use cairn_admin::kms::DeleteKmsKey;
+    use cairn_admin::policy::AttachPolicy;
+    use cairn_admin::user::DeleteUser;
     use cairn_catalog::query::{Answer, MemberNode};
     use cairn_catalog::reply::Refusal;
     use cairn_http_server::limits::REFUSALS_LOGGED_MAX;

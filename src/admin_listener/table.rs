@@ -1,8 +1,8 @@
 //! Every route of the admin port. The router, the check of rights, the clients and `docs/reference/admin-api.md` all
 //! come from this table. [`crate::route`] explains the columns.
 
-use cairn_admin as admin;
-use cairn_regions::admin as regions;
+use cairn_admin::{account, disk, key, key_import, kms, node, policy, user};
+use cairn_regions::admin::{failover, region, replication};
 
 use crate::route::routes;
 use crate::{HealPage, StatusPage, jobs, pages};
@@ -26,91 +26,91 @@ routes! {
     }
     "Accounts" {
         /// Creates an account and its first access key.
-        POST "/admin/v1/account/create", Administrator, Perform(admin::CreateAccount);
+        POST "/admin/v1/account/create", Administrator, Perform(account::CreateAccount);
         /// Lists the accounts.
-        POST "/admin/v1/account/list", Administrator, Perform(admin::ListAccounts);
+        POST "/admin/v1/account/list", Administrator, Perform(account::ListAccounts);
         /// Shows one account.
-        POST "/admin/v1/account/show", Administrator, Perform(admin::ShowAccount);
+        POST "/admin/v1/account/show", Administrator, Perform(account::ShowAccount);
         /// Enables or disables an account, with its access keys and those of its users.
-        POST "/admin/v1/account/set-state", Administrator, Perform(admin::SetAccountState);
+        POST "/admin/v1/account/set-state", Administrator, Perform(account::SetAccountState);
         /// Deletes an account that has no users and no buckets.
-        POST "/admin/v1/account/delete", Administrator, Perform(admin::DeleteAccount);
+        POST "/admin/v1/account/delete", Administrator, Perform(account::DeleteAccount);
     }
     "Users" {
         /// Creates a user without access keys or policies.
-        POST "/admin/v1/user/create", Administrator, Perform(admin::CreateUser);
+        POST "/admin/v1/user/create", Administrator, Perform(user::CreateUser);
         /// Lists the users of an account.
-        POST "/admin/v1/user/list", Administrator, Perform(admin::ListUsers);
+        POST "/admin/v1/user/list", Administrator, Perform(user::ListUsers);
         /// Shows a user and the names of the attached policies.
-        POST "/admin/v1/user/show", Administrator, Perform(admin::ShowUser);
+        POST "/admin/v1/user/show", Administrator, Perform(user::ShowUser);
         /// Deletes a user who has no access keys.
-        POST "/admin/v1/user/delete", Administrator, Perform(admin::DeleteUser);
+        POST "/admin/v1/user/delete", Administrator, Perform(user::DeleteUser);
     }
     "Access keys" {
         /// Creates an access key, and returns its secret once.
-        POST "/admin/v1/key/create", Administrator, Perform(admin::CreateKey);
+        POST "/admin/v1/key/create", Administrator, Perform(key::CreateKey);
         /// Stores a key pair that the caller has chosen.
-        POST "/admin/v1/key/import", Administrator, Perform(admin::ImportKey);
+        POST "/admin/v1/key/import", Administrator, Perform(key_import::ImportKey);
         /// Lists the access keys of a user or of an account.
-        POST "/admin/v1/key/list", Administrator, Perform(admin::ListKeys);
+        POST "/admin/v1/key/list", Administrator, Perform(key::ListKeys);
         /// Enables or disables an access key.
-        POST "/admin/v1/key/set-state", Administrator, Perform(admin::SetKeyState);
+        POST "/admin/v1/key/set-state", Administrator, Perform(key::SetKeyState);
         /// Deletes an access key.
-        POST "/admin/v1/key/delete", Administrator, Perform(admin::DeleteKey);
+        POST "/admin/v1/key/delete", Administrator, Perform(key::DeleteKey);
     }
     "Policies" {
         /// Creates or replaces a policy.
-        POST "/admin/v1/policy/create", Administrator, Perform(admin::CreatePolicy);
+        POST "/admin/v1/policy/create", Administrator, Perform(policy::CreatePolicy);
         /// Lists the policies of an account.
-        POST "/admin/v1/policy/list", Administrator, Perform(admin::ListPolicies);
+        POST "/admin/v1/policy/list", Administrator, Perform(policy::ListPolicies);
         /// Shows a policy with its document.
-        POST "/admin/v1/policy/show", Administrator, Perform(admin::ShowPolicy);
+        POST "/admin/v1/policy/show", Administrator, Perform(policy::ShowPolicy);
         /// Deletes a policy that no user has.
-        POST "/admin/v1/policy/delete", Administrator, Perform(admin::DeletePolicy);
+        POST "/admin/v1/policy/delete", Administrator, Perform(policy::DeletePolicy);
         /// Attaches a policy to a user.
-        POST "/admin/v1/policy/attach", Administrator, Perform(admin::AttachPolicy);
+        POST "/admin/v1/policy/attach", Administrator, Perform(policy::AttachPolicy);
         /// Detaches a policy from a user.
-        POST "/admin/v1/policy/detach", Administrator, Perform(admin::DetachPolicy);
+        POST "/admin/v1/policy/detach", Administrator, Perform(policy::DetachPolicy);
     }
     "KMS keys" {
         /// Creates a KMS key.
-        POST "/admin/v1/kms/create", Administrator, Perform(admin::CreateKmsKey);
+        POST "/admin/v1/kms/create", Administrator, Perform(kms::CreateKmsKey);
         /// Lists the KMS keys of an account.
-        POST "/admin/v1/kms/list", Administrator, Perform(admin::ListKmsKeys);
+        POST "/admin/v1/kms/list", Administrator, Perform(kms::ListKmsKeys);
         /// Shows one KMS key.
-        POST "/admin/v1/kms/show", Administrator, Perform(admin::ShowKmsKey);
+        POST "/admin/v1/kms/show", Administrator, Perform(kms::ShowKmsKey);
         /// Enables or disables a KMS key.
-        POST "/admin/v1/kms/set-state", Administrator, Perform(admin::SetKmsKeyState);
+        POST "/admin/v1/kms/set-state", Administrator, Perform(kms::SetKmsKeyState);
         /// Adds a new version to a KMS key.
-        POST "/admin/v1/kms/rotate", Administrator, Perform(admin::RotateKmsKey);
+        POST "/admin/v1/kms/rotate", Administrator, Perform(kms::RotateKmsKey);
         /// Grants or revokes another account's permission to use a KMS key.
-        POST "/admin/v1/kms/share", Administrator, Perform(admin::ShareKmsKey);
+        POST "/admin/v1/kms/share", Administrator, Perform(kms::ShareKmsKey);
         /// Deletes a KMS key, at once or after some days.
-        POST "/admin/v1/kms/delete", Administrator, Perform(admin::DeleteKmsKey);
+        POST "/admin/v1/kms/delete", Administrator, Perform(kms::DeleteKmsKey);
         /// Cancels the scheduled deletion of a KMS key.
-        POST "/admin/v1/kms/cancel-deletion", Administrator, Perform(admin::CancelKmsKeyDeletion);
+        POST "/admin/v1/kms/cancel-deletion", Administrator, Perform(kms::CancelKmsKeyDeletion);
     }
     "Disks" {
         /// Creates a disk in an empty directory of a running node.
-        POST "/admin/v1/disk/add", Administrator, Perform(admin::AddDisk);
+        POST "/admin/v1/disk/add", Administrator, Perform(disk::AddDisk);
         /// Removes a disk, and creates a new one in the same directory.
-        POST "/admin/v1/disk/replace", Administrator, Perform(admin::ReplaceDisk);
+        POST "/admin/v1/disk/replace", Administrator, Perform(disk::ReplaceDisk);
         /// Removes a disk from the cluster.
-        POST "/admin/v1/disk/remove", Administrator, Perform(admin::RemoveDisk);
+        POST "/admin/v1/disk/remove", Administrator, Perform(disk::RemoveDisk);
         /// Begins to move the data of a disk to other disks.
-        POST "/admin/v1/disk/drain", Administrator, Perform(admin::DrainDisk);
+        POST "/admin/v1/disk/drain", Administrator, Perform(disk::DrainDisk);
         /// Tests a disk and puts it back into service.
-        POST "/admin/v1/disk/admit", Administrator, Perform(admin::AdmitDisk);
+        POST "/admin/v1/disk/admit", Administrator, Perform(disk::AdmitDisk);
     }
     "Nodes" {
         /// Announces a maintenance window for a node.
-        POST "/admin/v1/node/hold", Administrator, Perform(admin::HoldNode);
+        POST "/admin/v1/node/hold", Administrator, Perform(node::HoldNode);
         /// Begins to move the data of a node to other nodes.
-        POST "/admin/v1/node/drain", Administrator, Perform(admin::DrainNode);
+        POST "/admin/v1/node/drain", Administrator, Perform(node::DrainNode);
         /// Stops draining a node.
-        POST "/admin/v1/node/admit", Administrator, Perform(admin::AdmitNode);
+        POST "/admin/v1/node/admit", Administrator, Perform(node::AdmitNode);
         /// Removes a node and its disks for good.
-        POST "/admin/v1/node/remove", Administrator, Perform(admin::RemoveNode);
+        POST "/admin/v1/node/remove", Administrator, Perform(node::RemoveNode);
     }
     "Stored data" {
         /// Runs one pass of the garbage collector.
@@ -132,46 +132,46 @@ routes! {
     }
     "Regions" {
         /// Makes a token with which one other cluster can join this one.
-        POST "/admin/v1/region/invite", Administrator, Perform(regions::InviteRegion);
+        POST "/admin/v1/region/invite", Administrator, Perform(region::InviteRegion);
         /// Links this cluster with the cluster that has made a token.
-        POST "/admin/v1/region/join", Administrator, Perform(regions::JoinRegion);
+        POST "/admin/v1/region/join", Administrator, Perform(region::JoinRegion);
         /// Lists the linked regions, and tests each link.
-        POST "/admin/v1/region/list", Administrator, Perform(regions::ListRegions);
+        POST "/admin/v1/region/list", Administrator, Perform(region::ListRegions);
         /// Changes the name, addresses or limits of a linked region.
-        POST "/admin/v1/region/set", Administrator, Perform(regions::SetRegion);
+        POST "/admin/v1/region/set", Administrator, Perform(region::SetRegion);
         /// Removes the link with a region.
-        POST "/admin/v1/region/remove", Administrator, Perform(regions::RemoveRegion);
+        POST "/admin/v1/region/remove", Administrator, Perform(region::RemoveRegion);
     }
     "Failover" {
         /// Carries accounts of this region to a linked region.
-        POST "/admin/v1/region/carry", Administrator, Perform(regions::CarryAccounts);
+        POST "/admin/v1/region/carry", Administrator, Perform(failover::CarryAccounts);
         /// Shows the home of each carried account and paired bucket.
-        POST "/admin/v1/region/homes", Administrator, Perform(regions::ShowHomes);
+        POST "/admin/v1/region/homes", Administrator, Perform(failover::ShowHomes);
         /// Gives accounts and buckets to a linked region, without losing a write.
-        POST "/admin/v1/region/handover", Administrator, Perform(regions::HandOver);
+        POST "/admin/v1/region/handover", Administrator, Perform(failover::HandOver);
         /// Accepts writes again after an interrupted handover.
-        POST "/admin/v1/region/cancel-handover", Administrator, Perform(regions::CancelHandover);
+        POST "/admin/v1/region/cancel-handover", Administrator, Perform(failover::CancelHandover);
         /// Takes over the accounts and buckets of a lost region.
-        POST "/admin/v1/region/takeover", Administrator, Perform(regions::TakeOver);
+        POST "/admin/v1/region/takeover", Administrator, Perform(failover::TakeOver);
         /// Lists the versions that a lost region delivered after the takeover.
-        POST "/admin/v1/region/stranded", Administrator, Perform(regions::ListStranded);
+        POST "/admin/v1/region/stranded", Administrator, Perform(failover::ListStranded);
     }
     "Replication" {
         /// Sets up replication between two buckets.
-        POST "/admin/v1/replication/enable", Administrator, Perform(regions::EnableReplication);
+        POST "/admin/v1/replication/enable", Administrator, Perform(replication::EnableReplication);
         /// Allows another region to set up replication with a bucket of this cluster.
-        POST "/admin/v1/replication/accept", Administrator, Perform(regions::AcceptReplication);
+        POST "/admin/v1/replication/accept", Administrator, Perform(replication::AcceptReplication);
         /// Shows the state and the lag of each route.
-        POST "/admin/v1/replication/status", Administrator, Perform(regions::ShowReplication);
+        POST "/admin/v1/replication/status", Administrator, Perform(replication::ShowReplication);
         /// Pauses, resumes, resyncs or disables routes.
-        POST "/admin/v1/replication/change", Administrator, Perform(regions::ChangeReplication);
+        POST "/admin/v1/replication/change", Administrator, Perform(replication::ChangeReplication);
         /// Lists the changes that the replicator has set aside.
-        POST "/admin/v1/replication/failures", Administrator, Perform(regions::ListReplicationFailures);
+        POST "/admin/v1/replication/failures", Administrator, Perform(replication::ListReplicationFailures);
         /// Lists the pairs of source and destination to verify for a bucket.
-        POST "/admin/v1/replication/directions", Administrator, Perform(regions::ListDirections);
+        POST "/admin/v1/replication/directions", Administrator, Perform(replication::ListDirections);
         /// Does one step of comparing a source bucket with its destination.
-        POST "/admin/v1/replication/verify", Administrator, Perform(regions::VerifyReplication);
+        POST "/admin/v1/replication/verify", Administrator, Perform(replication::VerifyReplication);
         /// Compares a carried account with its copies in the linked regions.
-        POST "/admin/v1/replication/verify-identities", Administrator, Perform(regions::VerifyIdentities);
+        POST "/admin/v1/replication/verify-identities", Administrator, Perform(replication::VerifyIdentities);
     }
 }

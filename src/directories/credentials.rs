@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use cairn_admin::{ChosenPair, KeyPair};
+use cairn_admin::ChosenPair;
+use cairn_admin::key::KeyPair;
 use cairn_runtime::Entropy;
 use cairn_runtime::files::{self, WriteMode};
 

@@ -1,7 +1,7 @@
 //! The commands of `cairn admin account`.
 
 use anyhow::Result;
-use cairn_admin::{
+use cairn_admin::account::{
     AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
 };
 use cairn_model::admin::{AccountName, AccountReference, Email, EnabledState, NamespaceName};

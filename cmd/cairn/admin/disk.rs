@@ -1,7 +1,7 @@
 //! The commands of `cairn admin disk`.
 
 use anyhow::Result;
-use cairn_admin::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+use cairn_admin::disk::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
 use cairn_admin_listener::DiskSummary;
 use cairn_text::output::{OutputFormat, gib, table};
 use cairn_types::size_text;

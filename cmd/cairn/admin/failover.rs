@@ -4,7 +4,7 @@
 
 use anyhow::Result;
 use cairn_model::admin::AccountReference;
-use cairn_regions::admin::{
+use cairn_regions::admin::failover::{
     CancelHandover, CarryAccounts, HandOver, HandedOver, HomeLine, HomeList, ListStranded, ShowHomes, StrandedLine,
     StrandedList, TakeOver, TookOver, Undelivered,
 };

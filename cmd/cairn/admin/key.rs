@@ -1,9 +1,8 @@
 //! The commands of `cairn admin key`.
 
 use anyhow::Result;
-use cairn_admin::{
-    CreateKey, DeleteKey, ImportKey, KeyCreated, KeyImported, KeyInfo, KeyList, ListKeys, SetKeyState, ShownSecret,
-};
+use cairn_admin::key::{CreateKey, DeleteKey, KeyCreated, KeyInfo, KeyList, ListKeys, SetKeyState, ShownSecret};
+use cairn_admin::key_import::{ImportKey, KeyImported};
 use cairn_model::admin::EnabledState;
 use cairn_s3::auth::SecretKey;
 use cairn_text::output::{OutputFormat, fields, table};

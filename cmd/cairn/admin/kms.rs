@@ -1,7 +1,7 @@
 //! The commands of `cairn admin kms`.
 
 use anyhow::Result;
-use cairn_admin::{
+use cairn_admin::kms::{
     CancelKmsKeyDeletion, CreateKmsKey, DeleteKmsKey, KmsKeyDeletion, KmsKeyInfo, KmsKeyList, ListKmsKeys,
     RotateKmsKey, SetKmsKeyState, ShareKmsKey, ShowKmsKey,
 };

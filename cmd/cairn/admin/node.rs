@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use cairn_admin::{AdmitNode, DrainNode, HoldNode, RemoveNode};
+use cairn_admin::node::{AdmitNode, DrainNode, HoldNode, RemoveNode};
 use cairn_admin_listener::NodeSummary;
 use cairn_config::duration;
 use cairn_text::output::{OutputFormat, table};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use cairn_model::admin::AccountReference;
-use cairn_regions::admin::{
+use cairn_regions::admin::region::{
     Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined, RegionList,
     RemoveRegion, SetRegion,
 };

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use anyhow::{Result, bail};
-use cairn_regions::admin::{
+use cairn_regions::admin::RuleOptions;
+use cairn_regions::admin::replication::{
     AcceptReplication, ChangeReplication, Direction, EnableReplication, ListDirections, ListReplicationFailures,
     ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction,
-    RouteChoice, RouteInfo, RouteList, RuleOptions, ShowReplication, VerifyIdentities, VerifyReplication,
+    RouteChoice, RouteInfo, RouteList, ShowReplication, VerifyIdentities, VerifyReplication,
 };
 use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally};
 use cairn_replication::coverage::{

@@ -1,7 +1,7 @@
 //! The commands of `cairn admin user`.
 
 use anyhow::Result;
-use cairn_admin::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
+use cairn_admin::user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 use cairn_model::admin::{UserName, UserPath};
 use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgMatches, Command};

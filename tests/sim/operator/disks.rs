@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cairn_admin::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, RemoveNode, ReplaceDisk};
+use cairn_admin::disk::{AddDisk, AdmitDisk, DrainDisk, RemoveDisk, ReplaceDisk};
+use cairn_admin::node::RemoveNode;
 use cairn_admin_listener::AdminOperation;
 use cairn_metadata::Health;
 use cairn_runtime::sim::log;

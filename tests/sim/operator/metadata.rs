@@ -3,7 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use cairn_admin::{AdmitDisk, RemoveNode};
+use cairn_admin::disk::AdmitDisk;
+use cairn_admin::node::RemoveNode;
 use cairn_admin_listener::{CheckRestore, FinishRestore};
 use cairn_runtime::Instant;
 

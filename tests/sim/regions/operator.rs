@@ -4,9 +4,12 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_regions::admin::{
-    ChangeReplication, Direction, EnableReplication, HandOver, InviteRegion, JoinRegion, ListDirections, RemoveRegion,
-    ReplicationMode, RouteAction, RouteChoice, RuleOptions, SetRegion, ShowReplication, TakeOver, VerifyReplication,
+use cairn_regions::admin::RuleOptions;
+use cairn_regions::admin::failover::{HandOver, TakeOver};
+use cairn_regions::admin::region::{InviteRegion, JoinRegion, RemoveRegion, SetRegion};
+use cairn_regions::admin::replication::{
+    ChangeReplication, Direction, EnableReplication, ListDirections, ReplicationMode, RouteAction, RouteChoice,
+    ShowReplication, VerifyReplication,
 };
 use cairn_replication::compare::{ComparisonOptions, Progress, Tally};
 use cairn_replication::limits::ANNOUNCE_WAIT_MAX;

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use cairn_admin_listener::AdminOperation;
-use cairn_regions::admin::Endpoints;
+use cairn_regions::admin::region::Endpoints;
 use cairn_runtime::sim::{SimNode, SimWorld};
 use cairn_types::MIB;
 
