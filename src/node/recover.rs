@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_directories as directories;
 use cairn_directories::release::{self, WrongRelease};
-use cairn_metadata::limits::DATA_SHARDS;
 use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards};
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError};
 use cairn_runtime::{Context, boxed, files};
@@ -34,8 +33,6 @@ struct Member {
     node: NodeId,
     /// Shards of which the member has a complete copy. A new member lacks the shards that it is still copying.
     shards: Vec<ShardId>,
-    /// Number of shards in the cluster, besides the root shard.
-    data_shards: u32,
     /// The other members that this member has marked as given up.
     given_up: Vec<NodeId>,
     /// All members with an id below this one are given up too. A restore from a backup sets this id.
@@ -46,9 +43,9 @@ struct Member {
 
 impl Member {
     /// Returns whether the member has all data shards and the root shard.
-    fn has_all_shards(&self) -> bool {
+    fn has_all_shards(&self, data_shards: u32) -> bool {
         // `>`, because `data_shards` does not count the root shard.
-        self.shards.len() > self.data_shards as usize
+        self.shards.len() > data_shards as usize
     }
 }
 
@@ -86,11 +83,11 @@ impl ShardLine {
 /// `data_shards` is the number of shards with which the cluster was made.
 #[boxed]
 pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> Result<Recovery> {
-    let members = members(context, data, data_shards).await?;
-    if let Some(survivors) = partial_survivors(&members)? {
+    let members = members(context, data).await?;
+    if let Some(survivors) = partial_survivors(&members, data_shards)? {
         return recover_each_shard(context, &survivors).await;
     }
-    let data_directory = &survivor(&members)?.data_directory;
+    let data_directory = &survivor(&members, data_shards)?.data_directory;
     let MemberFiles { disk, kv, release } = open_files(data_directory)?;
     let recovered = cairn_metadata::recover(context, disk, kv, release).await;
     let recovered = recovered.with_context(|| format!("cannot recover {}", data_directory.display()))?;
@@ -156,7 +153,7 @@ fn describe_shard(shard: &RecoveredShard) -> String {
 /// replaces it at the next start.
 #[boxed]
 pub async fn remove(context: &Context, data: &[PathBuf], member: NodeId) -> Result<()> {
-    let members = members(context, data, DATA_SHARDS).await?;
+    let members = members(context, data).await?;
     for other in remaining_members(&members, member)? {
         let disk = directories::open(&other.data_directory, directories::METADATA)?;
         give_up_members(&disk, &[member]).await.context("cannot record that the member is given up")?;
@@ -165,11 +162,11 @@ pub async fn remove(context: &Context, data: &[PathBuf], member: NodeId) -> Resu
 }
 
 /// Reads the members in these directories. A member that cannot be read is reported and skipped.
-async fn members(context: &Context, data: &[PathBuf], data_shards: u32) -> Result<Vec<Member>> {
+async fn members(context: &Context, data: &[PathBuf]) -> Result<Vec<Member>> {
     let mut members = Vec::new();
     // The directory of a metadata node has the same layout as a data directory of `cairn server`.
     for data_directory in &with_added_directories(data) {
-        match member(context, data_directory, data_shards).await {
+        match member(context, data_directory).await {
             Err(_) if format0::is_due(data_directory) => format0::refuse(data_directory)?,
             Ok(member) => members.extend(member),
             Err(error) if matches!(error.downcast_ref(), Some(OpenDiskError::InUse { .. })) => return Err(error),
@@ -193,7 +190,7 @@ pub(super) fn with_added_directories(data: &[PathBuf]) -> BTreeSet<PathBuf> {
     added.chain(data.iter().filter_map(|directory| std::path::absolute(directory).ok())).collect()
 }
 
-async fn member(context: &Context, data_directory: &Path, data_shards: u32) -> Result<Option<Member>> {
+async fn member(context: &Context, data_directory: &Path) -> Result<Option<Member>> {
     release::check_directory(data_directory)?;
     if !directories::has_metadata(data_directory)? {
         return Ok(None);
@@ -205,7 +202,6 @@ async fn member(context: &Context, data_directory: &Path, data_shards: u32) -> R
         cluster: stopped.identity.cluster,
         node: stopped.identity.node,
         shards: stopped.copied,
-        data_shards,
         given_up: stopped.identity.given_up,
         given_up_below: stopped.identity.given_up_below,
         quarantine: stopped.quarantine,
@@ -221,9 +217,11 @@ fn not_given_up(members: &[Member]) -> Vec<&Member> {
 
 /// Decides whether the recovery must combine the shards of several members. If so, returns the undamaged members, and
 /// fails if some shard is on none of them. Otherwise returns `None`, and [`survivor`] then chooses a single member.
-fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
+fn partial_survivors(members: &[Member], data_shards: u32) -> Result<Option<Vec<&Member>>> {
     let mut present = not_given_up(members);
-    if present.is_empty() || (present.iter().any(|member| member.has_all_shards()) && !should_combine(&present)) {
+    if present.is_empty()
+        || (present.iter().any(|member| member.has_all_shards(data_shards)) && !should_combine(&present, data_shards))
+    {
         return Ok(None);
     }
     present.retain(|member| member.quarantine.is_none());
@@ -234,11 +232,11 @@ fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
     );
     let shards: BTreeSet<&ShardId> = present.iter().flat_map(|member| &member.shards).collect();
     ensure!(
-        shards.len() > members[0].data_shards as usize,
+        shards.len() > data_shards as usize,
         "the undamaged members here have only {} of {} shards: name the directories of all remaining metadata nodes \
          with --data, or bring a missing node back",
         shards.len(),
-        members[0].data_shards + 1
+        data_shards + 1
     );
     Ok(Some(present))
 }
@@ -246,18 +244,19 @@ fn partial_survivors(members: &[Member]) -> Result<Option<Vec<&Member>>> {
 /// Returns whether to combine the shards of the undamaged members. That is useful even if one member has all shards,
 /// because the others might have newer changes. All three conditions must hold: At least two undamaged members have
 /// shards. Together they have all shards. At most one of them has all shards by itself.
-fn should_combine(present: &[&Member]) -> bool {
+fn should_combine(present: &[&Member], data_shards: u32) -> bool {
     let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
     let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();
-    let complete = usable().filter(|member| member.has_all_shards()).count();
-    usable().count() >= 2 && complete <= 1 && shards.len() > present[0].data_shards as usize
+    let complete = usable().filter(|member| member.has_all_shards(data_shards)).count();
+    usable().count() >= 2 && complete <= 1 && shards.len() > data_shards as usize
 }
 
 /// Chooses the member that continues alone. Normally this is the only usable member that has all shards. A damaged
 /// member is chosen only if it is the sole candidate.
-fn survivor(members: &[Member]) -> Result<&Member> {
+fn survivor(members: &[Member], data_shards: u32) -> Result<&Member> {
     let present = not_given_up(members);
-    let candidates: Vec<&Member> = present.iter().copied().filter(|member| member.has_all_shards()).collect();
+    let candidates: Vec<&Member> =
+        present.iter().copied().filter(|member| member.has_all_shards(data_shards)).collect();
     let copies = |shard| present.iter().filter(|one| one.quarantine.is_none() && one.shards.contains(shard)).count();
     let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
     match (usable.as_slice(), candidates.as_slice()) {
@@ -299,6 +298,8 @@ fn remaining_members(members: &[Member], member: NodeId) -> Result<Vec<&Member>>
 
 #[cfg(test)]
 mod tests {
+    use cairn_metadata::limits::DATA_SHARDS;
+
     use super::{ClusterId, Member, NodeId, ShardId, partial_survivors, remaining_members, survivor};
 
     fn member(node: u64, quarantine: Option<&str>) -> Member {
@@ -308,7 +309,6 @@ mod tests {
             cluster: ClusterId::default(),
             node: NodeId(node),
             shards: (0..9).map(ShardId).collect(),
-            data_shards: 8,
             given_up: Vec::new(),
             given_up_below: NodeId(0),
             quarantine: quarantine.map(str::to_owned),
@@ -318,8 +318,9 @@ mod tests {
     #[test]
     fn the_only_usable_member_is_chosen_as_the_survivor() {
         let damaged = || member(2, Some("its log is damaged"));
-        let chosen =
-            |members: &[Member]| survivor(members).map(|member| member.node.0).map_err(|error| error.to_string());
+        let chosen = |members: &[Member]| {
+            survivor(members, DATA_SHARDS).map(|member| member.node.0).map_err(|error| error.to_string())
+        };
         assert_eq!(chosen(&[member(1, None)]), Ok(1));
         assert_eq!(chosen(&[member(1, None), damaged(), member(3, Some("its disk is damaged"))]), Ok(1));
         assert_eq!(chosen(&[damaged()]), Ok(2), "the only member goes on, even if it is damaged");
@@ -331,12 +332,13 @@ mod tests {
     fn members_that_lack_shards_go_on_only_if_they_have_all_shards_between_them() {
         let first = || Member { shards: (0..6).map(ShardId).collect(), ..member(1, None) };
         let rest = |member| Member { shards: (4..9).map(ShardId).collect(), ..member };
-        let refusal = |members: &[Member]| partial_survivors(members).unwrap_err().to_string();
+        let refusal = |members: &[Member]| partial_survivors(members, DATA_SHARDS).unwrap_err().to_string();
         assert!(refusal(&[first()]).contains("only 6 of 9 shards"));
         assert!(refusal(&[first(), rest(member(2, Some("damaged")))]).contains("only 6 of 9 shards"));
         assert!(refusal(&[first(), rest(member(1, None))]).contains("one node twice"));
-        assert_eq!(partial_survivors(&[first(), rest(member(2, None))]).unwrap().unwrap().len(), 2);
-        let combined = |members: &[Member]| partial_survivors(members).unwrap().map(|survivors| survivors.len());
+        assert_eq!(partial_survivors(&[first(), rest(member(2, None))], DATA_SHARDS).unwrap().unwrap().len(), 2);
+        let combined =
+            |members: &[Member]| partial_survivors(members, DATA_SHARDS).unwrap().map(|survivors| survivors.len());
         assert_eq!(combined(&[first(), member(2, None)]), Some(2), "the member with all shards may lag");
         assert_eq!(combined(&[first(), rest(member(2, None)), member(3, Some("damaged"))]), Some(2));
         assert_eq!(combined(&[member(2, None)]), None);
@@ -346,17 +348,22 @@ mod tests {
     #[test]
     fn a_member_that_still_copies_is_neither_chosen_nor_part_of_a_majority() {
         let copying = || Member { shards: vec![ShardId::ROOT], ..member(4, None) };
-        assert_eq!(survivor(&[copying(), member(1, None)]).unwrap().node, NodeId(1));
-        assert_eq!(survivor(&[copying(), member(1, Some("damaged"))]).unwrap().node, NodeId(1));
+        assert_eq!(survivor(&[copying(), member(1, None)], DATA_SHARDS).unwrap().node, NodeId(1));
+        assert_eq!(survivor(&[copying(), member(1, Some("damaged"))], DATA_SHARDS).unwrap().node, NodeId(1));
         let leaving = Member { shards: (1..9).map(ShardId).collect(), ..member(3, None) };
-        assert!(survivor(&[copying(), leaving, member(1, None)]).unwrap_err().to_string().contains("just start"));
+        assert!(
+            survivor(&[copying(), leaving, member(1, None)], DATA_SHARDS)
+                .unwrap_err()
+                .to_string()
+                .contains("just start")
+        );
     }
 
     #[test]
     fn a_member_that_was_given_up_neither_goes_on_nor_is_counted() {
         let survived = Member { given_up: vec![NodeId(2), NodeId(3)], ..member(1, None) };
         let all = [survived, member(2, None), member(3, None)];
-        assert_eq!(survivor(&all).map(|member| member.node.0).map_err(drop), Ok(1));
+        assert_eq!(survivor(&all, DATA_SHARDS).map(|member| member.node.0).map_err(drop), Ok(1));
         assert!(remaining_members(&all, NodeId(2)).is_err());
     }
 

@@ -6,7 +6,7 @@
 //! member in that data directory. If the directory still holds the old member, that member can still start. It deletes
 //! `restoring` when it starts.
 
-use std::io::BufRead;
+use std::io::{BufRead, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -104,10 +104,7 @@ async fn choose_target(
 /// belongs to another cluster.
 async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    // A path that ends in "/." exists only if it is a folder.
-    for directory in
-        with_added_directories(data).into_iter().filter(|directory| files::exists(&directory.join(METADATA).join(".")))
-    {
+    for directory in with_added_directories(data).into_iter().filter(|directory| is_folder(&directory.join(METADATA))) {
         match read_identity(directories::open(&directory, METADATA)?.as_ref()).await {
             Ok(None) => {}
             Ok(Some(identity)) if identity.cluster != header.cluster => bail!(
@@ -120,6 +117,10 @@ async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<Path
         }
     }
     Ok(found)
+}
+
+fn is_folder(path: &Path) -> bool {
+    files::exists(path) && !files::names(path).is_err_and(|error| error.kind() == ErrorKind::NotADirectory)
 }
 
 /// Builds the member in the folder `restoring` of `target`.
