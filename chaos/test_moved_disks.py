@@ -65,7 +65,7 @@ def test_a_disk_that_is_put_into_another_node_is_noticed_and_healed(own_cluster)
     cluster = own_cluster.start()
     bucket, expected = create_filled_bucket(cluster)
     spare, host, dead = cluster.processes("storage")[4:]
-    # A node takes the identity that most of its disks carry, so the host needs two of its own.
+    # A node takes the identity that most of its disks carry, and the host gets two of its own.
     own = [*host["data"], host["data"][0] + "-second"]
     configure(host, "data", json.dumps(own))
     cluster.restart(host["name"])

@@ -70,6 +70,8 @@ pub(crate) enum DirectoryUse {
     /// The directory is empty, and nothing is mounted on it. It was the mount point of the given disk, which an
     /// operator has removed. A new device must be mounted before the directory is used.
     NeedsMount(DiskId),
+    /// Like `NeedsMount`, but the given disk has moved to another node or directory while this process ran.
+    Vacated(DiskId),
     /// The directory contains a disk that was removed by an operator's command.
     Removed(DiskId),
     /// The directory was added by command, and no disk of this process belongs there now.
@@ -226,6 +228,10 @@ pub(crate) fn report(directory: &Path, directory_use: &DirectoryUse) {
         DirectoryUse::NeedsMount(DiskId(disk)) => tracing::warn!(
             "nothing is mounted on {directory}, where the removed disk {disk} was: mount a new disk there, and \
              Cairn will use it"
+        ),
+        DirectoryUse::Vacated(DiskId(disk)) => tracing::warn!(
+            "nothing is mounted on {directory}, and disk {disk} has moved away: mount a new disk there, or take the \
+             directory out of `data` before the next start"
         ),
         DirectoryUse::Removed(DiskId(disk)) => tracing::warn!(
             "{directory} is not used: it contains disk {disk}, which was removed by command. To use the disk again, \

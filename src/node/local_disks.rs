@@ -79,6 +79,8 @@ pub(super) struct DataDirectory {
     pub(super) open: tokio::sync::Mutex<Option<OpenDisk>>,
     /// The last decision about how the directory may be used. A decision is logged only if it differs from this one.
     reported: Mutex<Option<DirectoryUse>>,
+    /// The disk that was last opened here, if the directory was its mount point.
+    last_mounted: Mutex<Option<DiskId>>,
 }
 
 pub(super) struct OpenDisk {
@@ -314,7 +316,11 @@ impl LocalDisks {
         let mut examined = vec![directory.examined.lock().clone()];
         let others = self.directories().into_iter().filter(|other| other.path != directory.path);
         examined.extend(others.map(|other| other.examined.lock().clone()));
-        Ok(directory_uses(&examined, &members.disks, &in_use, Some(self.options.node)).swap_remove(0))
+        let by_rows = directory_uses(&examined, &members.disks, &in_use, Some(self.options.node)).swap_remove(0);
+        // The row of a disk that has moved no longer names its old mount point, which then looks like a new directory.
+        let is_bare = !examined[0].is_mount_point && examined[0].claim.is_none();
+        let vacated = directory.last_mounted.lock().filter(|_| is_bare && by_rows == DirectoryUse::Usable);
+        Ok(vacated.map_or(by_rows, DirectoryUse::Vacated))
     }
 
     /// Opens the disk in a directory, or makes a new disk there, and serves it. The caller holds `directory.open`.
@@ -335,6 +341,7 @@ impl LocalDisks {
         let disk = disk.with_context(not_used)?;
 
         let content = Content::Disk(DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() });
+        *directory.last_mounted.lock() = examined.is_mount_point.then_some(disk.id);
         *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
         *directory.reported.lock() = Some(DirectoryUse::Usable);
         let opened = self.options.context.clock.now();
@@ -388,7 +395,13 @@ impl LocalDisks {
 impl DataDirectory {
     fn new(examined: ExaminedDirectory) -> Arc<Self> {
         let path = examined.path().into();
-        Arc::new(Self { path, examined: examined.into(), open: None.into(), reported: None.into() })
+        Arc::new(Self {
+            path,
+            examined: examined.into(),
+            open: None.into(),
+            reported: None.into(),
+            last_mounted: None.into(),
+        })
     }
 
     /// Returns whether the disk was in this directory at the last examination.
