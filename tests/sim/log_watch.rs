@@ -7,6 +7,8 @@ use std::cell::RefCell;
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
+use cairn_runtime::Context;
+use cairn_runtime::net::Net;
 use cairn_runtime::sim::log;
 use parking_lot::Mutex;
 use tracing::field::{Field, Visit};
@@ -26,17 +28,19 @@ const EXPECTED: &[(&str, &str)] = &[
 ];
 
 thread_local! {
-    /// Substrings of errors that this thread's run has provoked. Each excuses one line.
-    static PROVOKED: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
+    /// Substrings of the errors that single processes of this thread's run may log. Each process has a network handle
+    /// of its own, which identifies it here.
+    static PROVOKED: RefCell<Vec<(Net, String)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Lets the next error that contains `part` pass.
-pub(crate) fn expect_once(part: &'static str) {
-    PROVOKED.with_borrow_mut(|parts| parts.push(part));
+/// Lets one process log errors that contain `part`.
+pub(crate) fn expect_from(process: &Context, part: &str) {
+    PROVOKED.with_borrow_mut(|all| all.push((Arc::clone(&process.net), part.to_owned())));
 }
 
-fn take_excuse(line: &str) -> bool {
-    PROVOKED.with_borrow_mut(|parts| parts.extract_if(.., |part| line.contains(*part)).next().is_some())
+fn is_provoked(line: &str) -> bool {
+    let fits = |(net, part): &(Net, String)| line.contains(part) && Arc::ptr_eq(net, &Context::current().net);
+    PROVOKED.with_borrow(|all| all.iter().any(fits))
 }
 
 /// Collects what this thread logs, until dropped.
@@ -47,7 +51,6 @@ pub(crate) struct LogWatch {
 
 impl LogWatch {
     pub(crate) fn install() -> Self {
-        PROVOKED.take();
         let errors = Arc::new(Mutex::new(Vec::new()));
         let print =
             std::env::var("CAIRN_SIM_LOG").ok().and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::OFF);
@@ -64,6 +67,12 @@ impl LogWatch {
     pub(crate) fn no_unexpected_errors(&self, seed: u64) {
         let errors = self.errors.lock();
         assert!(errors.is_empty(), "seed {seed}: unexpected errors in the log:\n{}", errors.join("\n"));
+    }
+}
+
+impl Drop for LogWatch {
+    fn drop(&mut self) {
+        PROVOKED.take();
     }
 }
 
@@ -93,7 +102,7 @@ impl Subscriber for Watcher {
             log(line.clone());
         }
         let is_expected = |(begin, part): &(&str, &str)| target.starts_with(begin) && line.contains(part);
-        if level == Level::ERROR && !EXPECTED.iter().any(is_expected) && !take_excuse(&line) {
+        if level == Level::ERROR && !EXPECTED.iter().any(is_expected) && !is_provoked(&line) {
             self.errors.lock().push(line);
         }
     }

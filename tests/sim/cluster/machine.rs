@@ -8,7 +8,7 @@ use cairn_config::Role;
 use cairn_metadata::MetadataNode;
 use cairn_node::OpenedDisk;
 use cairn_runtime::kv::KvRead;
-use cairn_runtime::sim::SimNode;
+use cairn_runtime::sim::{SimNode, SimNodeState};
 use cairn_storage::StorageNode;
 use cairn_types::{DiskId, NodeId};
 use parking_lot::Mutex;
@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use super::Drive;
 use super::installation::Installation;
 use super::process::ProcessState;
+use crate::log_watch::expect_from;
 
 /// A machine that runs one process. Clones refer to the same machine.
 #[derive(Clone)]
@@ -35,7 +36,8 @@ struct State {
     drives: BTreeMap<String, Drive>,
     /// The setting `data`.
     configured: Vec<String>,
-    directories_made: usize,
+    /// All mount points, also those that are no longer in use.
+    mount_points: Vec<String>,
     node: Option<NodeId>,
     /// The open disks of the present process.
     storage: Weak<StorageNode>,
@@ -91,8 +93,9 @@ impl Machine {
     /// Returns a directory that the node has never used.
     pub(crate) fn new_directory(&self) -> String {
         let mut state = self.state.lock();
-        state.directories_made += 1;
-        format!("/mnt/{}", state.directories_made)
+        let directory = format!("/mnt/{}", state.mount_points.len() + 1);
+        state.mount_points.push(directory.clone());
+        directory
     }
 
     /// Returns an empty drive.
@@ -115,9 +118,25 @@ impl Machine {
     /// Takes a drive out, and leaves an empty mount point. All calls of a running process to the drive fail.
     pub(crate) fn pull(&self, directory: &str) -> Drive {
         let mut drive = self.state.lock().drives.remove(directory).expect("the directory has a drive");
+        if self.host.state() == SimNodeState::Running {
+            self.expect_failures_of(&drive);
+        }
         drive.lose_power();
         self.host.unmount(directory);
         drive
+    }
+
+    /// Lets the present process log that a pulled drive fails. The process needs some seconds to close the drive.
+    fn expect_failures_of(&self, drive: &Drive) {
+        let process = self.host.context();
+        expect_from(&process, "the simulated disk lost power");
+        // These two lines leave the cause out.
+        if drive.rows().is_some() {
+            expect_from(&process, "IOFlushed error");
+        }
+        if let Some(disk) = drive.disk {
+            expect_from(&process, &format!("reading its fragments one by one disk={disk} "));
+        }
     }
 
     /// Adds a directory to `data`. The process reads that setting at its next start.
@@ -159,10 +178,10 @@ impl Machine {
         self.state.lock().storage = Weak::new();
     }
 
-    /// Returns a file in a directory of `data` on which no drive is mounted, if there is such a file.
+    /// Returns a file in a mount point on which no drive is mounted, if there is such a file.
     pub(crate) fn file_in_bare_mount_point(&self) -> Option<String> {
         let state = self.state.lock();
-        let mut bare = state.configured.iter().filter(|directory| !state.drives.contains_key(*directory));
+        let mut bare = state.mount_points.iter().filter(|directory| !state.drives.contains_key(*directory));
         bare.find_map(|directory| Some(format!("{directory}/{}", self.host.names_in(directory).first()?.display())))
     }
 }

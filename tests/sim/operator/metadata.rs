@@ -11,7 +11,7 @@ use cairn_runtime::Instant;
 use super::Operator;
 use crate::checks::assert_kept;
 use crate::cluster::Shape;
-use crate::log_watch::expect_once;
+use crate::log_watch::expect_from;
 
 /// A member that runs has each acknowledged command within this time.
 const REPLICATION_TIME: Duration = Duration::from_secs(1);
@@ -122,7 +122,7 @@ impl Operator<'_> {
     }
 
     async fn start_given_up_node(&self, node: usize) {
-        expect_once("was given up: the directory is an old copy");
+        expect_from(&self.cluster.metadata[node].restart(), "was given up: the directory is an old copy");
         self.cluster.start_metadata(node).await;
         let is_out = async || if self.cluster.has_active_member(node) { Err(node) } else { Ok(()) };
         self.repeat("the quarantine of a node that was given up", is_out).await;
