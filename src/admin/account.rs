@@ -19,7 +19,7 @@ use super::key::{ShownSecret, add_key};
 const NUMBER_DRAWS_MAX: usize = 8;
 
 /// Creates an account and its first access key. If the account is created but the access key is not, the account stays
-/// without a key. Then [`CreateKey`](super::CreateKey) can create one.
+/// without a key. Then [`CreateKey`](super::key::CreateKey) can create one.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateAccount {

@@ -104,6 +104,7 @@ fn read_array<const N: usize>(input: &mut impl BufRead) -> Result<[u8; N]> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "the golden file is a real file")]
 mod tests {
     use std::sync::Arc;
 

@@ -31,6 +31,7 @@ pub enum Trust {
 }
 
 /// Returns the file with the certificate authorities that the system trusts.
+#[expect(clippy::disallowed_methods, reason = "certificates are real files, as in `cairn-tls`")]
 pub fn system_authorities() -> Option<PathBuf> {
     SYSTEM_AUTHORITIES.into_iter().map(Path::new).find(|file| file.exists()).map(Path::to_owned)
 }

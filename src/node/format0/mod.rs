@@ -20,7 +20,6 @@ mod root_rows;
 mod steps;
 mod stragglers;
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "the tests convert real files")]
 mod tests;
 
 use std::path::{Path, PathBuf};

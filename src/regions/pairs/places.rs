@@ -105,21 +105,6 @@ impl BucketReference {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::{ClusterId, bucket_text, parse_address};
-
-    #[test]
-    fn names_with_and_without_a_namespace_round_trip() {
-        for text in ["photos", "sales:photos"] {
-            assert_eq!(bucket_text(&parse_address(ClusterId::default(), text).unwrap()), text);
-        }
-        for text in ["", "sales:", "a b:photos", "a:b:photos", "photos\n"] {
-            assert!(parse_address(ClusterId::default(), text).is_err(), "{text:?}");
-        }
-    }
-}
-
 /// Reads the bucket, asks `plan` for a change, and stores that change. `plan` returns `None` if there is nothing to do.
 /// Begins again if somebody else has changed the bucket meanwhile.
 pub(crate) async fn change_bucket(
@@ -137,4 +122,19 @@ pub(crate) async fn change_bucket(
         }
     }
     Err(AdminError::Changed(Entity::Bucket(bucket_text(address))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ClusterId, bucket_text, parse_address};
+
+    #[test]
+    fn names_with_and_without_a_namespace_round_trip() {
+        for text in ["photos", "sales:photos"] {
+            assert_eq!(bucket_text(&parse_address(ClusterId::default(), text).unwrap()), text);
+        }
+        for text in ["", "sales:", "a b:photos", "a:b:photos", "photos\n"] {
+            assert!(parse_address(ClusterId::default(), text).is_err(), "{text:?}");
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! The metrics of this process.
 //!
 //! To count events, use the macros of the `metrics` crate. To report a current value, such as the length of a queue,
-//! use [`cairn_runtime::gauges`]. In both cases, the metric needs an entry in [`table`].
+//! use [`cairn_runtime::gauges`]. In both cases, the metric needs an entry in `table`.
 
 mod page;
 mod recorder;
