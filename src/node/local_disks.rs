@@ -79,7 +79,7 @@ pub(super) struct DataDirectory {
     pub(super) open: tokio::sync::Mutex<Option<OpenDisk>>,
     /// The last decision about how the directory may be used. A decision is logged only if it differs from this one.
     reported: Mutex<Option<DirectoryUse>>,
-    /// The disk that was last opened here, if the directory was its mount point.
+    /// The disk that was last opened or awaited here, if the directory was its mount point.
     last_mounted: Mutex<Option<DiskId>>,
 }
 
@@ -317,6 +317,12 @@ impl LocalDisks {
         let others = self.directories().into_iter().filter(|other| other.path != directory.path);
         examined.extend(others.map(|other| other.examined.lock().clone()));
         let by_rows = directory_uses(&examined, &members.disks, &in_use, Some(self.options.node)).swap_remove(0);
+        if let Some(awaited) = members.disks.iter().find(|disk| by_rows == DirectoryUse::WaitsFor(disk.disk))
+            && awaited.row.is_mount_point
+            && awaited.row.directory == examined[0].path()
+        {
+            *directory.last_mounted.lock() = Some(awaited.disk);
+        }
         // The row of a disk that has moved no longer names its old mount point, which then looks like a new directory.
         let is_bare = !examined[0].is_mount_point && examined[0].claim.is_none();
         let vacated = directory.last_mounted.lock().filter(|_| is_bare && by_rows == DirectoryUse::Usable);
