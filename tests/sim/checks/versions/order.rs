@@ -1,7 +1,7 @@
 //! Checks invariant C3: listings show the versions of a key in the order of their writes, newest first, even when
 //! clocks differ. If write A was acknowledged before write B began, B's version must be listed above A's.
 
-use crate::workload::versions::{FAMILIES, Seen, VersionEntry, VersionName};
+use crate::workload::versions::{FAMILIES, Seen, VersionAct, VersionEntry, VersionName};
 
 use super::{created_version, listings, place_of};
 
@@ -18,9 +18,14 @@ pub(super) fn listings_show_the_order_of_acknowledgement(entries: &[VersionEntry
 }
 
 fn in_order(entries: &[VersionEntry], (family, key): (usize, usize), list: &[Seen]) -> Result<(), String> {
+    // A rename could take a body away, and bring it back as a newer version.
+    let has_renames = FAMILIES[family].keys.len() > 1;
     let made_here = entries.iter().filter(|entry| entry.family == family).filter_map(|entry| {
-        let (_, name) = created_version(entry).filter(|(at, name)| *at == key && **name != VersionName::Null)?;
-        Some((entry, name, place_of(list, name)?))
+        let (_, name) = created_version(entry).filter(|(at, _)| *at == key)?;
+let place = place_of(list, name)?;
+// Null versions share their name, so only the body tells which write has made the listed one.
+let has_body = matches!((&entry.act, &list[place]), (VersionAct::Write { body, .. }, Seen::Object(listed, _)) if body == listed);
+(*name != VersionName::Null || (has_body && !has_renames)).then_some((entry, name, place))
     });
     let made_here: Vec<_> = made_here.collect();
     for (older, older_name, below) in &made_here {
