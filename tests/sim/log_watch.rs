@@ -21,11 +21,10 @@ use tracing::{Event, Level, Metadata, Subscriber};
 const EXPECTED: &[(&str, &str)] = &[
     // The operator pulls drives out of running nodes, also in the middle of a write.
     ("cairn_journal::writer", "the simulated disk lost power"),
-    // A process asks the operator for a drive that was pulled.
-    ("cairn_node::directory_use", "is missing: mount the disk"),
-    // A process that joined after the last change that a recovery has kept exits, and is started again.
-    ("cairn_node::restore_watch", "the restored metadata does not know it"),
 ];
+
+/// A warning that fails a run like an error: a store must open after every crash, with the index that it has.
+const DAMAGED_INDEX: &str = "the index of the disk is damaged";
 
 thread_local! {
     /// Substrings of the errors that single processes of this thread's run may log. Each process has a network handle
@@ -102,7 +101,8 @@ impl Subscriber for Watcher {
             log(line.clone());
         }
         let is_expected = |(begin, part): &(&str, &str)| target.starts_with(begin) && line.contains(part);
-        if level == Level::ERROR && !EXPECTED.iter().any(is_expected) && !is_provoked(&line) {
+        let is_error = level == Level::ERROR || line.contains(DAMAGED_INDEX);
+        if is_error && !EXPECTED.iter().any(is_expected) && !is_provoked(&line) {
             self.errors.lock().push(line);
         }
     }

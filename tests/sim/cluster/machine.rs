@@ -1,6 +1,6 @@
 //! A machine: its drives, its mount points, and the setting `data` of its process.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
@@ -39,6 +39,8 @@ struct State {
     /// All mount points, also those that are no longer in use.
     mount_points: Vec<String>,
     node: Option<NodeId>,
+    /// Substrings of errors that a step has provoked, and that may also come after a restart.
+    expected_errors: BTreeSet<&'static str>,
     /// The open disks of the present process.
     storage: Weak<StorageNode>,
 }
@@ -121,6 +123,8 @@ impl Machine {
         if self.host.state() == SimNodeState::Running {
             self.expect_failures_of(&drive);
         }
+        self.expect_errors(&["is missing: mount the disk"]);
+        self.expect_a_member_to_stop();
         drive.lose_power();
         self.host.unmount(directory);
         drive
@@ -130,12 +134,31 @@ impl Machine {
     fn expect_failures_of(&self, drive: &Drive) {
         let process = self.host.context();
         expect_from(&process, "the simulated disk lost power");
+        expect_from(&process, "the simulated engine crashed");
         // These two lines leave the cause out.
         if drive.rows().is_some() {
             expect_from(&process, "IOFlushed error");
         }
         if let Some(disk) = drive.disk {
             expect_from(&process, &format!("reading its fragments one by one disk={disk} "));
+        }
+    }
+
+    /// A server stops the member of a disk that leaves. openraft logs each call that still reaches that member.
+    pub(crate) fn expect_a_member_to_stop(&self) {
+        if self.role == Role::Server {
+            self.expect_errors(&["openraft::raft::raft_inner", "failed to send HeartbeatProgress"]);
+        }
+    }
+
+    fn expect_errors(&self, parts: &[&'static str]) {
+        self.state.lock().expected_errors.extend(parts);
+        self.renew_expected_errors();
+    }
+
+    pub(super) fn renew_expected_errors(&self) {
+        if self.host.state() == SimNodeState::Running {
+            self.state.lock().expected_errors.iter().for_each(|part| expect_from(&self.host.context(), part));
         }
     }
 

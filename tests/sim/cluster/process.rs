@@ -13,7 +13,6 @@ use cairn_types::MIB;
 use parking_lot::Mutex;
 
 use super::Machine;
-use crate::log_watch::expect_from;
 
 /// Smaller than `segment-size` allows, so that every run fills some segment files.
 const SEGMENT_BYTES: u64 = 8 * MIB;
@@ -47,6 +46,7 @@ impl Machine {
     pub(crate) async fn start(&self) {
         if *self.process.phase.borrow() == Phase::Down {
             self.host.restart();
+            self.renew_expected_errors();
             self.process.phase.send_replace(Phase::Starting);
             let (machine, ended) = (self.clone(), self.clone());
             let end = OnDrop(move || ended.forget_process());
@@ -122,9 +122,6 @@ impl Machine {
                     .await
             }
             Role::Server => {
-                // A server stops members while it runs. openraft logs each call that still reaches such a member.
-                expect_from(&process.context, "openraft::raft::raft_inner");
-                expect_from(&process.context, "failed to send HeartbeatProgress");
                 start_server(process, ServerConfig { segment_bytes, ..ServerConfig::from_resolved(settings)? }).await
             }
         }

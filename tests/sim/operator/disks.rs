@@ -87,6 +87,7 @@ impl Operator<'_> {
     /// Drains a disk, and waits for "drained: it can be removed". If too few failure domains would be left, follows the
     /// advice of the refusal.
     pub(super) async fn drain(&self, site: &Site, narrower: bool) {
+        self.cluster.machine(site.machine).expect_a_member_to_stop();
         self.repeat("disk/drain", async || {
             let drained = self.cluster.admin(&DrainDisk { disk: site.disk.0, narrower }).await;
             if drained.as_ref().is_err_and(|refusal| refusal.contains("add one or pass --narrower")) {
@@ -161,11 +162,17 @@ impl Operator<'_> {
         let target = self.other_machine(site.machine);
         let (from, to) = (self.cluster.machine(site.machine), self.cluster.machine(target));
         log(format!("{site:?} moves to storage node {target}"));
-        if from.bays().len() == 1 {
+        // Sometimes the old node is switched off for the work, and starts again with the directory still in `data`.
+        let restarts = from.bays().len() > 1 && self.chance(1, 2);
+        if from.bays().len() == 1 || restarts {
             from.crash().await;
         }
         to.crash().await;
-        to.install(self.pull_for_good(&site));
+        to.install(self.pull(&site));
+        if restarts {
+            self.start_again(site.machine).await;
+        }
+        from.unconfigure(&site.directory);
         self.clock.sleep(self.seconds(0, 8)).await;
         self.start_again(target).await;
         if self.retire_if_empty(site.machine).await {

@@ -104,6 +104,9 @@ impl Operator<'_> {
             }
             self.clock.sleep(self.seconds(1, 5)).await;
             self.writers.ledger().forget_after(last_known);
+            for machine in self.cluster.machines().iter().filter(|machine| machine.is_running()) {
+                expect_from(&machine.host.context(), "the restored metadata does not know it");
+            }
             repair.await;
             self.wait_until_all_disks_are_listed().await;
             self.check_and_finish_restore().await;
