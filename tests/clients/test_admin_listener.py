@@ -257,7 +257,10 @@ def test_only_administrators_see_the_names_of_objects_that_cannot_be_rebuilt(own
     assert not without_keys.stdout and b"CAIRN_ADMIN_ACCESS_KEY" in without_keys.stderr
 
 
-def test_the_command_says_that_a_request_with_a_cut_answer_may_have_been_performed():
+@pytest.mark.parametrize(
+    "answer", [b"", b"HTTP/1.1 2", b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n{"], ids=["none", "head", "body"]
+)
+def test_the_command_says_that_a_request_with_a_cut_answer_may_have_been_performed(answer):
     keys = {**clean_environment(), "CAIRN_ADMIN_ACCESS_KEY": "access", "CAIRN_ADMIN_SECRET_KEY": "secret"}
     with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
         listener.settimeout(DEADLINE_SECONDS)
@@ -265,7 +268,7 @@ def test_the_command_says_that_a_request_with_a_cut_answer_may_have_been_perform
         command = pool.submit(run, [cairn_binary(), "admin", "collect", "--endpoint", endpoint], keys, check=False)
         with listener.accept()[0] as connection:
             connection.recv(1)
-            connection.sendall(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n{")
+            connection.sendall(answer)
             connection.shutdown(socket.SHUT_WR)
             done = command.result()
     assert done.returncode == 1 and b"may have performed the request" in done.stderr

@@ -52,7 +52,10 @@ impl AdminEndpoint {
 
     fn with_advice(&self, mut error: anyhow::Error) -> anyhow::Error {
         if error.downcast_ref().is_some_and(HttpError::is_not_http) {
-            return anyhow!("the answer is not HTTP: does the endpoint name an admin listener?");
+            return anyhow!(
+                "the answer is not HTTP: does the endpoint name an admin listener? If so, the connection broke, and the \
+                 server may have performed the request"
+            );
         }
         if matches!(
             error.downcast_ref(),
