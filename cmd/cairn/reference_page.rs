@@ -13,27 +13,45 @@ This page is generated from the help texts in `cmd/cairn`. `cairn COMMAND --help
 The commands `minio` and `mc` are in [Coming from MinIO](../start/from-minio.md).
 ";
 
+const TABLE_HEAD: &str = "\n| Argument | Meaning |\n|---|---|\n";
+
 /// Longest line of prose in the manual.
 const WIDTH_MAX: usize = 120;
+
+/// A flag that this many commands have is described only once.
+const COMMON_USES_MIN: usize = 20;
 
 fn page() -> String {
     let cairn = command();
     let line = |one: &Command| format!("| [`cairn {0}`](#cairn-{0}) | {1} |\n", one.get_name(), cell(&about(one)));
     let contents: String = below(&cairn).map(line).collect();
-    let sections: String = below(&cairn).map(|one| section(one, "cairn")).collect();
-    format!("{HEAD}\n| Command | Purpose |\n|---|---|\n{contents}{sections}")
+    let mut all = all_rows(&cairn);
+    all.sort();
+    let common: String =
+        all.chunk_by(String::eq).filter(|uses| uses.len() >= COMMON_USES_MIN).map(|uses| uses[0].as_str()).collect();
+    let sections: String = below(&cairn).map(|one| section(one, "cairn", &common)).collect();
+    format!("{HEAD}\n| Command | Purpose |\n|---|---|\n{contents}\n## Common flags\n{TABLE_HEAD}{common}{sections}")
 }
 
 fn below(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|below| !below.is_hide_set())
 }
 
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|argument| !argument.is_hide_set())
+}
+
+fn all_rows(command: &Command) -> Vec<String> {
+    arguments(command).map(row).chain(below(command).flat_map(all_rows)).collect()
+}
+
 fn about(command: &Command) -> String {
     command.get_about().map(ToString::to_string).unwrap_or_default()
 }
 
-/// Describes a command and its subcommands. `parent` is the full name of the command above it.
-fn section(command: &Command, parent: &str) -> String {
+/// Describes a command and its subcommands. `parent` is the full name of the command above it. `common` has the rows of
+/// the common flags.
+fn section(command: &Command, parent: &str, common: &str) -> String {
     let path = format!("{parent} {}", command.get_name());
     let after_help = command.get_after_help().expect("every command has an example").to_string();
     let (notes, example) = after_help.split_once("Example:").expect("every command has an example");
@@ -43,17 +61,22 @@ fn section(command: &Command, parent: &str) -> String {
     if !notes.is_empty() {
         text += &format!("\n```text\n{}\n```\n", notes.trim_end());
     }
-    let rows: String = command.get_arguments().filter(|argument| !argument.is_hide_set()).map(row).collect();
+    let (shared, own): (Vec<_>, Vec<_>) = arguments(command).partition(|argument| common.contains(&row(argument)));
+    let rows: String = own.into_iter().map(row).collect();
     if parent == "cairn" && role_named(command.get_name()).is_some() {
         text +=
             &paragraph("Its flags are the [settings](settings.md) of this role. `--config FILE` reads them from TOML.");
     } else if !rows.is_empty() {
-        text += &format!("\n| Argument | Meaning |\n|---|---|\n{rows}");
+        text += &format!("{TABLE_HEAD}{rows}");
+    }
+    if !shared.is_empty() {
+        let flags: Vec<_> = shared.into_iter().filter_map(Arg::get_long).collect();
+        text += &paragraph(&format!("[Common flags](#common-flags): `--{}`.", flags.join("`, `--")));
     }
     if !command.has_subcommands() {
         text += &format!("\n```sh\n{}\n```\n", example.trim());
     }
-    text + &below(command).map(|one| section(one, &path)).collect::<String>()
+    text + &below(command).map(|one| section(one, &path, common)).collect::<String>()
 }
 
 fn row(argument: &Arg) -> String {

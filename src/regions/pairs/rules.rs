@@ -19,7 +19,7 @@ use super::consent::has_consent;
 use super::places::{BucketReference, Pair, bucket_text, change_bucket, deadline, existing_bucket};
 use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
 
-/// The options of the rule that `EnableReplication` writes.
+/// The options of a new replication rule.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
 pub struct RuleOptions {
     /// Whether the versions that exist already are replicated too.
