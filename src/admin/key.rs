@@ -10,7 +10,7 @@ use cairn_model::SecretOwner;
 use cairn_model::admin::{
     AccountReference, AdminError, Administrator, Done, EnabledState, Entity, LISTED_MAX, Perform, UserName,
 };
-use cairn_runtime::Entropy;
+use cairn_model::identity::KeyPair;
 use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 use serde::de::Error as _;
@@ -247,33 +247,8 @@ async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyF
     }
 }
 
-/// The prefix of every generated access key id.
-const ACCESS_KEY_PREFIX: &str = "CAIRN";
-
-/// An access key and its secret. Has no `Debug`, so that the secret is never logged.
-pub struct KeyPair {
-    /// The id of the access key. A generated id has 20 upper-case letters and digits.
-    pub access_key: String,
-    /// The secret. A generated secret has 40 letters and digits.
-    pub secret: SecretKey,
-}
-
 /// The secret of a new key, on its way to or from the client. Has no `Debug`, so that it is never logged.
 pub struct ShownSecret(SecretKey);
-
-impl KeyPair {
-    /// Generates a random pair. Leaves out letters that look like digits, because people may copy secrets by hand.
-    pub fn generate(entropy: &Entropy) -> Self {
-        const CAPITALS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
-        const LETTERS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789";
-        let access_key = format!("{ACCESS_KEY_PREFIX}{}", draw(entropy, CAPITALS, 15));
-        Self { access_key, secret: SecretKey::new(draw(entropy, LETTERS, 40)) }
-    }
-}
-
-pub(crate) fn draw(entropy: &Entropy, letters: &[u8], count: usize) -> String {
-    (0..count).map(|_| letters[entropy.below(letters.len() as u64) as usize] as char).collect()
-}
 
 impl ShownSecret {
     pub fn new(secret: SecretKey) -> Self {

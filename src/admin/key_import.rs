@@ -7,12 +7,12 @@ use async_trait::async_trait;
 use cairn_catalog::rows::AccessKeyState;
 use cairn_model::SecretOwner;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Perform, UserName};
+use cairn_model::identity::{ChosenPair, KeyPair};
 use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
-use super::chosen_pair::ChosenPair;
-use super::key::{KeyPair, ShownSecret, owner_of_keys, store_new_key};
+use super::key::{ShownSecret, owner_of_keys, store_new_key};
 
 /// Gives a user, or the account itself, a fixed key pair. A repeated request succeeds and changes nothing. An existing
 /// key is never changed.

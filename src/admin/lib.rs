@@ -18,7 +18,6 @@
 //! (`cairn-regions`).
 
 pub mod account;
-mod chosen_pair;
 pub mod disk;
 pub mod key;
 pub mod key_import;
@@ -27,5 +26,3 @@ pub mod node;
 pub mod policy;
 mod redundancy;
 pub mod user;
-
-pub use chosen_pair::ChosenPair;

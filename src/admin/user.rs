@@ -7,10 +7,9 @@ use cairn_catalog::rows::UserRow;
 use cairn_model::admin::{
     AccountReference, AdminError, Administrator, Done, Entity, LISTED_MAX, Perform, UserName, UserPath,
 };
+use cairn_model::identity::draw;
 use cairn_policy::Principal;
 use serde::{Deserialize, Serialize};
-
-use super::key::draw;
 
 /// The prefix of the unique ids of users, as in IAM.
 const ID_PREFIX: &str = "AIDA";

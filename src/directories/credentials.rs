@@ -3,8 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use cairn_admin::ChosenPair;
-use cairn_admin::key::KeyPair;
+use cairn_model::identity::{ChosenPair, KeyPair};
 use cairn_runtime::Entropy;
 use cairn_runtime::files::{self, WriteMode};
 

@@ -1,4 +1,4 @@
-//! Finds the account or user that an access key belongs to.
+//! Finds the account or user that an access key belongs to, and generates and checks key pairs.
 //!
 //! # Invariants
 //! A revoked access key is refused within 5 s while the root shard answers (invariant X6 in
@@ -10,7 +10,11 @@
 //! never logged (X5).
 
 mod cache;
+mod chosen_pair;
 mod found;
+mod key_pair;
 
 pub use cache::Identities;
+pub use chosen_pair::ChosenPair;
 pub use found::Identity;
+pub use key_pair::{KeyPair, draw};

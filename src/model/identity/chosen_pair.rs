@@ -2,7 +2,7 @@
 //!
 //! No message quotes the pair, because the two halves may be swapped or equal (invariant X5).
 
-use cairn_model::limits::ACCESS_KEY_BYTES_MAX;
+use crate::limits::ACCESS_KEY_BYTES_MAX;
 
 /// Secrets that attackers try first, in lower case. S3 servers and clients use them as defaults or in examples.
 const WELL_KNOWN: [&str; 29] = [
