@@ -153,7 +153,8 @@ impl LocalDisks {
             async move { select(tasks.shutdown_requested(), find).await },
         );
         context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node));
-        Filler::new(context, client, services, node, local).start()
+        let filler = Filler::new(context, client, services, node, local);
+        if self.options.platform.rebuilds() { filler.start() } else { filler.start_without_filling() }
     }
 
     /// Flushes all pending writes to the disks. Called when the process stops.

@@ -35,6 +35,10 @@ pub trait Platform: Send + Sync {
 
     fn sizes(&self) -> Sizes;
 
+    /// Returns whether lost fragments are rebuilt, and outdated blobs re-encoded. Some simulations do without both,
+    /// because they would hide a bug that loses fragments.
+    fn rebuilds(&self) -> bool;
+
     /// Learns that the process has opened a disk.
     fn note_disk(&self, opened: OpenedDisk<'_>);
 

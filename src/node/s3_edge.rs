@@ -190,7 +190,9 @@ impl Edge {
         let owner =
             SessionOwner { node: self.node, purpose: "gateway".to_owned(), release: cairn_directories::release::own() };
         let objects = open_data_path(process, self.client.clone(), owner, services, &self.settings.data_path).await?;
-        objects.start_reencoding();
+        if process.platform.rebuilds() {
+            objects.start_reencoding();
+        }
         Ok(objects)
     }
 

@@ -43,6 +43,10 @@ impl Platform for RealPlatform {
         Sizes::default()
     }
 
+    fn rebuilds(&self) -> bool {
+        true
+    }
+
     fn note_disk(&self, _: OpenedDisk<'_>) {}
 
     async fn exit(&self) -> Infallible {

@@ -26,7 +26,7 @@ const OPERATIONS: usize = 40;
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 
 /// The default seeds. `CAIRN_SIM_SEED` can replace them.
-const SEEDS: Range<u64> = 1..6;
+const SEEDS: Range<u64> = 1..8;
 
 /// The checks read every key at the end. The history records these reads under this client id.
 const READER: usize = CLIENTS;
@@ -42,7 +42,7 @@ fn run(seed: u64) -> Outcome<()> {
 }
 
 async fn scenario(world: &SimWorld) {
-    let cluster = SimCluster::start(world, Shape::WHOLE).await;
+    let cluster = SimCluster::start(world, Shape::for_faults(world.seed())).await;
     let (bodies, history) = (Bodies::default(), History::new(world));
     let s3 = S3Client::new(cluster.endpoints());
     let created = s3.create_bucket(0, BUCKET).await.expect("healthy clusters answer");

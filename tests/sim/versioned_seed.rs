@@ -36,7 +36,7 @@ const READER: usize = CLIENTS;
 const SKEW_MAX_MS: u64 = 30_000;
 
 /// The default seeds. `CAIRN_SIM_SEED` can replace them.
-const SEEDS: Range<u64> = 1..6;
+const SEEDS: Range<u64> = 1..8;
 
 /// Runs the simulation with one seed and checks every invariant about versions.
 fn run(seed: u64) -> Outcome<()> {
@@ -52,7 +52,7 @@ pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
 }
 
 async fn scenario(world: &SimWorld) {
-    let cluster = SimCluster::start(world, Shape::WHOLE).await;
+    let cluster = SimCluster::start(world, Shape::for_faults(world.seed())).await;
     let mut random = world.random();
     for metadata in &cluster.metadata {
         let skew = random.below(2 * SKEW_MAX_MS + 1);

@@ -78,6 +78,19 @@ impl Filler {
 
     /// Starts the tasks that send reports, audit disks and fill places. They run until shutdown.
     pub fn start(self) -> Arc<Self> {
+        let filler = self.start_without_filling();
+        let tasks = filler.context.tasks.clone();
+        for _ in 0..FILLS_AT_ONCE {
+            let filler = Arc::clone(&filler);
+            tasks.spawn("fill places", OnExit::Report, async move {
+                select(filler.context.tasks.shutdown_requested(), filler.fill_always()).await;
+            });
+        }
+        filler
+    }
+
+    /// Starts only the tasks that send reports and audit disks.
+    pub fn start_without_filling(self) -> Arc<Self> {
         let filler = Arc::new(self);
         let tasks = filler.context.tasks.clone();
         let reporting = Arc::clone(&filler);
@@ -88,12 +101,6 @@ impl Filler {
         tasks.spawn("audit disks", OnExit::Report, async move {
             select(auditing.context.tasks.shutdown_requested(), Box::pin(auditing.audit_always())).await;
         });
-        for _ in 0..FILLS_AT_ONCE {
-            let filler = Arc::clone(&filler);
-            tasks.spawn("fill places", OnExit::Report, async move {
-                select(filler.context.tasks.shutdown_requested(), filler.fill_always()).await;
-            });
-        }
         filler
     }
 

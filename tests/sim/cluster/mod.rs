@@ -56,6 +56,8 @@ pub(crate) struct Shape {
     pub(crate) disks_per_node: usize,
     pub(crate) gateways: usize,
     pub(crate) replicators: usize,
+    /// Whether lost fragments are rebuilt, and outdated blobs re-encoded.
+    pub(crate) rebuilds: bool,
     /// How long to wait for a missing disk before its data is rebuilt on other disks.
     pub(crate) rebuild_after: Duration,
     /// A gateway's memory for incoming bodies.
@@ -73,9 +75,13 @@ impl Shape {
         disks_per_node: 1,
         gateways: 2,
         replicators: 0,
+        rebuilds: true,
         rebuild_after: Duration::from_secs(900),
         upload_bytes: 16 * MIB,
     };
+
+    /// A cluster in which a lost fragment stays lost. So the losses of a bug add up, until a read fails.
+    pub(crate) const UNHEALED: Self = Self { rebuilds: false, ..Self::WHOLE };
 
     /// A cluster that gives a missing disk up soon. It has one more storage node than 4+2 needs, so it can restore full
     /// redundancy while a node is gone.
@@ -84,6 +90,11 @@ impl Shape {
 
     /// A `cairn server` with one disk.
     pub(crate) const SERVER: Self = Self { metadata: 0, data_shards: 1, storage: 1, gateways: 0, ..Self::WHOLE };
+
+    /// Returns the cluster for a run with random faults. Every third seed rebuilds fragments.
+    pub(crate) fn for_faults(seed: u64) -> Self {
+        if seed.is_multiple_of(3) { Self::WHOLE } else { Self::UNHEALED }
+    }
 
     pub(crate) fn is_server(&self) -> bool {
         self.metadata == 0

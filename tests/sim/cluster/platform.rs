@@ -46,6 +46,10 @@ impl Platform for Machine {
         }
     }
 
+    fn rebuilds(&self) -> bool {
+        self.installation.shape.rebuilds
+    }
+
     fn note_disk(&self, opened: OpenedDisk<'_>) {
         self.note_opened(&opened);
     }

@@ -6,6 +6,7 @@ mod complete_elsewhere;
 mod fenced_session;
 mod leader_killed;
 mod locked;
+mod lost_fragments;
 mod lost_reply;
 pub(crate) mod old_cache;
 mod resolved_sequence;
@@ -38,9 +39,13 @@ struct Fixture {
 
 /// Runs `play` on a new cluster; panics if the cluster logs an unexpected error.
 fn simulate<F: Future<Output = ()>>(seed: u64, play: impl FnOnce(Fixture) -> F) {
+    simulate_on(Shape::UNHEALED, seed, play);
+}
+
+fn simulate_on<F: Future<Output = ()>>(shape: Shape, seed: u64, play: impl FnOnce(Fixture) -> F) {
     let watch = LogWatch::install();
     SimWorld::run(seed, |world| async move {
-        let cluster = SimCluster::start(&world, Shape::WHOLE).await;
+        let cluster = SimCluster::start(&world, shape).await;
         let s3 = Arc::new(S3Client::new(cluster.endpoints()));
         let fixture = Fixture { cluster, s3 };
         assert_eq!(status_of(fixture.s3.create_bucket(0, BUCKET).await), 200);
