@@ -11,7 +11,7 @@ from harness.deployment import configure
 from harness.load import assert_all_read, body_of, put_all
 from harness.waiting import wait_until
 from test_disk_commands import disk_lines
-from test_faults import create_bucket, create_filled_bucket, unmount
+from test_faults import create_bucket, create_filled_bucket, disk_states, unmount
 from test_healing import disks_without_metadata, endangered_blobs, wait_until_healed
 from test_health import MAINTENANCE, wait_for_answer
 
@@ -104,3 +104,21 @@ def test_no_group_keeps_a_replaced_disk(own_server):
     assert server.admin.status()["groups"]["impaired"] == 0
     expected |= put_all(server, bucket, [("later", 300_000)])
     assert_all_read(server, bucket, expected)
+
+
+def test_a_directory_below_the_mount_point_of_a_moved_disk_is_not_made_again(own_cluster):
+    own_cluster.storage_count, own_cluster.gateway_count = 2, 1
+    cluster = own_cluster.start()
+    old, new = cluster.processes("storage")
+    mount_point = cluster.directory / "mount"
+    configure(old, "data", json.dumps([*old["data"], str(mount_point / "data")]))
+    cluster.restart(old["name"])
+    wait_until(lambda: disk_states(cluster).get("data") == "active", "the old node uses the disk")
+    elsewhere = unmount([mount_point])[mount_point]
+    wait_until(lambda: disk_states(cluster)["data"] == "missing", "the disk is missing")
+    (log,) = (path for path in cluster.log_paths() if old["name"] in str(path))
+    wait_until(lambda: "is missing: mount the disk" in log.read_text(), "the old node has closed the disk")
+    configure(new, "data", json.dumps([*new["data"], str(elsewhere / "data")]))
+    cluster.restart(new["name"])
+    wait_until(lambda: "has moved away" in log.read_text() or any(mount_point.iterdir()), "the old node sees the move")
+    assert not any(mount_point.iterdir())

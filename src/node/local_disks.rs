@@ -79,8 +79,15 @@ pub(super) struct DataDirectory {
     pub(super) open: tokio::sync::Mutex<Option<OpenDisk>>,
     /// The last decision about how the directory may be used. A decision is logged only if it differs from this one.
     reported: Mutex<Option<DirectoryUse>>,
-    /// The disk that was last opened or awaited here, if the directory was its mount point.
-    last_mounted: Mutex<Option<DiskId>>,
+    /// The disk that was last opened or awaited here.
+    last_disk: Mutex<Option<LastDisk>>,
+}
+
+#[derive(Clone, Copy)]
+struct LastDisk {
+    id: DiskId,
+    /// Whether the disk was mounted on the directory itself. Otherwise the directory vanishes with the disk.
+    was_mount_point: bool,
 }
 
 pub(super) struct OpenDisk {
@@ -319,15 +326,16 @@ impl LocalDisks {
         examined.extend(others.map(|other| other.examined.lock().clone()));
         let by_rows = directory_uses(&examined, &members.disks, &in_use, Some(self.options.node)).swap_remove(0);
         if let Some(awaited) = members.disks.iter().find(|disk| by_rows == DirectoryUse::WaitsFor(disk.disk))
-            && awaited.row.is_mount_point
             && awaited.row.directory == examined[0].path()
         {
-            *directory.last_mounted.lock() = Some(awaited.disk);
+            *directory.last_disk.lock() =
+                Some(LastDisk { id: awaited.disk, was_mount_point: awaited.row.is_mount_point });
         }
         // The row of a disk that has moved no longer names its old mount point, which then looks like a new directory.
         let is_bare = !examined[0].is_mount_point && examined[0].claim.is_none();
-        let vacated = directory.last_mounted.lock().filter(|_| is_bare && by_rows == DirectoryUse::Usable);
-        Ok(vacated.map_or(by_rows, DirectoryUse::Vacated))
+        let has_left = |last: &LastDisk| !examined[0].exists || (last.was_mount_point && is_bare);
+        let vacated = directory.last_disk.lock().filter(|last| has_left(last) && by_rows == DirectoryUse::Usable);
+        Ok(vacated.map_or(by_rows, |last| DirectoryUse::Vacated(last.id)))
     }
 
     /// Opens the disk in a directory, or makes a new disk there, and serves it. The caller holds `directory.open`.
@@ -348,7 +356,7 @@ impl LocalDisks {
         let disk = disk.with_context(not_used)?;
 
         let content = Content::Disk(DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() });
-        *directory.last_mounted.lock() = examined.is_mount_point.then_some(disk.id);
+        *directory.last_disk.lock() = Some(LastDisk { id: disk.id, was_mount_point: examined.is_mount_point });
         *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
         *directory.reported.lock() = Some(DirectoryUse::Usable);
         let opened = self.options.context.clock.now();
@@ -407,7 +415,7 @@ impl DataDirectory {
             examined: examined.into(),
             open: None.into(),
             reported: None.into(),
-            last_mounted: None.into(),
+            last_disk: None.into(),
         })
     }
 
