@@ -19,13 +19,16 @@ pub(super) fn listings_show_the_order_of_acknowledgement(entries: &[VersionEntry
 
 fn in_order(entries: &[VersionEntry], (family, key): (usize, usize), list: &[Seen]) -> Result<(), String> {
     // A rename could take a body away, and bring it back as a newer version.
-    let has_renames = FAMILIES[family].keys.len() > 1;
+    let has_renames = FAMILIES[family].renames();
     let made_here = entries.iter().filter(|entry| entry.family == family).filter_map(|entry| {
         let (_, name) = created_version(entry).filter(|(at, _)| *at == key)?;
-let place = place_of(list, name)?;
-// Null versions share their name, so only the body tells which write has made the listed one.
-let has_body = matches!((&entry.act, &list[place]), (VersionAct::Write { body, .. }, Seen::Object(listed, _)) if body == listed);
-(*name != VersionName::Null || (has_body && !has_renames)).then_some((entry, name, place))
+        let place = place_of(list, name)?;
+        // Null versions share their name, so only the body tells which write has made the listed one.
+        let has_body = match (&entry.act, &list[place]) {
+            (VersionAct::Write { body, .. }, Seen::Object(listed, _)) => body == listed,
+            _ => false,
+        };
+        (*name != VersionName::Null || (has_body && !has_renames)).then_some((entry, name, place))
     });
     let made_here: Vec<_> = made_here.collect();
     for (older, older_name, below) in &made_here {
@@ -40,8 +43,22 @@ let has_body = matches!((&entry.act, &list[place]), (VersionAct::Write { body, .
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{VERSIONED, list, object, write};
+    use super::super::tests::{SWITCHED, VERSIONED, list, object, write};
     use super::*;
+
+    #[test]
+    fn a_null_version_is_ordered_by_the_write_of_its_body() {
+        let listed_above = |body| {
+            listings_show_the_order_of_acknowledgement(&[
+                write(SWITCHED, ("early", "null"), 1),
+                write(SWITCHED, ("named", "2"), 2),
+                write(SWITCHED, ("late", "null"), 3),
+                list(SWITCHED, vec![vec![object(body, "null"), object("named", "2")]], 4),
+            ])
+        };
+        assert!(listed_above("late").is_ok());
+        assert!(listed_above("early").is_err());
+    }
 
     #[test]
     fn listing_an_older_version_first_fails_the_check() {
