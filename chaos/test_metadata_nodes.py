@@ -89,6 +89,18 @@ def init_arguments(authority, directory, addresses):
     return ["cluster", "init", "--metadata", ",".join(addresses), "--certificates", authority.operator, *files]
 
 
+def test_a_member_that_is_removed_from_a_stopped_server_is_replaced_at_the_next_start(own_server):
+    server = own_server.start()
+    bucket, expected = create_filled_bucket(server)
+    assert server.stop() == 0
+    data = [part for disk in server.disks() for part in ("--data", disk)]
+    done = run([cairn_binary(), "admin", "metadata", "remove", "2", *data])
+    assert b"metadata member 2 is given up" in done.stdout
+    server.start()
+    wait_for_three_voters(server, without=2)
+    wait_until_served(server, bucket, expected)
+
+
 def test_a_server_without_a_majority_names_the_directories_and_serves_once_they_are_mounted(own_server):
     server = own_server.start()
     bucket, expected = create_filled_bucket(server)
