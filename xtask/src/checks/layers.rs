@@ -43,6 +43,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-admin", 7),
     ("cairn-regions", 7),
     ("cairn-directories", 7),
+    ("cairn-inventory", 7),
     ("cairn-telemetry", 8),
     ("cairn-config", 9),
     ("cairn-admin-listener", 10),
