@@ -4,7 +4,7 @@ use cairn_model::admin::{AdminError, Administrator, Perform};
 use http::StatusCode;
 
 use crate::api::{AdminAnswer, failed, to_json};
-use crate::jobs::{Job, JobError, Jobs};
+use crate::procedures::{Procedure, ProcedureError, ProcessParts};
 
 /// A request for an operation, from a sender who has the right to it.
 ///
@@ -13,7 +13,7 @@ pub(crate) struct Call<'a> {
     /// The operation's name in the log: `NOUN/VERB`.
     pub(crate) name: &'a str,
     pub(crate) by: &'a Administrator,
-    pub(crate) jobs: &'a Jobs,
+    pub(crate) parts: &'a ProcessParts,
     pub(crate) body: &'a [u8],
 }
 
@@ -43,17 +43,17 @@ impl Call<'_> {
         }
     }
 
-    pub(crate) async fn run_job<J: Job>(self) -> AdminAnswer {
+    pub(crate) async fn run_procedure<P: Procedure>(self) -> AdminAnswer {
         let about = String::from_utf8_lossy(self.body);
-        self.job_begins(&about);
-        let outcome = match J::parse(self.body) {
-            Ok(job) => job.run(self.jobs).await,
-            Err(error) => Err(JobError::invalid(format!("the request is not valid: {error}"))),
+        self.procedure_begins(&about);
+        let outcome = match P::parse(self.body) {
+            Ok(procedure) => procedure.run(self.parts).await,
+            Err(error) => Err(ProcedureError::invalid(format!("the request is not valid: {error}"))),
         };
         match outcome {
-            // The answer of a job has its fields in alphabetical order, which `json!` gives them.
+            // The answer of a procedure has its fields in alphabetical order, which `json!` gives them.
             Ok(answer) => self.done(&about, None, to_json(&serde_json::json!(answer))),
-            Err(error) => self.job_failed(&about, &error),
+            Err(error) => self.procedure_failed(&about, &error),
         }
     }
 
@@ -69,12 +69,12 @@ impl Call<'_> {
         failed(error)
     }
 
-    fn job_begins(&self, about: &str) {
+    fn procedure_begins(&self, about: &str) {
         let (operation, credential) = (self.name, &self.by.credential);
         tracing::info!(operation, about, credential, "administrative operation begins");
     }
 
-    fn job_failed(&self, about: &str, error: &JobError) -> AdminAnswer {
+    fn procedure_failed(&self, about: &str, error: &ProcedureError) -> AdminAnswer {
         let (operation, credential) = (self.name, &self.by.credential);
         tracing::info!(operation, about, credential, error = error.to_string(), "administrative operation failed");
         error.answer()

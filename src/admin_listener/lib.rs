@@ -17,12 +17,12 @@ mod call;
 mod exposition;
 mod heal_page;
 mod health;
-mod jobs;
 pub mod limits;
 mod listener;
 mod pages;
 mod port;
 mod problems;
+mod procedures;
 #[cfg(test)]
 mod reference;
 mod route;
@@ -33,14 +33,14 @@ mod table;
 pub use api::{AdminAnswer, AdminApi};
 pub use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
 pub use health::{HealthCheck, Readiness};
-pub use jobs::{
-    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobError, Jobs, LostLine, MetadataNodes, MetadataPlace,
-    ReadBackup, RemoveMetadataNode, RestoreReport, Verify,
-};
 pub use listener::{AdminListener, Operations};
 pub use pages::{ShowHealing, ShowStatus};
 pub use port::AdminPort;
 pub use problems::problems;
+pub use procedures::{
+    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, LostLine, MetadataNodes, MetadataPlace, ProcedureError,
+    ProcessParts, ReadBackup, RemoveMetadataNode, RestoreReport, Verify,
+};
 pub use route::AdminOperation;
 pub use status::{
     ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,

@@ -1,4 +1,5 @@
-//! The limits of jobs. Those of requests are in `cairn_model::admin`, and those of connections in `cairn_http_server`.
+//! The limits of procedures. Those of requests are in `cairn_model::admin`, and those of connections in
+//! `cairn_http_server`.
 
 use std::time::Duration;
 

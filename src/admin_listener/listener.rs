@@ -21,7 +21,7 @@ use super::health::{Readiness, text};
 use super::pages::Pages;
 use super::router::AdminRouter;
 use super::status::StatusSource;
-use crate::{AdminApi, AdminPort, Jobs};
+use crate::{AdminApi, AdminPort, ProcessParts};
 
 pub struct AdminListener {
     pub readiness: Readiness,
@@ -33,7 +33,7 @@ pub struct AdminListener {
 /// The parts with which a gateway or `cairn server` performs the operations of the admin API.
 pub struct Operations {
     pub api: AdminApi,
-    pub jobs: Jobs,
+    pub parts: ProcessParts,
 }
 
 impl AdminListener {

@@ -5,7 +5,7 @@
 //! | Handler | Meaning |
 //! |---|---|
 //! | `Perform(Type)` | An operation that needs only the model. `Type` implements [`cairn_model::admin::Perform`]. |
-//! | `Job(Type)` | An operation that needs other parts of the process. `Type` implements [`crate::jobs::Job`]. |
+//! | `Procedure(Type)` | An operation that needs other parts of the process. `Type` implements `Procedure`. |
 //! | `Page(function)` | A page of text, which every process serves. |
 //! | `Page(function, Type => Answer)` | A page of JSON. Clients ask for the page with `Type`. |
 //!
@@ -88,7 +88,9 @@ macro_rules! routes {
     };
 
     (@handler Perform($type:ty)) => { $crate::route::Handler::Operation(|call| Box::pin(call.perform::<$type>())) };
-    (@handler Job($type:ty)) => { $crate::route::Handler::Operation(|call| Box::pin(call.run_job::<$type>())) };
+    (@handler Procedure($type:ty)) => {
+        $crate::route::Handler::Operation(|call| Box::pin(call.run_procedure::<$type>()))
+    };
     (@handler Page($page:path $(, $type:ty => $answer:ty)?)) => {
         $crate::route::Handler::Page(|pages, uri| Box::pin($page(pages, uri)))
     };
@@ -96,8 +98,8 @@ macro_rules! routes {
     (@client $method:ident $path:literal Perform($type:ty)) => {
         routes!(@implement $method $path $type => <$type as cairn_model::admin::Perform>::Answer);
     };
-    (@client $method:ident $path:literal Job($type:ty)) => {
-        routes!(@implement $method $path $type => <$type as $crate::jobs::Job>::Answer);
+    (@client $method:ident $path:literal Procedure($type:ty)) => {
+        routes!(@implement $method $path $type => <$type as $crate::procedures::Procedure>::Answer);
     };
     (@client $method:ident $path:literal Page($page:path $(, $type:ty => $answer:ty)?)) => {
         $(routes!(@implement $method $path $type => $answer);)?

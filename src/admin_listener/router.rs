@@ -70,8 +70,8 @@ impl Dispatcher {
         let by = self.require(route.right, parts, body).await?;
         Ok(match (route.handler, &self.operations, &by) {
             (Handler::Page(page), ..) => page(&self.pages, &parts.uri).await,
-            (Handler::Operation(operation), Some(Operations { jobs, .. }), Some(by)) => {
-                operation(Call { name: route.path.trim_start_matches(PATH_PREFIX), by, jobs, body }).await.into()
+            (Handler::Operation(operation), Some(Operations { parts, .. }), Some(by)) => {
+                operation(Call { name: route.path.trim_start_matches(PATH_PREFIX), by, parts, body }).await.into()
             }
             (Handler::Operation(_), ..) => self.no_such_operation(parts),
         })

@@ -5,7 +5,7 @@ use cairn_admin::{account, disk, key, key_import, kms, node, policy, user};
 use cairn_regions::admin::{failover, region, replication};
 
 use crate::route::routes;
-use crate::{HealPage, StatusPage, jobs, pages};
+use crate::{HealPage, StatusPage, pages, procedures};
 
 routes! {
     "Health, metrics and status" {
@@ -114,21 +114,21 @@ routes! {
     }
     "Stored data" {
         /// Runs one pass of the garbage collector.
-        POST "/admin/v1/collect", Administrator, Job(jobs::CollectNow);
+        POST "/admin/v1/collect", Administrator, Procedure(procedures::CollectNow);
         /// Compares all blobs with the fragments on the disks.
-        POST "/admin/v1/heal/verify", Administrator, Job(jobs::Verify);
+        POST "/admin/v1/heal/verify", Administrator, Procedure(procedures::Verify);
     }
     "Metadata" {
         /// Adds a metadata node.
-        POST "/admin/v1/metadata/add", Administrator, Job(jobs::AddMetadataNode);
+        POST "/admin/v1/metadata/add", Administrator, Procedure(procedures::AddMetadataNode);
         /// Takes a metadata node out of all shards.
-        POST "/admin/v1/metadata/remove", Administrator, Job(jobs::RemoveMetadataNode);
+        POST "/admin/v1/metadata/remove", Administrator, Procedure(procedures::RemoveMetadataNode);
         /// Begins a backup of the metadata, or returns its next bytes.
-        POST "/admin/v1/metadata/backup", Administrator, Job(jobs::ReadBackup);
+        POST "/admin/v1/metadata/backup", Administrator, Procedure(procedures::ReadBackup);
         /// Does one step of comparing restored metadata with the disks.
-        POST "/admin/v1/metadata/check-restore", Administrator, Job(jobs::CheckRestore);
+        POST "/admin/v1/metadata/check-restore", Administrator, Procedure(procedures::CheckRestore);
         /// Finishes a restore, so that unused data is deleted again.
-        POST "/admin/v1/metadata/finish-restore", Administrator, Job(jobs::FinishRestore);
+        POST "/admin/v1/metadata/finish-restore", Administrator, Procedure(procedures::FinishRestore);
     }
     "Regions" {
         /// Makes a token with which one other cluster can join this one.

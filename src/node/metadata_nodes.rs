@@ -7,7 +7,7 @@ use anyhow::Result;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_admin_listener::limits::MOVE_WAIT_MAX;
-use cairn_admin_listener::{JobError, MetadataNodes};
+use cairn_admin_listener::{MetadataNodes, ProcedureError};
 use cairn_catalog::rows::NodeProfile;
 use cairn_metadata::{MetadataClient, MetadataError, RemoteMetadata, add_member};
 use cairn_rpc::{CallError, Peer};
@@ -31,7 +31,7 @@ pub(super) struct Admission {
 
 #[async_trait]
 impl MetadataNodes for Admission {
-    async fn add(&self, address: &str) -> Result<NodeId, JobError> {
+    async fn add(&self, address: &str) -> Result<NodeId, ProcedureError> {
         add_metadata_node(&self.context, &self.client, &self.trust, address).await
     }
 }
@@ -42,8 +42,8 @@ pub async fn add_metadata_node(
     client: &MetadataClient,
     trust: &Trust,
     address: &str,
-) -> Result<NodeId, JobError> {
-    let parsed: Address = address.parse().map_err(JobError::invalid)?;
+) -> Result<NodeId, ProcedureError> {
+    let parsed: Address = address.parse().map_err(ProcedureError::invalid)?;
     let transport = trust.metadata_transport();
     let deadline = context.clock.now() + ANSWER_WAIT_MAX;
     let newcomer = Peer { address: parsed.clone(), name: ExpectedName::AnyEvenRemoved };
@@ -53,11 +53,11 @@ pub async fn add_metadata_node(
             // If the process at the address rejects the call, it is no metadata node that this cluster can use.
             let is_passing = matches!(failure.kind, ErrorKind::Busy | ErrorKind::Unavailable | ErrorKind::Unknown);
             let kind = if is_passing { failure.kind } else { ErrorKind::Conflict };
-            return Err(JobError::new(kind, format!("cannot call {address}: {failure}")));
+            return Err(ProcedureError::new(kind, format!("cannot call {address}: {failure}")));
         }
         Err(error) => {
             return Err(
-                JobError::from(error).context(format!("{address} does not answer: start `cairn metadata` there"))
+                ProcedureError::from(error).context(format!("{address} does not answer: start `cairn metadata` there"))
             );
         }
     };
@@ -65,20 +65,20 @@ pub async fn add_metadata_node(
     let cluster = register::cluster(context, client, deadline).await.map_err(step_failed)?.cluster;
     if status.cluster != ClusterId::default() && status.cluster != cluster {
         let message = format!("{address} belongs to another cluster: empty its data directory first");
-        return Err(JobError::conflict(message));
+        return Err(ProcedureError::conflict(message));
     }
     let registered = register::members(client, deadline).await.map_err(step_failed)?;
     if registered.nodes.iter().any(|known| known.node == status.node && known.row.state == NodeState::Removed) {
         let message =
             format!("{address} was removed, and is still setting its old state aside: try again in a few seconds");
-        return Err(JobError::new(ErrorKind::Busy, message));
+        return Err(ProcedureError::new(ErrorKind::Busy, message));
     }
     upgrade::check_can_join(client, &status.release, deadline)
         .await
         .map_err(|error| step_failed(error).context(format!("cannot add {address}")))?;
     if !status.quarantine.is_empty() {
         let message = format!("{address} is quarantined: run `cairn admin metadata remove {}` first", status.node.0);
-        return Err(JobError::conflict(message));
+        return Err(ProcedureError::conflict(message));
     }
     let profile = register::profile(&status.name, address.to_owned(), &["metadata"], "");
     let node = match status.node {
@@ -95,8 +95,8 @@ pub async fn add_metadata_node(
 
 /// Converts the error of a step that asks the root shard. If the call itself succeeded, then the answer forbids the
 /// step: for example, the cluster needs another release.
-fn step_failed(error: anyhow::Error) -> JobError {
-    JobError::new(error.downcast_ref::<MetadataError>().map_or(ErrorKind::Conflict, HasKind::kind), error)
+fn step_failed(error: anyhow::Error) -> ProcedureError {
+    ProcedureError::new(error.downcast_ref::<MetadataError>().map_or(ErrorKind::Conflict, HasKind::kind), error)
 }
 
 /// Registers an empty node under a new id. The new node never inherits the id of an earlier node at this address. The

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use cairn_admin_listener::backup_file::BackupEncoder;
-use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, Jobs, MetadataPlace, Operations};
+use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, MetadataPlace, Operations, ProcessParts};
 use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
 use cairn_gateway::{Gateway, GatewaySettings};
@@ -136,7 +136,7 @@ pub(super) async fn start_edge(
     let objects = edge.start_data_path(process, Arc::clone(&services)).await?;
     let session = objects.session().clone();
     let collector = edge.start_collector(context, services, session.clone());
-    let jobs = edge.admin_jobs(context, &objects, collector);
+    let parts = edge.process_parts(context, &objects, collector);
     let status = edge.cluster_status(process);
     let pages = edge.minio_pages(process, &status);
     let orders = edge.order_sender(process, &status);
@@ -159,7 +159,7 @@ pub(super) async fn start_edge(
     // processes, the replicator is a separate process.
     let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions));
 
-    let operations = Some(Operations { api: AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)), jobs });
+    let operations = Some(Operations { api: AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)), parts });
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
     AdminListener { readiness: process.readiness.clone(), status, operations }.start(context, listeners.admin);
@@ -208,8 +208,8 @@ impl Edge {
         collector
     }
 
-    fn admin_jobs(&self, context: &Context, objects: &Objects, collector: Collector) -> Jobs {
-        Jobs {
+    fn process_parts(&self, context: &Context, objects: &Objects, collector: Collector) -> ProcessParts {
+        ProcessParts {
             context: context.clone(),
             client: self.client.clone(),
             collector,

@@ -175,7 +175,8 @@ fn the_page_is_up_to_date() {
 
 #[test]
 fn the_page_explains_every_error_code() {
-    let source = ["../model/admin/error.rs", "jobs/error.rs"].map(|file| fs::read_to_string(file).unwrap()).concat();
+    let source =
+        ["../model/admin/error.rs", "procedures/error.rs"].map(|file| fs::read_to_string(file).unwrap()).concat();
     let is_code = |text: &&str| text.starts_with(char::is_uppercase) && text.chars().all(char::is_alphabetic);
     let codes: BTreeSet<_> = source.split('"').filter(is_code).collect();
     assert!(codes.contains("AccessDenied") && codes.contains("InternalError"), "{codes:?}");

@@ -1,4 +1,4 @@
-//! The *jobs*: operations that do more than read or change the metadata, such as garbage collection.
+//! The *procedures*: operations that do more than read or change the metadata, such as garbage collection.
 
 use std::sync::Arc;
 
@@ -20,25 +20,25 @@ mod verify;
 
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 pub use collect::CollectNow;
-pub use error::JobError;
+pub use error::ProcedureError;
 pub use metadata_nodes::{AddMetadataNode, MetadataNodes, RemoveMetadataNode};
 pub use verify::Verify;
 
-/// The server's side of a job. The implementing type holds the parameters. A job can take hours, so the log gets a line
-/// when the job begins. That line has the request's whole body, which must not contain a secret.
+/// The server's side of a procedure. The implementing type holds the parameters. A procedure can take hours, so the
+/// log gets a line when it begins. That line has the request's whole body, which must not contain a secret.
 #[async_trait]
-pub trait Job: DeserializeOwned + Send {
+pub trait Procedure: DeserializeOwned + Send {
     type Answer: Serialize + DeserializeOwned + Send;
 
     fn parse(body: &[u8]) -> serde_json::Result<Self> {
         serde_json::from_slice(body)
     }
 
-    async fn run(self, jobs: &Jobs) -> Result<Self::Answer, JobError>;
+    async fn run(self, parts: &ProcessParts) -> Result<Self::Answer, ProcedureError>;
 }
 
-/// The parts of a process with which jobs work.
-pub struct Jobs {
+/// The parts of a process with which procedures work.
+pub struct ProcessParts {
     pub context: Context,
     pub client: MetadataClient,
     pub collector: Collector,

@@ -8,7 +8,7 @@ use cairn_runtime::OnExit;
 use cairn_types::ErrorKind;
 use serde::{Deserialize, Serialize};
 
-use super::{Job, JobError, Jobs};
+use super::{Procedure, ProcedureError, ProcessParts};
 use crate::limits::COLLECT_WAIT_MAX;
 
 /// Runs one pass of the garbage collector. The answer has a count for each kind of work, such as `fragments_deleted`.
@@ -16,20 +16,20 @@ use crate::limits::COLLECT_WAIT_MAX;
 pub struct CollectNow {}
 
 #[async_trait]
-impl Job for CollectNow {
+impl Procedure for CollectNow {
     type Answer = BTreeMap<String, u64>;
 
-    /// Accepts any body, because the job has no parameters.
+    /// Accepts any body, because the procedure has no parameters.
     fn parse(_: &[u8]) -> serde_json::Result<Self> {
         Ok(Self {})
     }
 
-    async fn run(self, jobs: &Jobs) -> Result<Self::Answer, JobError> {
-        let (collector, deadline) = (jobs.collector.clone(), jobs.context.clock.now() + COLLECT_WAIT_MAX);
+    async fn run(self, parts: &ProcessParts) -> Result<Self::Answer, ProcedureError> {
+        let (collector, deadline) = (parts.collector.clone(), parts.context.clock.now() + COLLECT_WAIT_MAX);
         // Collect in a separate task, so that the work finishes even if the client disconnects.
         let round = async move { collector.collect_once(deadline).await };
-        let ended = jobs.context.tasks.spawn("collect now", OnExit::Ignore, round).await;
-        let collected = ended.map_err(|error| JobError::new(ErrorKind::Unknown, error))?;
+        let ended = parts.context.tasks.spawn("collect now", OnExit::Ignore, round).await;
+        let collected = ended.map_err(|error| ProcedureError::new(ErrorKind::Unknown, error))?;
         if collected.failed.contains(&CollectError::UnfinishedRestore) {
             return Err(CollectError::UnfinishedRestore.into());
         }

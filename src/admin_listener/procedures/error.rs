@@ -1,4 +1,4 @@
-//! The error of a job, and how clients see it.
+//! The error of a procedure, and how clients see it.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -12,13 +12,13 @@ use crate::api::{AdminAnswer, to_json};
 /// `?` converts only errors that know their kind, so no failure gets its status by default.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
-pub struct JobError {
+pub struct ProcedureError {
     kind: ErrorKind,
     /// The whole chain of causes.
     message: String,
 }
 
-impl JobError {
+impl ProcedureError {
     pub fn new(kind: ErrorKind, message: impl Display) -> Self {
         Self { kind, message: format!("{message:#}") }
     }
@@ -53,7 +53,7 @@ impl JobError {
     }
 }
 
-impl<E: Error + HasKind + Send + Sync + 'static> From<E> for JobError {
+impl<E: Error + HasKind + Send + Sync + 'static> From<E> for ProcedureError {
     fn from(error: E) -> Self {
         Self::new(error.kind(), anyhow::Error::new(error))
     }
@@ -65,12 +65,12 @@ mod tests {
     use cairn_repair::CollectError;
     use cairn_types::{NodeId, ShardId};
 
-    use super::{AdminFailure, JobError};
+    use super::{AdminFailure, ProcedureError};
 
     #[test]
     fn the_cause_decides_status_and_code() {
         let shard = ShardId::ROOT;
-        let cases: [(JobError, u16, &str); 6] = [
+        let cases: [(ProcedureError, u16, &str); 6] = [
             (CollectError::UnfinishedRestore.into(), 409, "Refused"),
             (MemberError::LastVoters { shard }.into(), 409, "Refused"),
             (MemberError::Join { node: NodeId(4), source: ServiceError::Foreign }.into(), 409, "Refused"),
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn the_message_names_every_cause() {
-        let error = JobError::from(MemberError::Join { node: NodeId(4), source: ServiceError::Busy });
+        let error = ProcedureError::from(MemberError::Join { node: NodeId(4), source: ServiceError::Busy });
         assert_eq!(
             error.context("cannot add").to_string(),
             "cannot add: metadata node n4 did not join: the node is busy"

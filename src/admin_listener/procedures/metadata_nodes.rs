@@ -7,14 +7,14 @@ use cairn_model::admin::Done;
 use cairn_types::{ErrorKind, NodeId};
 use serde::{Deserialize, Serialize};
 
-use super::{Job, JobError, Jobs, MetadataPlace};
+use super::{MetadataPlace, Procedure, ProcedureError, ProcessParts};
 use crate::limits::MOVE_WAIT_MAX;
 
 /// Reaches metadata nodes that are not members yet. That needs the certificate of the process.
 #[async_trait]
 pub trait MetadataNodes: Send + Sync + 'static {
     /// Adds the node at `address` to the cluster, and returns its id. It is safe to repeat the call.
-    async fn add(&self, address: &str) -> Result<NodeId, JobError>;
+    async fn add(&self, address: &str) -> Result<NodeId, ProcedureError>;
 }
 
 /// Adds the metadata node at an address to the cluster. It is safe to repeat the request.
@@ -36,13 +36,13 @@ pub struct RemoveMetadataNode {
 }
 
 #[async_trait]
-impl Job for AddMetadataNode {
+impl Procedure for AddMetadataNode {
     type Answer = AddedNode;
 
-    async fn run(self, jobs: &Jobs) -> Result<AddedNode, JobError> {
-        match &jobs.metadata {
+    async fn run(self, parts: &ProcessParts) -> Result<AddedNode, ProcedureError> {
+        match &parts.metadata {
             MetadataPlace::Nodes(nodes) => Ok(AddedNode { node: nodes.add(&self.address).await?.0 }),
-            MetadataPlace::OwnDisks => Err(JobError::conflict(
+            MetadataPlace::OwnDisks => Err(ProcedureError::conflict(
                 "`cairn server` keeps the metadata on its own disks: use `cairn admin disk add`",
             )),
         }
@@ -50,18 +50,18 @@ impl Job for AddMetadataNode {
 }
 
 #[async_trait]
-impl Job for RemoveMetadataNode {
+impl Procedure for RemoveMetadataNode {
     type Answer = Done;
 
-    async fn run(self, jobs: &Jobs) -> Result<Done, JobError> {
-        let (node, deadline) = (NodeId(self.node), jobs.context.clock.now() + MOVE_WAIT_MAX);
-        let unreadable = |error| JobError::from(error).context("cannot read the registered nodes and disks");
-        let registered = jobs.client.query(Route::ROOT, GetMembers, deadline).await.map_err(unreadable)?;
+    async fn run(self, parts: &ProcessParts) -> Result<Done, ProcedureError> {
+        let (node, deadline) = (NodeId(self.node), parts.context.clock.now() + MOVE_WAIT_MAX);
+        let unreadable = |error| ProcedureError::from(error).context("cannot read the registered nodes and disks");
+        let registered = parts.client.query(Route::ROOT, GetMembers, deadline).await.map_err(unreadable)?;
         if !registered.nodes.iter().any(|known| known.node == node && known.row.profile.has_role("metadata")) {
             let message = format!("node {} is not a metadata node: see `cairn admin metadata list`", self.node);
-            return Err(JobError::new(ErrorKind::NotFound, message));
+            return Err(ProcedureError::new(ErrorKind::NotFound, message));
         }
-        remove_member(&jobs.client, node, deadline).await?;
+        remove_member(&parts.client, node, deadline).await?;
         Ok(Done {})
     }
 }

@@ -13,7 +13,7 @@ use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId};
 use serde::{Deserialize, Serialize};
 
 use super::verify::position;
-use super::{Job, JobError, Jobs, MetadataPlace};
+use super::{MetadataPlace, Procedure, ProcedureError, ProcessParts};
 use crate::limits::{ANSWER_WAIT_MAX, CHECK_STEP_MAX, STORE_ATTEMPTS_MAX, STORE_PAUSE};
 
 /// Asks for the next bytes of a backup file. The request holds all state of the download, so any gateway can answer it.
@@ -84,23 +84,23 @@ pub struct FinishedRestore {
 }
 
 #[async_trait]
-impl Job for ReadBackup {
+impl Procedure for ReadBackup {
     type Answer = BackupBytes;
 
     /// Begins a backup, or returns the next piece of each unfinished shard. Each call reads from all these shards,
     /// instead of finishing one shard first. The reason is that a node drops its snapshot of a shard if nobody reads
     /// from it for some time.
-    async fn run(self, jobs: &Jobs) -> Result<BackupBytes, JobError> {
-        let Some(backup) = &self.backup else { return begin_backup(jobs).await };
-        let invalid = |error| JobError::invalid(format!("the id of the backup is not valid: {error}"));
+    async fn run(self, parts: &ProcessParts) -> Result<BackupBytes, ProcedureError> {
+        let Some(backup) = &self.backup else { return begin_backup(parts).await };
+        let invalid = |error| ProcedureError::invalid(format!("the id of the backup is not valid: {error}"));
         let id: u64 = backup.parse().map_err(invalid)?;
         let (mut bytes, mut sources) = (Vec::new(), Vec::new());
         for (shard, node) in self.sources {
             let source = BackupSource { shard: ShardId(shard), node: NodeId(node) };
             let piece =
-                jobs.client.backup_piece(id, source, self.piece, jobs.context.clock.now() + ANSWER_WAIT_MAX).await;
+                parts.client.backup_piece(id, source, self.piece, parts.context.clock.now() + ANSWER_WAIT_MAX).await;
             let piece = piece.map_err(|error| piece_failed(error, source))?;
-            bytes.extend(jobs.encoder.piece(&piece));
+            bytes.extend(parts.encoder.piece(&piece));
             sources.extend((!piece.is_last).then_some((shard, node)));
         }
         let next = (!sources.is_empty()).then(|| ReadBackup { backup: self.backup, piece: self.piece + 1, sources });
@@ -108,28 +108,28 @@ impl Job for ReadBackup {
     }
 }
 
-fn piece_failed(error: ServiceError, BackupSource { shard, node }: BackupSource) -> JobError {
+fn piece_failed(error: ServiceError, BackupSource { shard, node }: BackupSource) -> ProcedureError {
     // A node calls the request invalid if it has dropped its snapshot, or is at another piece.
-    let error = if matches!(error, ServiceError::Invalid) { JobError::conflict(error) } else { error.into() };
+    let error = if matches!(error, ServiceError::Invalid) { ProcedureError::conflict(error) } else { error.into() };
     error.context(format!("node {} stopped copying shard {}: back up again", node.0, shard.0))
 }
 
-async fn begin_backup(jobs: &Jobs) -> Result<BackupBytes, JobError> {
-    let header = jobs.client.begin_backup(jobs.context.clock.now() + ANSWER_WAIT_MAX).await?;
-    let header = BackupHeader { is_server: matches!(jobs.metadata, MetadataPlace::OwnDisks), ..header };
+async fn begin_backup(parts: &ProcessParts) -> Result<BackupBytes, ProcedureError> {
+    let header = parts.client.begin_backup(parts.context.clock.now() + ANSWER_WAIT_MAX).await?;
+    let header = BackupHeader { is_server: matches!(parts.metadata, MetadataPlace::OwnDisks), ..header };
     let sources = header.sources.iter().map(|source| (source.shard.0, source.node.0)).collect();
     let next = Some(ReadBackup { backup: Some(header.id.to_string()), piece: 0, sources });
-    Ok(BackupBytes { base64: BASE64_STANDARD.encode(jobs.encoder.header(&header)), next })
+    Ok(BackupBytes { base64: BASE64_STANDARD.encode(parts.encoder.header(&header)), next })
 }
 
 #[async_trait]
-impl Job for CheckRestore {
+impl Procedure for CheckRestore {
     type Answer = RestoreReport;
 
-    async fn run(self, jobs: &Jobs) -> Result<RestoreReport, JobError> {
+    async fn run(self, parts: &ProcessParts) -> Result<RestoreReport, ProcedureError> {
         let from = position(self.shards_done, &self.after)?;
-        let step = jobs.collector.check_restore(from, jobs, jobs.context.clock.now() + CHECK_STEP_MAX).await?;
-        jobs.objects.refresh_placement().await?;
+        let step = parts.collector.check_restore(from, parts, parts.context.clock.now() + CHECK_STEP_MAX).await?;
+        parts.objects.refresh_placement().await?;
         Ok(RestoreReport {
             blobs: step.blobs,
             moved_fragments: step.moved_fragments,
@@ -146,19 +146,19 @@ impl Job for CheckRestore {
 }
 
 #[async_trait]
-impl Job for FinishRestore {
+impl Procedure for FinishRestore {
     type Answer = FinishedRestore;
 
-    async fn run(self, jobs: &Jobs) -> Result<FinishedRestore, JobError> {
-        let cluster = jobs.client.cluster_row(jobs.context.clock.now() + ANSWER_WAIT_MAX).await?;
+    async fn run(self, parts: &ProcessParts) -> Result<FinishedRestore, ProcedureError> {
+        let cluster = parts.client.cluster_row(parts.context.clock.now() + ANSWER_WAIT_MAX).await?;
         let was_under_way = cluster.is_some_and(|row| row.unfinished_restore().is_some());
-        jobs.client.submit(Route::ROOT, command::FinishRestore, jobs.context.clock.now() + ANSWER_WAIT_MAX).await?;
+        parts.client.submit(Route::ROOT, command::FinishRestore, parts.context.clock.now() + ANSWER_WAIT_MAX).await?;
         Ok(FinishedRestore { was_under_way })
     }
 }
 
 #[async_trait]
-impl BlobStore for Jobs {
+impl BlobStore for ProcessParts {
     async fn store_again(&self, label: &Label, old: &BlobPlace, bytes: &[u8]) -> Result<(), String> {
         let mut reason = String::new();
         for _ in 0..STORE_ATTEMPTS_MAX {

@@ -8,7 +8,7 @@ use base64::prelude::BASE64_STANDARD;
 use cairn_repair::CheckPosition;
 use serde::{Deserialize, Serialize};
 
-use super::{Job, JobError, Jobs};
+use super::{Procedure, ProcedureError, ProcessParts};
 use crate::limits::{READ_STEP_MAX, VERIFY_WAIT_MAX};
 
 /// Compares all blobs with the fragments on the disks.
@@ -41,7 +41,7 @@ pub struct Verified {
 }
 
 #[async_trait]
-impl Job for Verify {
+impl Procedure for Verify {
     type Answer = Verified;
 
     /// An empty body asks for the defaults.
@@ -49,7 +49,7 @@ impl Job for Verify {
         if body.is_empty() { Ok(Self::default()) } else { serde_json::from_slice(body) }
     }
 
-    async fn run(self, Jobs { context, collector, .. }: &Jobs) -> Result<Verified, JobError> {
+    async fn run(self, ProcessParts { context, collector, .. }: &ProcessParts) -> Result<Verified, ProcedureError> {
         let deadline = context.clock.now() + if self.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };
         let (found, next) = if self.read {
             collector.verify_data(position(self.shards_done, &self.after)?, deadline).await?
@@ -86,7 +86,7 @@ impl Verified {
 }
 
 /// Decodes the position at which a step of a check begins.
-pub(super) fn position(shards_done: usize, after: &str) -> Result<CheckPosition, JobError> {
-    let invalid = |error| JobError::invalid(format!("the position is not valid: {error}"));
+pub(super) fn position(shards_done: usize, after: &str) -> Result<CheckPosition, ProcedureError> {
+    let invalid = |error| ProcedureError::invalid(format!("the position is not valid: {error}"));
     Ok(CheckPosition { shards_done, after: BASE64_STANDARD.decode(after).map_err(invalid)?.into() })
 }
