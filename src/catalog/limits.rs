@@ -117,6 +117,11 @@ pub const REPLICATOR_SILENCE_MILLIS: u64 = 3_000;
 /// Longest region document (a row with facts about linked regions), in bytes.
 pub const REGION_DOCUMENT_BYTES_MAX: usize = MIB as usize;
 
+/// Most tiers of a cluster. There are fewer storage classes than this, and all tiers are in one row.
+pub const TIERS_MAX: usize = 16;
+/// Largest description of a tier. It leaves room for several certificates.
+pub const TIER_ROW_BYTES_MAX: usize = 16 * 1024;
+
 /// Longest name of a region document, in bytes. A name may contain several ids and bucket names.
 pub const REGION_DOCUMENT_NAME_BYTES_MAX: usize = 1_024;
 

@@ -24,6 +24,8 @@ const SYSTEM_AUTHORITIES: [&str; 3] =
 pub enum Trust {
     /// Certificates from the authorities in this PEM file.
     Only(PathBuf),
+    /// Certificates from the authorities in this PEM text.
+    OnlyText(String),
     /// Certificates from the system's authorities, or from those in these files or in `SSL_CERT_FILE`.
     SystemAnd(Vec<PathBuf>),
     /// Any certificate (`--insecure`).
@@ -40,6 +42,9 @@ impl Trust {
     pub(crate) fn client_config(&self) -> Result<Arc<ClientConfig>, TlsError> {
         match self {
             Self::Only(file) => https_client_config(file),
+            Self::OnlyText(text) => {
+                Ok(ServerTrust::Listed(PemFile::of_text("the authority", text).certificates()?).into_client_config())
+            }
             Self::SystemAnd(files) => {
                 let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|file| file.is_file());
                 let mut trusted = Vec::new();

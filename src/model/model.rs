@@ -9,6 +9,7 @@ use cairn_replication::regions::Regions;
 use cairn_replication::{Replication, ReplicationParts};
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::auth::SigningKeyCache;
+use cairn_tiers::{TierStore, TierStoreParts};
 use cairn_types::ClusterId;
 
 use crate::account_names::AccountNames;
@@ -46,6 +47,7 @@ struct Core {
     vault: Arc<Vault>,
     buckets: Arc<Buckets>,
     replication: Replication,
+    tier_store: TierStore,
     account_names: AccountNames,
     signing_keys: SigningKeyCache,
 }
@@ -58,6 +60,12 @@ impl Model {
         let Components { context, cluster, objects, cluster_key } = components;
         let metadata = objects.metadata().clone();
         let cluster_key = Arc::new(cluster_key);
+        let tier_store = TierStore::new(TierStoreParts {
+            context: context.clone(),
+            metadata: metadata.clone(),
+            cluster,
+            key: cluster_key.wrapping("tiers"),
+        });
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
@@ -81,6 +89,7 @@ impl Model {
             vault,
             buckets,
             replication: Replication::new(parts),
+            tier_store,
             account_names: AccountNames::default(),
             signing_keys: SigningKeyCache::default(),
             context,
@@ -140,6 +149,12 @@ impl Model {
     #[inline]
     pub fn replication(&self) -> &Replication {
         &self.0.replication
+    }
+
+    /// The tiers: buckets on other S3 servers that hold the bytes of cold versions.
+    #[inline]
+    pub fn tier_store(&self) -> &TierStore {
+        &self.0.tier_store
     }
 
     #[inline]

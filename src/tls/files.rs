@@ -45,6 +45,13 @@ impl PemFile {
         Ok(file)
     }
 
+    /// Wraps text that is stored elsewhere than in a file. Errors call the text `name`.
+    pub fn of_text(name: &str, text: &str) -> Self {
+        let mut file = Self { path: name.into(), content: Zeroizing::new(text.into()) };
+        blank_marks(&mut file.content);
+        file
+    }
+
     /// Returns an error that names this file.
     pub fn invalid(&self, reason: impl Display) -> TlsError {
         TlsError { path: self.path.clone(), reason: reason.to_string() }

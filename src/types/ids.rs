@@ -175,6 +175,20 @@ wide_id!(
     /// time.
     UploadId
 );
+wide_id!(
+    /// An object on a tier: 8 bytes of creation time in ms, then 8 random bytes. So a tier lists its objects by age.
+    TierObjectId
+);
+
+impl TierObjectId {
+    pub fn new(created: crate::UnixMillis, random: u64) -> Self {
+        Self((u128::from(created.0) << 64 | u128::from(random)).to_be_bytes())
+    }
+
+    pub fn created(self) -> crate::UnixMillis {
+        crate::UnixMillis((u128::from_be_bytes(self.0) >> 64) as u64)
+    }
+}
 
 fn hex_digit(digit: u8) -> Option<u8> {
     match digit {

@@ -33,7 +33,7 @@ pub use geometry::{FRAGMENTS_MAX, FragmentIndex, Geometry, GeometryError, PerFra
 pub use group_count::GroupCount;
 pub use ids::{
     BucketId, ClusterId, ConfigVersion, DiskId, Epoch, FormatNumber, Generation, GroupId, LogIndex, NodeId,
-    RegionNumber, RequestNumber, SessionId, ShardId, UploadId,
+    RegionNumber, RequestNumber, SessionId, ShardId, TierObjectId, UploadId,
 };
 pub use label::Label;
 pub use names::{BucketName, KEY_BYTES_MAX, NameError, ObjectKey};

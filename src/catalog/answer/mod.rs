@@ -18,6 +18,7 @@ mod members;
 mod parts;
 mod region;
 mod shard;
+mod tier_list;
 mod walk;
 
 use crate::apply::{Halt, refuse, shard_row};
@@ -26,11 +27,11 @@ use crate::keys::ShardContext;
 use crate::query::{
     Answer, BucketUsage, CheckBlobs, DigestVersions, ExportVersions, FindAccessKey, FindAccount, FindBucket,
     FindIdentityDocument, FindRegionDocument, FindUser, FollowFeed, GetCluster, GetFormat, GetMaps, GetMembers,
-    GetOpenSessions, GetReplicators, GetRoster, GetShard, GetUpload, GroupCounts, ListAccessKeys, ListAccountUsers,
-    ListAccounts, ListArrivingUploads, ListBuckets, ListDegraded, ListDeletedBuckets, ListFingerprints, ListGarbage,
-    ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders, ListRegionDocuments, ListRemovals, ListRuns,
-    ListSetAside, ListUntidyShares, ListUploads, ListVersions, LookupVersion, PartRows, Query, RunBlobs, SessionState,
-    TypedQuery,
+    GetOpenSessions, GetReplicators, GetRoster, GetShard, GetTiers, GetUpload, GroupCounts, ListAccessKeys,
+    ListAccountUsers, ListAccounts, ListArrivingUploads, ListBuckets, ListDegraded, ListDeletedBuckets,
+    ListFingerprints, ListGarbage, ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders,
+    ListRegionDocuments, ListRemovals, ListRuns, ListSetAside, ListUntidyShares, ListUploads, ListVersions,
+    LookupVersion, PartRows, Query, RunBlobs, SessionState, TypedQuery,
 };
 use crate::reply::Refusal;
 use crate::state::{CatalogRead, ReadError};
@@ -99,6 +100,7 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::Roster => members::roster(state).map(GetRoster::pack),
         Query::OpenSessions => members::sessions(state, shard).map(GetOpenSessions::pack),
         Query::Replicators => region::replicators(state).map(GetReplicators::pack),
+        Query::Tiers => tier_list::tiers(state).map(GetTiers::pack),
         Query::FindRegionDocument(name) => region::document(state, name).map(FindRegionDocument::pack),
         Query::ListRegionDocuments(query) => region::documents(state, query).map(ListRegionDocuments::pack),
         Query::FindAccessKey(query) => identity::access_key(state, query).map(FindAccessKey::pack),

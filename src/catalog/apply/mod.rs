@@ -45,6 +45,7 @@ mod sender;
 mod session;
 mod share;
 mod stand_in;
+mod tier_list;
 mod unroll;
 mod update;
 

@@ -22,6 +22,7 @@ use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
 use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, ReplaceMetadata, UpdateVersion};
 use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
+use super::tier_list::{DeleteTier, PutTier};
 use crate::reply::{Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Stepped};
 use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster};
 
@@ -427,5 +428,16 @@ commands! {
             shard: Root, session: Required, format: FIRST_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: account::delete;
+
+        /// Adds or changes a tier.
+        121 => PutTier(Box<PutTier>),
+            shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: u64, handler: tier_list::put;
+
+        122 => DeleteTier(DeleteTier),
+            shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_list::delete;
     }
 }

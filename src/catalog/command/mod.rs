@@ -18,6 +18,7 @@ mod multipart;
 mod object;
 mod region;
 mod session;
+mod tier_list;
 mod typed;
 
 use cairn_types::record::record;
@@ -55,6 +56,7 @@ pub use object::{
 };
 pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
+pub use tier_list::{DeleteTier, PutTier};
 pub use typed::{
     ClearDegraded, FinishRestore, MarkDegraded, Noop, RaiseFormat, RequireRelease, SetRange, SetRegionNumber, StandIn,
     TypedCommand,

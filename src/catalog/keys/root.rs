@@ -120,6 +120,10 @@ pub fn owner_prefix(owner: &CanonicalId) -> Vec<u8> {
     root_key(Table::OwnedBucket, &[owner.digits.as_bytes(), &[0]]).to_vec()
 }
 
+pub fn tiers_key() -> Bytes {
+    root_key(Table::Tiers, &[])
+}
+
 pub fn replicators_key() -> Bytes {
     root_key(Table::Replicators, &[])
 }

@@ -94,6 +94,8 @@ pub enum Table {
     Replicators = 80,
     /// Documents about linked regions, by name.
     RegionDocument = 81,
+    /// The list of tiers.
+    Tiers = 84,
 }
 
 impl Table {
@@ -136,7 +138,7 @@ impl Table {
     ];
 
     /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.
-    pub const OF_ROOT: [Self; 18] = [
+    pub const OF_ROOT: [Self; 19] = [
         Self::Cluster,
         Self::Node,
         Self::Disk,
@@ -155,6 +157,7 @@ impl Table {
         Self::OwnedBucket,
         Self::Replicators,
         Self::RegionDocument,
+        Self::Tiers,
     ];
 
     pub const fn byte(self) -> u8 {

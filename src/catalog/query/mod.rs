@@ -51,12 +51,12 @@ pub use region::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
 pub use shard::{BucketUsage, SessionStanding, SessionState, ShareFound};
 pub use typed::{
     FindRegionDocument, GetCluster, GetFormat, GetMaps, GetMembers, GetOpenSessions, GetReplicators, GetRoster,
-    GetShard, ListAccountUsers, ListArrivingUploads, ListRemovals, TypedQuery,
+    GetShard, GetTiers, ListAccountUsers, ListArrivingUploads, ListRemovals, TypedQuery,
 };
 
 use crate::command::BucketScope;
 use crate::reply::Refusal;
-use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, UploadRow, UserRow};
+use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow};
 
 record_choice! {
     /// A query. Queries 1–39 go to data shards (those with object keys). All higher queries go to the root shard. As
@@ -141,6 +141,8 @@ record_choice! {
         65 => ListIdentityDocuments(ListIdentityDocuments),
         66 => ListAccounts(ListAccounts),
         67 => ListAccessKeys(ListAccessKeys),
+        /// The list of tiers.
+        125 => Tiers,
     }
 }
 
@@ -196,6 +198,7 @@ record_choice! {
         66 => Accounts(AccountPage),
         67 => AccessKeys(AccessKeyPage),
         100 => Refused(Refusal),
+        125 => Tiers(TierList),
     }
 }
 

@@ -12,7 +12,7 @@ use super::{
     RunsPage, SessionStanding, SessionState, SetAsidePage, ShareFound, SharePage, UploadPage, UserPage, VersionFound,
     VersionPage,
 };
-use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, UploadRow, UserRow};
+use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow};
 
 /// A query that knows the type of its answer.
 pub trait TypedQuery {
@@ -58,6 +58,10 @@ pub struct GetRoster;
 /// Asks for the list of running replicators. The list is updated only when a replicator reports.
 #[derive(Clone, Copy, Debug)]
 pub struct GetReplicators;
+
+/// Asks for the list of tiers.
+#[derive(Clone, Copy, Debug)]
+pub struct GetTiers;
 
 /// Asks for the removal rows in a range.
 #[derive(Clone, Debug)]
@@ -134,6 +138,7 @@ typed_queries! {
     GetOpenSessions as OpenSessions => OpenSessions(OpenSessions),
     GetRoster as Roster => Roster(Roster),
     GetReplicators as Replicators => Replicators(ReplicatorRoster),
+    GetTiers as Tiers => Tiers(TierList),
     FindRegionDocument as FindRegionDocument(query.0) => RegionDocument(RegionDocumentPage),
     ListRegionDocuments as ListRegionDocuments(query) => RegionDocuments(RegionDocumentPage),
     FindAccessKey as FindAccessKey(query) => AccessKey(Box<AccessKeyFound>),

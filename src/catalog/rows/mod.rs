@@ -25,6 +25,7 @@ mod selection;
 mod session;
 mod shard;
 mod share;
+mod tier_list;
 mod upload;
 mod version;
 mod version_state;
@@ -58,6 +59,7 @@ pub use selection::{RuleFilter, Selection};
 pub use session::{GenerationRow, HorizonRow, LeaseRow, SessionRow};
 pub use shard::{DigestRow, FormatRow, RangeRow, ReleaseInfo, ShardRow};
 pub use share::{ShareRow, ShareState, Usage};
+pub use tier_list::{TierList, TierRow, TierState};
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadOrigin, UploadRow, UploadState};
 pub use version::{
     BodyFacts, BodyPlace, InlinePlace, ObjectLock, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces,

@@ -59,6 +59,7 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListUntidyShares(_)
         | Query::Shard
         | Query::Replicators
+        | Query::Tiers
         | Query::FindRegionDocument(_)
         | Query::ListRegionDocuments(_)
         | Query::ListBuckets(_)

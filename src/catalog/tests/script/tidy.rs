@@ -202,6 +202,7 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::Reader => row::<ReaderRow>(value),
         Table::SetAside => row::<SetAsideRow>(value),
         Table::Replicators => row::<ReplicatorRoster>(value),
+        Table::Tiers => row::<TierList>(value),
         Table::RegionDocument => row::<RegionDocumentRow>(value),
         Table::Format => row::<FormatRow>(value),
         Table::ReservedId => row::<ReservedIdRow>(value),

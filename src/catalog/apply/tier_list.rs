@@ -1,0 +1,46 @@
+//! Changes the root shard's list of tiers.
+
+use cairn_types::record::Record;
+
+use super::draft::Draft;
+use super::halt::{Halt, refuse};
+use super::identity::check_name;
+use crate::command::{DeleteTier, PutTier};
+use crate::keys::tiers_key;
+use crate::limits::{TIER_ROW_BYTES_MAX, TIERS_MAX};
+use crate::reply::Refusal;
+use crate::rows::{TierList, TierState};
+use crate::state::CatalogRead;
+
+pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutTier) -> Result<u64, Halt> {
+    check_name(&[&command.tier.name])?;
+    let mut list = next_list(draft, command.list_version)?;
+    list.tiers.retain(|tier| tier.name != command.tier.name);
+    if list.tiers.len() >= TIERS_MAX || command.tier.encode().len() > TIER_ROW_BYTES_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    let place = list.tiers.partition_point(|tier| tier.name < command.tier.name);
+    list.tiers.insert(place, command.tier.clone());
+    draft.put(tiers_key(), &list);
+    Ok(list.version)
+}
+
+pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteTier) -> Result<(), Halt> {
+    let mut list = next_list(draft, command.list_version)?;
+    let Some(tier) = list.find(&command.name) else { return refuse(Refusal::NoSuchEntity) };
+    if tier.state != TierState::Closed {
+        return refuse(Refusal::EntityInUse);
+    }
+    list.tiers.retain(|tier| tier.name != command.name);
+    draft.put(tiers_key(), &list);
+    Ok(())
+}
+
+/// Returns the list with its next version. Refuses unless its present version is `expected`.
+fn next_list<S: CatalogRead>(draft: &Draft<'_, S>, expected: u64) -> Result<TierList, Halt> {
+    let list: TierList = draft.get(&tiers_key())?.unwrap_or_default();
+    if list.version != expected {
+        return refuse(Refusal::VersionDiffers(list.version));
+    }
+    Ok(TierList { version: expected + 1, ..list })
+}

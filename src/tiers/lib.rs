@@ -1,0 +1,19 @@
+//! Keeps the bytes of cold versions on *tiers*. A tier is a bucket on any S3 server.
+//!
+//! [`TierStore`] knows the tiers of the cluster. A [`Tier`] writes, reads and deletes the objects of one of them.
+//!
+//! # Invariants
+//! The ids refer to `docs/internals/invariants.md`.
+//!
+//! Everything that leaves for a tier is encrypted, and the names there reveal no bucket or key. D6: a read returns the
+//! uploaded bytes or an error. A tier that hangs delays only the calls to that tier.
+//!
+//! # Limits
+//! [`limits`].
+
+mod error;
+pub mod limits;
+mod store;
+
+pub use error::{SourceError, TierError};
+pub use store::{ObjectLabel, Probe, Purpose, Source, Tier, TierRead, TierStore, TierStoreParts};

@@ -1,0 +1,54 @@
+//! The limits of tiers. Numbers of calls count for one tier in one process.
+
+use std::time::Duration;
+
+use cairn_http_client::Timeouts;
+use cairn_types::{KIB, MIB};
+
+/// Age at which a process reads the list of tiers again.
+pub const TIER_LIST_AGE_MAX: Duration = Duration::from_secs(1);
+/// Longest wait for the list of tiers.
+pub(crate) const TIER_LIST_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Longest wait of an S3 client for the first bytes from a tier, retries included. Far below the 60 s after which SDKs
+/// give up.
+pub(crate) const FIRST_BYTES_WAIT_MAX: Duration = Duration::from_secs(5);
+/// For reads, listings and deletions.
+pub(crate) const READ_TIMEOUTS: Timeouts =
+    Timeouts { connect: Duration::from_secs(10), tcp_handshake: None, stall: Duration::from_secs(20) };
+/// For uploads. Some servers copy all parts before they confirm a multipart upload.
+pub(crate) const WRITE_TIMEOUTS: Timeouts = Timeouts { stall: Duration::from_secs(120), ..READ_TIMEOUTS };
+/// Longest time for a whole XML answer. A server may send blanks for minutes while it completes a large upload.
+pub(crate) const DOCUMENT_WAIT_MAX: Duration = Duration::from_secs(3_600);
+/// Longest time for one step of a probe, for which an operator waits.
+pub(crate) const PROBE_STEP_MAX: Duration = Duration::from_secs(15);
+/// Age at which the object of an interrupted probe is deleted by the next probe.
+pub(crate) const PROBE_AGE_MAX_MILLIS: u64 = 3_600_000;
+/// Pauses between the attempts of a call. The jobs try again later, so these only bridge single failures.
+pub(crate) const RETRY_PAUSES: [Duration; 3] =
+    [Duration::from_millis(20), Duration::from_millis(200), Duration::from_millis(800)];
+
+/// Reads of S3 clients in flight. Each holds a connection and about 0.5 MiB.
+pub(crate) const CLIENT_READS_MAX: usize = 128;
+/// Longest wait for one of those places.
+pub(crate) const CLIENT_QUEUE_WAIT_MAX: Duration = Duration::from_secs(1);
+/// Background calls of each kind in flight: uploads, downloads, and others.
+pub(crate) const BACKGROUND_CALLS_MAX: usize = 16;
+/// Lowest bandwidth of a process in bytes per second. At this rate each upload sends a segment every 16 s, and AWS
+/// closes a connection that is idle for 20 s.
+pub const BANDWIDTH_MIN: u64 = 64 * KIB;
+/// A transfer may be this far ahead of its bandwidth, so that fast transfers do not sleep for each segment.
+pub(crate) const BANDWIDTH_BURST: Duration = Duration::from_millis(50);
+
+/// Encrypted segments in the smallest part of a multipart upload: 16 MiB. A smaller object is sent in one request.
+pub(crate) const PART_SEGMENTS_MIN: u64 = 256;
+/// S3's limit for the parts of one upload.
+pub(crate) const PARTS_MAX: u64 = 10_000;
+/// Longest encrypted label of an object. The label of a version with 20,000 parts and appends is shorter.
+pub const LABEL_BYTES_MAX: usize = 8 * MIB as usize;
+/// Bytes that are read from the end of an object in the hope that they hold the whole label.
+pub(crate) const LABEL_GUESS_BYTES: usize = 4 * KIB as usize;
+/// Longest XML answer. A page of 1,000 names has about 0.5 MB.
+pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 * MIB as usize;
+/// Most pages without a useful entry in one listing, so that a server that repeats itself cannot hold a job for good.
+pub(crate) const EMPTY_PAGES_MAX: usize = 1_000;

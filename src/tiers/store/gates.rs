@@ -1,0 +1,164 @@
+//! Bounds the calls and the bandwidth of one process to one tier.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_runtime::{Clock, Instant};
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::limits::{BACKGROUND_CALLS_MAX, BANDWIDTH_BURST, BANDWIDTH_MIN, CLIENT_READS_MAX};
+
+/// Each kind of call has its own places. So moves never delay clients, and an upload that reads from a tier cannot wait
+/// for itself.
+pub(super) struct Gates {
+    pub(super) client_reads: Places,
+    pub(super) uploads: Places,
+    pub(super) downloads: Places,
+    pub(super) other_calls: Places,
+    pub(super) outbound: Pacer,
+    pub(super) inbound: Pacer,
+    pub(super) breaker: Breaker,
+}
+
+impl Gates {
+    pub(super) fn new(clock: &Clock) -> Self {
+        Self {
+            client_reads: Places::new(CLIENT_READS_MAX),
+            uploads: Places::new(BACKGROUND_CALLS_MAX),
+            downloads: Places::new(BACKGROUND_CALLS_MAX),
+            other_calls: Places::new(BACKGROUND_CALLS_MAX),
+            outbound: Pacer::new(clock),
+            inbound: Pacer::new(clock),
+            breaker: Breaker { state: Mutex::new(Health::Answered(clock.now())), trial: Places::new(1) },
+        }
+    }
+
+    /// Limits this process to an equal share of `bandwidth`. 0 lifts the limit.
+    pub(super) fn share_bandwidth(&self, bandwidth: u64, sharers: usize) {
+        let share = (bandwidth > 0).then(|| (bandwidth / sharers.max(1) as u64).max(BANDWIDTH_MIN));
+        self.outbound.state.lock().bytes_per_second = share;
+        self.inbound.state.lock().bytes_per_second = share;
+    }
+}
+
+pub(super) struct Places(Arc<Semaphore>);
+
+impl Places {
+    fn new(count: usize) -> Self {
+        Self(Arc::new(Semaphore::new(count)))
+    }
+
+    pub(super) async fn take(&self) -> OwnedSemaphorePermit {
+        Arc::clone(&self.0).acquire_owned().await.expect("the semaphore is never closed")
+    }
+}
+
+/// Spaces out the transfers of one direction.
+pub(super) struct Pacer {
+    clock: Clock,
+    state: Mutex<Pace>,
+}
+
+struct Pace {
+    bytes_per_second: Option<u64>,
+    /// The time at which the bytes so far fit into the bandwidth.
+    paid: Instant,
+}
+
+impl Pacer {
+    fn new(clock: &Clock) -> Self {
+        Self { clock: clock.clone(), state: Mutex::new(Pace { bytes_per_second: None, paid: clock.now() }) }
+    }
+
+    /// Waits until `bytes` more fit into the bandwidth.
+    pub(super) async fn admit(&self, bytes: usize) {
+        let ahead = {
+            let mut state = self.state.lock();
+            let Some(rate) = state.bytes_per_second else { return };
+            let now = self.clock.now();
+            state.paid = state.paid.max(now) + Duration::from_nanos(bytes as u64 * 1_000_000_000 / rate);
+            state.paid - now
+        };
+        if ahead > BANDWIDTH_BURST {
+            self.clock.sleep(ahead.saturating_sub(BANDWIDTH_BURST / 2)).await;
+        }
+    }
+}
+
+/// A circuit breaker for the reads of clients. While the tier hangs, one read at a time tries it, and the others fail
+/// at once. Otherwise they would occupy the gateway's places for requests.
+pub(super) struct Breaker {
+    state: Mutex<Health>,
+    trial: Places,
+}
+
+#[derive(Clone, Copy)]
+enum Health {
+    Answered(Instant),
+    Hangs,
+}
+
+/// The tier hangs, and another read is already trying it.
+pub(super) struct Hangs;
+
+impl Breaker {
+    /// Admits a read, which keeps the result until it has an answer.
+    pub(super) fn admit(&self) -> Result<Option<OwnedSemaphorePermit>, Hangs> {
+        match *self.state.lock() {
+            Health::Answered(_) => Ok(None),
+            Health::Hangs => Arc::clone(&self.trial.0).try_acquire_owned().map(Some).map_err(|_| Hangs),
+        }
+    }
+
+    pub(super) fn note_answer(&self, now: Instant) {
+        *self.state.lock() = Health::Answered(now);
+    }
+
+    /// Notes that a read has timed out. If another read got an answer meanwhile, only one object is slow.
+    pub(super) fn note_silence(&self, since: Instant) {
+        let mut state = self.state.lock();
+        if matches!(*state, Health::Answered(at) if at <= since) {
+            *state = Health::Hangs;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use cairn_runtime::sim;
+
+    use super::Gates;
+
+    #[test]
+    fn two_replicators_get_half_of_the_bandwidth_each_and_idle_time_is_not_saved_up() {
+        sim::run(1, |context| async move {
+            let gates = Gates::new(&context.clock);
+            gates.share_bandwidth(2 << 20, 2);
+            context.clock.sleep(Duration::from_secs(60)).await;
+            let began = context.clock.now();
+            for _ in 0..160 {
+                gates.outbound.admit(64 << 10).await;
+            }
+            let millis = (context.clock.now() - began).as_millis();
+            assert!((9_900..10_100).contains(&millis), "{millis}");
+        });
+    }
+
+    #[test]
+    fn one_slow_object_does_not_count_as_a_hung_tier() {
+        sim::run(1, |context| async move {
+            let (breaker, began) = (Gates::new(&context.clock).breaker, context.clock.now());
+            let admitted = || [breaker.admit(), breaker.admit()].iter().flatten().count();
+            breaker.note_answer(began + Duration::from_secs(1));
+            breaker.note_silence(began);
+            assert_eq!(admitted(), 2);
+            breaker.note_silence(began + Duration::from_secs(2));
+            assert_eq!((admitted(), admitted()), (1, 1));
+            breaker.note_answer(began + Duration::from_secs(9));
+            assert_eq!(admitted(), 2);
+        });
+    }
+}
