@@ -12,6 +12,8 @@
 //! [`limits`].
 
 mod error;
+#[cfg(any(test, feature = "testing"))]
+pub mod fake;
 pub mod limits;
 mod store;
 

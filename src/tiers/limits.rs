@@ -41,7 +41,7 @@ pub const BANDWIDTH_MIN: u64 = 64 * KIB;
 pub(crate) const BANDWIDTH_BURST: Duration = Duration::from_millis(50);
 
 /// Encrypted segments in the smallest part of a multipart upload: 16 MiB. A smaller object is sent in one request.
-pub(crate) const PART_SEGMENTS_MIN: u64 = 256;
+pub(crate) const PART_SEGMENTS_MIN: u64 = if cfg!(test) { 2 } else { 256 };
 /// S3's limit for the parts of one upload.
 pub(crate) const PARTS_MAX: u64 = 10_000;
 /// Longest encrypted label of an object. The label of a version with 20,000 parts and appends is shorter.

@@ -63,7 +63,7 @@ impl Server {
     /// Returns the last `bytes` of an object, or all of a shorter one.
     pub(super) async fn tail(&self, object: &str, bytes: usize) -> Result<Vec<u8>, CallError> {
         let call = Call::new(Method::GET, object).header("range", &format!("bytes=-{bytes}"));
-        Ok(self.open(&call).await?.body_mut().read_to_end(bytes).await?)
+        self.fetch(&call, bytes).await
     }
 
     /// Returns the next names in `folder` that `parse` accepts, or nothing at the end. `parse` and `after` know names

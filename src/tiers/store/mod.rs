@@ -7,6 +7,8 @@ mod probe;
 mod read;
 mod sealed;
 mod server;
+#[cfg(test)]
+mod tests;
 mod tier;
 mod upload;
 

@@ -173,6 +173,15 @@ impl Server {
         self.repeat(|signing| self.attempt(call, signing)).await
     }
 
+    /// Sends a call, and returns the bytes of its answer.
+    #[boxed]
+    pub(super) async fn fetch(&self, call: &Call<'_>, bytes_max: usize) -> Result<Vec<u8>, CallError> {
+        self.repeat(
+            |signing| async move { Ok(self.attempt(call, signing).await?.body_mut().read_to_end(bytes_max).await?) },
+        )
+        .await
+    }
+
     /// Sends a call, and reads its answer. Also fails if an answer with the status 200 holds an error.
     #[boxed]
     pub(super) async fn send(&self, call: &Call<'_>) -> Result<Response<String>, CallError> {
