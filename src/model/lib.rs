@@ -36,6 +36,7 @@ pub mod other_regions;
 mod policy_format;
 mod replication_host;
 mod settings;
+mod upgrade;
 
 pub use account_names::{AccountNames, KnownAccount};
 pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnreadableSecret};
@@ -43,3 +44,4 @@ pub use generic_error::log_and_convert;
 pub use model::{Components, MakeLink, Model};
 pub use policy_format::refusal_by_format;
 pub use settings::{EncryptAll, InsecureSseC, ModelSettings};
+pub use upgrade::unfinished_upgrade;

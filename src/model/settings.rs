@@ -1,6 +1,7 @@
 //! The settings that apply to identities, keys and buckets.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 #[derive(Clone, Debug)]
 pub struct ModelSettings {
@@ -9,12 +10,19 @@ pub struct ModelSettings {
     pub encrypt_all: EncryptAll,
     /// The addresses of this process's S3 port. Other regions use them, unless the administrator names other endpoints.
     pub own_addresses: Vec<SocketAddr>,
+    /// The setting `finish-upgrade-after` of `cairn server`. `None` in a cluster of many processes.
+    pub finish_upgrade_after: Option<Duration>,
 }
 
 impl ModelSettings {
     /// Returns the default settings for a region.
     pub fn new(region: &str) -> Self {
-        Self { region: region.to_owned(), encrypt_all: EncryptAll::default(), own_addresses: Vec::new() }
+        Self {
+            region: region.to_owned(),
+            encrypt_all: EncryptAll::default(),
+            own_addresses: Vec::new(),
+            finish_upgrade_after: None,
+        }
     }
 }
 

@@ -43,7 +43,17 @@ pub async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> 
     let Joined { client, cluster, node, region, cluster_key } = joining.join(&process.context).await?;
     let nodes = metadata_nodes::Admission { context: process.context.clone(), client: client.clone(), trust };
     let metadata = MetadataPlace::Nodes(Arc::new(nodes));
-    let edge = Edge { client, cluster, node, region, cluster_key, local: None, settings: config.s3, metadata };
+    let edge = Edge {
+        client,
+        cluster,
+        node,
+        region,
+        cluster_key,
+        local: None,
+        settings: config.s3,
+        metadata,
+        finish_upgrade_after: None,
+    };
     start_edge(&process, edge, fragment_services(&process, None, config.disk_calls_max), listeners).await
 }
 

@@ -55,6 +55,8 @@ pub(super) struct Edge {
     pub(super) local: Option<Arc<LocalDisks>>,
     pub(super) settings: S3Settings,
     pub(super) metadata: MetadataPlace,
+    /// `None` in a gateway, which never finishes an upgrade by itself.
+    pub(super) finish_upgrade_after: Option<Duration>,
 }
 
 /// Returns a handle for reaching the disks of all storage nodes. `local` is the storage node of this process, if it has
@@ -150,6 +152,7 @@ pub(super) async fn start_edge(
         region: edge.region.clone(),
         encrypt_all: edge.settings.data_path.encrypt_all,
         own_addresses: own_addresses(listeners.s3.local_address()?),
+        finish_upgrade_after: edge.finish_upgrade_after,
     };
     let model = Model::new(components, model_settings, http_link);
     let regions = LinkedRegions::new(model.clone());

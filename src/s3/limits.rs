@@ -60,7 +60,15 @@ pub const REPLICATION_DESTINATIONS_MAX: usize = 28;
 pub const REPLICATION_EXCLUSIONS_MAX: usize = 100;
 /// Minutes in `<ReplicationTime>` and `<Metrics>` of a replication rule. S3 allows only this value.
 pub const REPLICATION_MINUTES: u32 = 15;
-/// Length of the id of a CORS or replication rule, in characters (S3's limit).
+/// Rules of a lifecycle configuration (S3's limit).
+pub const LIFECYCLE_RULES_MAX: usize = 1_000;
+/// Days in a lifecycle rule (S3's limit: a signed integer of 32 bits).
+pub const LIFECYCLE_DAYS_MAX: i64 = 2_147_483_647;
+/// Highest `NewerNoncurrentVersions` of a lifecycle rule (S3's limit).
+pub const LIFECYCLE_KEPT_VERSIONS_MAX: i64 = 100;
+/// Smallest object that a lifecycle rule moves to another class by default (S3's limit).
+pub const TRANSITION_BYTES_MIN: u64 = 128 * KIB;
+/// Length of the id of a CORS, lifecycle or replication rule, in characters (S3's limit).
 pub const RULE_ID_CHARS_MAX: usize = 255;
 /// Origins, methods or headers of one CORS rule. The limit bounds the work of matching a request against the rule.
 pub const CORS_PATTERNS_MAX: usize = 1_000;
@@ -99,6 +107,9 @@ pub const DELETE_OBJECTS_BODY_BYTES_MAX: usize = 2 * MIB as usize;
 pub const COMPLETE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
 /// Size of the XML body of `PutBucketReplication`: 1,000 rules of 1 KiB each.
 pub const REPLICATION_BODY_BYTES_MAX: usize = MIB as usize;
+/// Size of the XML body of `PutBucketLifecycleConfiguration`: 1,000 rules of 4 KiB each. That is enough for the longest
+/// id and prefix, every action, and ten tags of 100 bytes.
+pub const LIFECYCLE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
 /// Size of the XML or JSON body of any other configuration. The longest is a bucket's policy.
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
 /// Size of the URL-encoded body of a request to STS (AWS's Security Token Service).

@@ -165,7 +165,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Returns the bucket's id for storing bytes, and ties the request to this bucket.
     ///
     /// The bytes are stored under this id, with the current encryption settings. So from here on, the request fails
-    /// if the bucket is re-created or its encryption settings change.
+    /// if the bucket is re-created or its encryption settings or default class change.
     pub(crate) fn pin(&mut self) -> BucketId {
         self.pin = Pin::Held;
         self.bucket.id

@@ -10,8 +10,10 @@ use cairn_model::log_and_convert;
 use cairn_objects::limits::COMPLETE_TRIES_MAX;
 use cairn_objects::{CompleteParts, ListedUploadPart, ObjectError, UploadParts};
 use cairn_policy::Action;
+use cairn_s3::lifecycle::RemovalNotice;
 use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput, CompletedPart};
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::UnixMillis;
 
 use self::encrypt::complete_encrypted;
 use super::Serve;
@@ -68,7 +70,8 @@ async fn complete_upload(
         original: None,
     };
     let completed = retry_on_change!(bucket, complete_with_current_parts(&exchange, &bucket, &request, &command));
-    let (completed, encryption) = completed.map_err(|error| with_mismatch_details(error, &request, &command.parts))?;
+    let Outcome { completed, encryption, expiration } =
+        completed.map_err(|error| with_mismatch_details(error, &request, &command.parts))?;
     let shows_checksum = match &encryption {
         UploadEncryption::Plain => true,
         // A few bytes can be recovered from their CRC, and somebody else might have uploaded the parts. So show the
@@ -83,8 +86,15 @@ async fn complete_upload(
         version_id: bucket.configuration().shown_new_id(completed.version.id()),
         etag: completed.facts.etag,
         encryption: shown_encryption(encryption.row(), request.encryption.customer_key()),
+        expiration,
         request,
     })
+}
+
+struct Outcome {
+    completed: Completed,
+    encryption: UploadEncryption,
+    expiration: Option<RemovalNotice>,
 }
 
 /// The encryption of the upload that a request completes.
@@ -122,7 +132,7 @@ async fn complete_with_current_parts(
     bucket: &AuthorisedBucket,
     request: &CompleteMultipartUpload,
     command: &CompleteParts,
-) -> Result<(Completed, UploadEncryption), CallFailure> {
+) -> Result<Outcome, CallFailure> {
     let (objects, view) = (bucket.objects(), bucket.view());
     let mut command = command.clone();
     let mut tries = 1;
@@ -136,12 +146,19 @@ async fn complete_with_current_parts(
             Err(ObjectError::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
+        let outcome = |completed: Completed, encryption| {
+            let (key, modified) = (request.key.as_str(), UnixMillis(completed.version.order.time));
+            let meta = stored_parts.as_ref().map(|parts| &parts.upload().meta);
+            let expiration =
+                meta.and_then(|meta| bucket.configuration().expiration(key, modified, completed.facts.size, meta));
+            Outcome { completed, encryption, expiration }
+        };
         if let Some(parts) = &stored_parts {
             command.lock = lock_to_publish(bucket, parts.upload())?;
             if let Some(new) = encryption_to_add(exchange, bucket, parts.upload()).await? {
                 let encryption = UploadEncryption::Encrypted(new.row.clone());
                 let completed = Box::pin(complete_encrypted(exchange, bucket, &command, parts, new)).await;
-                return Ok((completed.map_err(CallFailure::Final)?, encryption));
+                return Ok(outcome(completed.map_err(CallFailure::Final)?, encryption));
             }
         }
         let encryption = stored_parts.as_ref().map_or(UploadEncryption::Unknown, UploadEncryption::of);
@@ -152,7 +169,7 @@ async fn complete_with_current_parts(
                 return Err(ObjectError::BadDigest(None).into());
             }
             Err(error) => return Err(error.into()),
-            Ok(completed) => return Ok((completed, encryption)),
+            Ok(completed) => return Ok(outcome(completed, encryption)),
         }
     }
 }

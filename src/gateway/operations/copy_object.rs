@@ -108,13 +108,15 @@ async fn try_copy(
     };
     let copied = copied.map_err(|error| with_condition(error, &copy.precondition))?;
 
+    let last_modified = UnixMillis(copied.published.order.time);
     Ok(CopyObjectOutput {
         etag: copied.etag,
-        last_modified: UnixMillis(copied.published.order.time),
+        last_modified,
         checksum: copied.checksum,
         version_id: bucket.shown_id(copied.published.id()),
         source_version_id: source.shown_id(found.version().id()),
         encryption: encryption_output,
+        expiration: bucket.configuration().expiration(copy.key.as_str(), last_modified, found.size(), &copied.meta),
     })
 }
 
@@ -175,6 +177,7 @@ struct Attempt<'a> {
 
 struct Copied {
     published: Published,
+    meta: ObjectMeta,
     etag: ETag,
     checksum: Option<ObjectChecksum>,
 }
@@ -187,7 +190,7 @@ impl Attempt<'_> {
             key: self.copy.key.clone(),
             precondition: self.copy.precondition.clone(),
             source: version.order,
-            meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta() },
+            meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta(bucket) },
         };
         let published = retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
@@ -195,7 +198,7 @@ impl Attempt<'_> {
             bucket.objects().replace_metadata(&view, request).await.map_err(CallFailure::from)
         })?;
         let checksum = object_checksum(&version.facts, parts_count(version));
-        Ok(Copied { published, etag: version.facts.etag.clone(), checksum })
+        Ok(Copied { published, meta: request.meta, etag: version.facts.etag.clone(), checksum })
     }
 
     /// Stores the source's bytes a second time, and publishes them as a new version.
@@ -208,13 +211,13 @@ impl Attempt<'_> {
         let request = PutRequest {
             key: self.copy.key.clone(),
             precondition: self.copy.precondition.clone(),
-            meta: ObjectMeta { encryption: encryption.map(|new| new.row), ..self.meta() },
+            meta: ObjectMeta { encryption: encryption.map(|new| new.row), ..self.meta(bucket) },
             checksum: None,
         };
         let published = self.protection.publish(bucket, &request, &staged).await?;
         let measured = staged.measured();
         let checksum = ObjectChecksum::FullObject(measured.requested_checksum.unwrap_or(measured.crc64_nvme));
-        Ok(Copied { published, etag: measured.etag(), checksum: Some(checksum) })
+        Ok(Copied { published, meta: request.meta, etag: measured.etag(), checksum: Some(checksum) })
     }
 
     /// Stores the source's bytes under the new key, without making them visible. The checksum keeps the source's
@@ -238,7 +241,7 @@ impl Attempt<'_> {
     }
 
     /// Returns the metadata of the copy: from the source or from the request, as the request says.
-    fn meta(&self) -> ObjectMeta {
+    fn meta(&self, bucket: &AuthorisedBucket) -> ObjectMeta {
         let copy = self.copy;
         let owner = &self.protection.writer;
         let source = &self.found.version().meta;
@@ -258,6 +261,6 @@ impl Attempt<'_> {
             CopyTags::Copy => TagSet::from_stored(source.tags.clone()),
             CopyTags::Replace(tags) => tags.clone(),
         };
-        with_settings(base, tags, &copy.settings)
+        with_settings(bucket, base, tags, &copy.settings)
     }
 }

@@ -36,6 +36,8 @@ impl Serve for CreateMultipartUpload {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
+        // The shard notes a slightly later time, so the upload lasts at least until the date that is shown.
+        let began = bucket.now();
         let (upload_id, encryption) = loop {
             match begin(exchange, bucket, &self).await {
                 Ok(begun) => break begun,
@@ -43,7 +45,8 @@ impl Serve for CreateMultipartUpload {
             }
         };
         let encryption = shown_encryption(encryption.as_ref(), self.settings.encryption.customer_key());
-        Ok(CreateMultipartUploadOutput { request: self, upload_id, encryption }.into())
+        let abort = bucket.configuration().upload_abort(self.key.as_str(), began);
+        Ok(CreateMultipartUploadOutput { request: self, upload_id, encryption, abort }.into())
     }
 }
 
@@ -56,7 +59,7 @@ async fn begin(
     let (initiator, _) = exchange.require_account()?;
     let protection = Protection::checked(exchange, bucket, &create.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &create.settings.encryption).await?.map(|new| new.row);
-    let upload = new_upload(create, initiator, encryption);
+    let upload = new_upload(bucket, create, initiator, encryption);
     let upload_id = retry_on_change!(bucket, |view| async {
         let mut upload = upload.clone();
         protection.apply_to(bucket, &mut upload.meta)?;
@@ -76,8 +79,14 @@ fn origin_of(exchange: &Exchange, create: &CreateMultipartUpload, meta: &ObjectM
     }
 }
 
-fn new_upload(create: &CreateMultipartUpload, initiator: &CanonicalId, encryption: Option<Encryption>) -> NewUpload {
+fn new_upload(
+    bucket: &AuthorisedBucket,
+    create: &CreateMultipartUpload,
+    initiator: &CanonicalId,
+    encryption: Option<Encryption>,
+) -> NewUpload {
     let meta = new_meta(
+        bucket,
         initiator,
         create.headers.clone(),
         create.user_metadata.clone(),

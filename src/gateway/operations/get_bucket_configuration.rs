@@ -9,7 +9,9 @@ use http::StatusCode;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::bucket_configuration::{actions, object_lock, ownership, policy, replication, versioning};
+use crate::steps::bucket_configuration::{
+    actions, default_class, lifecycle, object_lock, ownership, policy, replication, versioning,
+};
 
 impl Serve for GetBucketConfiguration {
     type Access = DecidedBeforeServing;
@@ -43,6 +45,8 @@ impl Serve for GetBucketConfiguration {
 /// Returns the configuration for the client, or `None` if it is not set. Most kinds are shown as they are stored.
 fn response(bucket: &Bucket, kind: BucketConfiguration) -> Result<Option<Response>, S3Error> {
     Ok(match kind {
+        BucketConfiguration::DefaultStorageClass => Some(default_class::response(bucket)),
+        BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,
         BucketConfiguration::ObjectLock => object_lock::response(bucket),
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
         BucketConfiguration::Policy => policy::response(bucket),

@@ -58,6 +58,7 @@ impl Serve for ListParts {
             parts,
             // A request for zero parts is never truncated: a client that asks for the next page would never advance.
             is_truncated: page.more && self.max_parts > 0,
+            abort: bucket.configuration().upload_abort(self.key.as_str(), upload.initiated),
             request: self,
         };
         Ok(output.into())

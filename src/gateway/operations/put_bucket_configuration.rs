@@ -11,7 +11,9 @@ use cairn_s3::tagging::{TagHolder, TagSet};
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::bucket_configuration::{Change, actions, object_lock, ownership, policy, replication, versioning};
+use crate::steps::bucket_configuration::{
+    Change, actions, default_class, lifecycle, object_lock, ownership, policy, replication, versioning,
+};
 
 impl Serve for PutBucketConfiguration {
     type Access = DecidedBeforeServing;
@@ -38,7 +40,7 @@ impl Serve for PutBucketConfiguration {
         retry_on_change!(bucket, async {
             change_of(exchange, bucket, &self, document).await?.apply(exchange, bucket).await
         })?;
-        Ok(PutBucketConfigurationOutput { kind: self.kind }.into())
+        Ok(PutBucketConfigurationOutput { kind: self.kind, minimum_size: self.minimum_size }.into())
     }
 }
 
@@ -58,6 +60,10 @@ async fn change_of(
         BucketConfiguration::RequestPayment => store(RequestPayment::parse(document)?.to_xml()),
         BucketConfiguration::Tagging => store(TagSet::parse_document(TagHolder::Bucket, document)?.to_xml()),
 
+        BucketConfiguration::DefaultStorageClass => {
+            default_class::change(exchange, bucket.configuration(), document).await?
+        }
+        BucketConfiguration::Lifecycle => lifecycle::change(exchange, document, put.minimum_size).await?,
         BucketConfiguration::ObjectLock => object_lock::change(bucket.configuration(), document)?,
         BucketConfiguration::OwnershipControls => ownership::change(bucket.configuration(), document)?,
         BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,

@@ -13,8 +13,9 @@ use cairn_s3::S3Error;
 use cairn_s3::archive::Unpacking;
 use cairn_s3::checksum::ObjectChecksum;
 use cairn_s3::encryption::ShownEncryption;
+use cairn_s3::lifecycle::RemovalNotice;
 use cairn_s3::operation::{PutObject, PutObjectOutput};
-use cairn_types::{ObjectKey, VersionId};
+use cairn_types::{ObjectKey, UnixMillis, VersionId};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
@@ -92,6 +93,7 @@ async fn stage_body(
 struct NewVersion {
     id: Option<VersionId>,
     encryption: Option<ShownEncryption>,
+    expiration: Option<RemovalNotice>,
 }
 
 /// Makes the staged body visible as the latest version of its key, if the request's condition holds.
@@ -102,12 +104,14 @@ async fn publish(
     encryption: Option<NewEncryption>,
     body: &StagedBody,
 ) -> Result<NewVersion, S3Error> {
-    let mut meta = new_meta(&protection.writer, put.headers, put.user_metadata, put.tags, &put.settings);
+    let mut meta = new_meta(bucket, &protection.writer, put.headers, put.user_metadata, put.tags, &put.settings);
     meta.encryption = encryption.map(|new| new.row);
     let request = PutRequest { key: put.key, precondition: put.precondition.clone(), meta, checksum: body.checksum };
     let published = protection.publish(bucket, &request, &body.staged).await;
     let published = published.map_err(|error| with_condition(error, &put.precondition))?;
+    let (modified, size) = (UnixMillis(published.order.time), body.staged.measured().size);
     Ok(NewVersion {
+        expiration: bucket.configuration().expiration(request.key.as_str(), modified, size, &request.meta),
         id: bucket.configuration().shown_new_id(published.id()),
         encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
     })
@@ -123,5 +127,6 @@ fn output(version: NewVersion, body: &StagedBody) -> PutObjectOutput {
         version_id: version.id,
         encryption: version.encryption,
         object_size: None,
+        expiration: version.expiration,
     }
 }

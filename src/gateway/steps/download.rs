@@ -85,7 +85,9 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
         let right = Right::on_object(action, key, read.version_id);
         if bucket.may_on_version(&right, version) { Some(lock) } else { None }
     };
+    let expiration = || bucket.configuration().expiration(key.as_str(), version.last_modified(), found.size(), meta);
     ShownSettings {
+        expiration: found.is_latest().then(expiration).flatten(),
         encryption: shown_encryption(meta.encryption.as_ref(), read.customer_key.as_ref()),
         replication: shown_replication(bucket.configuration().routes(), key, version, found.deliveries()),
         storage_class: meta.class,

@@ -8,6 +8,7 @@ pub(crate) mod delete;
 pub(crate) mod download;
 pub(crate) mod encryption;
 pub(crate) mod facts;
+pub(crate) mod format;
 pub(crate) mod listed_metadata;
 pub(crate) mod listing;
 pub(crate) mod new_object;

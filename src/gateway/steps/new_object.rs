@@ -13,7 +13,7 @@ use cairn_s3::header::UserMetadata;
 use cairn_s3::lock::{LegalHold, RequestedLock, check_retention_date};
 use cairn_s3::operation::{ObjectSettings, PutObject};
 use cairn_s3::tagging::TagSet;
-use cairn_types::s3::StandardHeaders;
+use cairn_types::s3::{StandardHeaders, StorageClass};
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::acl::ResolvedAcl;
@@ -41,15 +41,22 @@ pub(crate) fn rights_of_new_object(
     std::iter::once(write).chain(more).collect()
 }
 
+/// Returns the class of a new object: the one that the request names, or else the bucket's default. The result stays
+/// the same once the request is pinned to the bucket.
+pub(crate) fn new_class(bucket: &AuthorisedBucket, settings: &ObjectSettings) -> StorageClass {
+    settings.storage_class.unwrap_or(bucket.configuration().settings.default_class)
+}
+
 /// Builds the metadata of a new object, except for its ACL, lock and encryption.
 pub(crate) fn new_meta(
+    bucket: &AuthorisedBucket,
     owner: &CanonicalId,
     headers: StandardHeaders,
     user: UserMetadata,
     tags: TagSet,
     settings: &ObjectSettings,
 ) -> ObjectMeta {
-    with_settings(meta_of_headers(owner, headers, user), tags, settings)
+    with_settings(bucket, meta_of_headers(owner, headers, user), tags, settings)
 }
 
 /// Builds the metadata of a new object from the request's headers. Leaves out the user metadata that says how to unpack
@@ -65,10 +72,15 @@ pub(crate) fn meta_of_headers(owner: &CanonicalId, headers: StandardHeaders, use
 
 /// Adds the request's storage class, redirect and tags to the metadata. [`Protection::apply_to`] adds the object lock
 /// separately, because the lock also depends on the bucket.
-pub(crate) fn with_settings(meta: ObjectMeta, tags: TagSet, settings: &ObjectSettings) -> ObjectMeta {
+pub(crate) fn with_settings(
+    bucket: &AuthorisedBucket,
+    meta: ObjectMeta,
+    tags: TagSet,
+    settings: &ObjectSettings,
+) -> ObjectMeta {
     let redirect = settings.website_redirect.as_ref();
     ObjectMeta {
-        class: settings.storage_class.unwrap_or_default(),
+        class: new_class(bucket, settings),
         headers: StandardHeaders {
             website_redirect: redirect.map(|location| bytes::Bytes::copy_from_slice(location.as_str().as_bytes())),
             ..meta.headers

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cairn_catalog::query::BucketFound;
-use cairn_catalog::rows::{BucketSettings, BucketState, VersioningMode};
+use cairn_catalog::rows::{BucketSettings, BucketState, ObjectMeta, VersioningMode};
 use cairn_objects::BucketView;
 use cairn_policy::BucketAccess;
 use cairn_replication::homes::{WRITER_DOCUMENT, WriterDocument};
@@ -12,10 +12,11 @@ use cairn_replication::rules::{self, ReplicationRoute, Rules};
 use cairn_s3::configuration::{Payer, VersioningConfiguration, VersioningExclusions};
 use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::BucketEncryption;
+use cairn_s3::lifecycle::{self, Content, Lifecycle, LifecycleConfiguration, RemovalNotice, Standing, Subject};
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
-use cairn_types::{BucketId, ConfigVersion, VersionId};
+use cairn_types::{BucketId, ConfigVersion, UnixMillis, VersionId};
 
 use super::access::{Compiled, Unreadable};
 
@@ -47,6 +48,8 @@ pub struct Bucket {
     cors: OnceLock<Option<CorsConfiguration>>,
     /// The replication rules by destination, decoded on first use.
     routes: OnceLock<Vec<ReplicationRoute>>,
+    /// The lifecycle rules, compiled on first use.
+    lifecycle: OnceLock<Result<Option<Lifecycle>, Unreadable>>,
 }
 
 impl Bucket {
@@ -79,6 +82,7 @@ impl Bucket {
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
             routes: OnceLock::new(),
+            lifecycle: OnceLock::new(),
         }
     }
 
@@ -153,6 +157,28 @@ impl Bucket {
         })
     }
 
+    /// Returns whether the bucket has lifecycle rules, even if they cannot be read.
+    #[inline]
+    pub fn has_lifecycle_rules(&self) -> bool {
+        self.document(lifecycle::DOCUMENT).is_some()
+    }
+
+    /// Returns the lifecycle rules, if there are any. Requests treat unreadable rules as absent; the walk reports them.
+    pub fn lifecycle(&self) -> Result<Option<&Lifecycle>, &Unreadable> {
+        self.lifecycle.get_or_init(|| lifecycle_of(&self.documents)).as_ref().map(Option::as_ref)
+    }
+
+    /// Returns when the current version of `key` expires, as `x-amz-expiration` shows it.
+    pub fn expiration(&self, key: &str, modified: UnixMillis, size: u64, meta: &ObjectMeta) -> Option<RemovalNotice> {
+        let content = Some(Content { size, class: meta.class, tags: &meta.tags });
+        self.lifecycle().ok()??.notice(&Subject { key, standing: Standing::Current, since: modified, content })
+    }
+
+    /// Returns when an incomplete upload is aborted, as `x-amz-abort-date` shows it.
+    pub fn upload_abort(&self, key: &str, initiated: UnixMillis) -> Option<RemovalNotice> {
+        self.lifecycle().ok()??.notice(&Subject { key, standing: Standing::Upload, since: initiated, content: None })
+    }
+
     /// Returns the stored document of a sub-resource, such as `cors`.
     #[inline]
     pub fn document(&self, name: &str) -> Option<&Bytes> {
@@ -169,6 +195,14 @@ fn encryption_of(documents: &[(String, Bytes)]) -> Result<BucketEncryption, Unre
         None => Ok(BucketEncryption::default()),
         Some(document) => BucketEncryption::parse(document)
             .map_err(|error| Unreadable::new("encryption configuration", &error.message)),
+    }
+}
+
+fn lifecycle_of(documents: &[(String, Bytes)]) -> Result<Option<Lifecycle>, Unreadable> {
+    let Some(document) = document_of(documents, lifecycle::DOCUMENT) else { return Ok(None) };
+    match LifecycleConfiguration::from_stored(document) {
+        Ok(configuration) => Ok(Some(Lifecycle::new(&configuration))),
+        Err(error) => Err(Unreadable::new("lifecycle configuration", &error.message)),
     }
 }
 
@@ -209,6 +243,14 @@ mod tests {
         let row = BucketRow { settings, ..BucketRow::default() };
         let documents = documents.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from(text.clone()))).collect();
         Bucket::of(BucketFound { row, documents, ..BucketFound::default() })
+    }
+
+    #[test]
+    fn unreadable_lifecycle_rules_are_reported_and_stop_no_request() {
+        let broken = bucket(&[("lifecycle", "<Newer/>".to_owned())]);
+        assert!(broken.has_lifecycle_rules() && broken.lifecycle().is_err());
+        assert_eq!(broken.upload_abort("key", super::UnixMillis(1)), None);
+        assert_eq!(broken.fault, None);
     }
 
     #[test]

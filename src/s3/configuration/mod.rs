@@ -11,12 +11,14 @@
 //! ([`crate::acl`]), CORS ([`crate::cors`]), object lock ([`crate::lock`]) and default encryption
 //! ([`crate::encryption`]).
 
+mod default_class;
 mod ownership_controls;
 mod policy_text;
 mod public_access_block;
 mod request_payment;
 mod versioning;
 
+pub use default_class::DefaultClass;
 pub use ownership_controls::OwnershipControls;
 pub(crate) use ownership_controls::parse_ownership_header;
 pub use policy_text::{BucketPolicyText, PolicyStatus};

@@ -10,6 +10,7 @@ use crate::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum, parse_che
 use crate::condition::read_precondition;
 use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::{S3Error, S3ErrorCode};
+use crate::lifecycle::RemovalNotice;
 use crate::limits::{COMPLETE_BODY_BYTES_MAX, PART_NUMBER_MAX};
 use crate::range::PartNumber;
 use crate::response::checksum_fields::checksum_elements;
@@ -169,6 +170,8 @@ pub struct CompleteMultipartUploadOutput {
     pub version_id: Option<VersionId>,
     /// `None` if the object is not encrypted.
     pub encryption: Option<ShownEncryption>,
+    /// `None` if no lifecycle rule expires the object.
+    pub expiration: Option<RemovalNotice>,
 }
 
 impl IntoResponse for CompleteMultipartUploadOutput {
@@ -186,6 +189,7 @@ impl IntoResponse for CompleteMultipartUploadOutput {
         let mut response = Response::document(xml);
         response.head.show_version(self.version_id);
         response.head.show_encryption(self.encryption.as_ref());
+        response.head.show_expiration(self.expiration.as_ref());
         response
     }
 }
@@ -264,6 +268,7 @@ mod tests {
             panic!("complete")
         };
         let output = CompleteMultipartUploadOutput {
+            expiration: None,
             request: complete,
             location: "http://h/bkt/k".into(),
             etag: ETag::new("e-2"),

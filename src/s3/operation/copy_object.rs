@@ -12,6 +12,7 @@ use crate::condition::{ReadConditions, read_precondition};
 use crate::encryption::{CustomerKey, ShownEncryption};
 use crate::error::S3Error;
 use crate::header::{UserMetadata, read_standard_headers};
+use crate::lifecycle::RemovalNotice;
 use crate::response::checksum_fields::checksum_elements;
 use crate::response::{IntoResponse, Response};
 use crate::tagging::TagSet;
@@ -176,6 +177,8 @@ pub struct CopyObjectOutput {
     pub source_version_id: Option<VersionId>,
     /// `None` if the copy is not encrypted.
     pub encryption: Option<ShownEncryption>,
+    /// `None` if no lifecycle rule expires the object.
+    pub expiration: Option<RemovalNotice>,
 }
 
 impl IntoResponse for CopyObjectOutput {
@@ -189,6 +192,7 @@ impl IntoResponse for CopyObjectOutput {
         response.head.show_version(self.version_id);
         response.head.optional("x-amz-copy-source-version-id", self.source_version_id.map(|id| id.to_string()));
         response.head.show_encryption(self.encryption.as_ref());
+        response.head.show_expiration(self.expiration.as_ref());
         response
     }
 }
@@ -204,6 +208,7 @@ mod tests {
     #[test]
     fn a_copy_returns_its_result_as_xml() {
         let copy = CopyObjectOutput {
+            expiration: None,
             etag: ETag::new("e"),
             last_modified: UnixMillis(0),
             checksum: Some(checksum_fields::example()),

@@ -11,6 +11,7 @@ use crate::condition::read_precondition;
 use crate::encryption::ShownEncryption;
 use crate::error::S3Error;
 use crate::header::{UserMetadata, read_standard_headers};
+use crate::lifecycle::RemovalNotice;
 use crate::response::{IntoResponse, Response};
 use crate::tagging::TagSet;
 use crate::xml::XmlWriter;
@@ -86,6 +87,8 @@ pub struct CreateMultipartUploadOutput {
     pub upload_id: UploadId,
     /// `None` if the upload is not encrypted.
     pub encryption: Option<ShownEncryption>,
+    /// `None` if no lifecycle rule aborts the upload.
+    pub abort: Option<RemovalNotice>,
 }
 
 impl IntoResponse for CreateMultipartUploadOutput {
@@ -100,6 +103,7 @@ impl IntoResponse for CreateMultipartUploadOutput {
             response.head.text("x-amz-checksum-type", checksum.kind().as_str());
         }
         response.head.show_encryption(self.encryption.as_ref());
+        response.head.show_abort(self.abort.as_ref());
         response
     }
 }
@@ -121,7 +125,8 @@ mod tests {
             panic!("create")
         };
         let upload_id = UploadId(*b"0123456789abcdef");
-        let created = CreateMultipartUploadOutput { request: create, upload_id, encryption: None }.into_response();
+        let created =
+            CreateMultipartUploadOutput { abort: None, request: create, upload_id, encryption: None }.into_response();
         assert_eq!(
             created.bare(),
             format!(

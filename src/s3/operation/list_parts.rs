@@ -9,6 +9,7 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::checksum::{ChecksumValue, UploadChecksum};
 use crate::encryption::CustomerKey;
 use crate::error::S3Error;
+use crate::lifecycle::RemovalNotice;
 use crate::limits::LIST_ENTRIES_MAX;
 use crate::range::PartNumber;
 use crate::response::checksum_fields::part_checksum_element;
@@ -82,6 +83,8 @@ pub struct ListPartsOutput {
     /// Ordered by number.
     pub parts: Vec<PartEntry>,
     pub is_truncated: bool,
+    /// `None` if no lifecycle rule aborts the upload.
+    pub abort: Option<RemovalNotice>,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -117,7 +120,9 @@ impl IntoResponse for ListPartsOutput {
         if let Some(checksum) = &self.checksum {
             xml.text("ChecksumAlgorithm", checksum.algorithm().as_str()).text("ChecksumType", checksum.kind().as_str());
         }
-        Response::document(xml)
+        let mut response = Response::document(xml);
+        response.head.show_abort(self.abort.as_ref());
+        response
     }
 }
 
@@ -149,6 +154,7 @@ mod tests {
             checksum: None,
         };
         let output = ListPartsOutput {
+            abort: None,
             request: listing,
             initiator: Owner::example(),
             owner: Owner::example(),

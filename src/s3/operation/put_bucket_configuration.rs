@@ -6,7 +6,8 @@ use super::arguments::{BucketConfiguration, DocumentChecksums, RequestParameters
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::error::S3Error;
-use crate::limits::{CONFIGURATION_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX};
+use crate::lifecycle::{MINIMUM_SIZE_HEADER, MinimumSize};
+use crate::limits::{CONFIGURATION_BODY_BYTES_MAX, LIFECYCLE_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX};
 use crate::response::{EmptyOk, IntoResponse, NoContent, Response};
 
 /// Sets one configuration. The body holds the document, and `kind` determines how it is parsed.
@@ -20,6 +21,8 @@ pub struct PutBucketConfiguration {
     /// `x-amz-confirm-remove-self-bucket-access`: the caller wants the new policy, even if that policy denies the
     /// caller any further change of the policy.
     pub may_lock_out_self: bool,
+    /// `x-amz-transition-default-minimum-object-size`, for lifecycle rules.
+    pub minimum_size: MinimumSize,
 }
 
 impl S3Operation for PutBucketConfiguration {
@@ -40,6 +43,7 @@ impl S3Operation for PutBucketConfiguration {
             id: request.query.nonempty("id").map(str::to_owned),
             checksums: DocumentChecksums::parse(request)?,
             may_lock_out_self: confirmed.is_some_and(|text| text.eq_ignore_ascii_case("true")),
+            minimum_size: MinimumSize::read(request.headers)?,
         })
     }
 
@@ -53,6 +57,7 @@ impl S3Operation for PutBucketConfiguration {
 
     fn body(&self) -> BodyKind {
         match self.kind {
+            BucketConfiguration::Lifecycle => BodyKind::Document { bytes_max: LIFECYCLE_BODY_BYTES_MAX },
             BucketConfiguration::Replication => BodyKind::Document { bytes_max: REPLICATION_BODY_BYTES_MAX },
             _ => BodyKind::Document { bytes_max: CONFIGURATION_BODY_BYTES_MAX },
         }
@@ -67,12 +72,19 @@ impl S3Operation for PutBucketConfiguration {
 #[derive(Clone, PartialEq, Debug)]
 pub struct PutBucketConfigurationOutput {
     pub kind: BucketConfiguration,
+    /// Shown only for lifecycle rules.
+    pub minimum_size: MinimumSize,
 }
 
 impl IntoResponse for PutBucketConfigurationOutput {
     fn into_response(self) -> Response {
         match self.kind {
             BucketConfiguration::Policy | BucketConfiguration::Tagging => NoContent.into_response(),
+            BucketConfiguration::Lifecycle => {
+                let mut response = EmptyOk.into_response();
+                response.head.text(MINIMUM_SIZE_HEADER, self.minimum_size.as_str());
+                response
+            }
             _ => EmptyOk.into_response(),
         }
     }

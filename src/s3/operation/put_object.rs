@@ -12,6 +12,7 @@ use crate::condition::read_precondition;
 use crate::encryption::ShownEncryption;
 use crate::error::S3Error;
 use crate::header::{RequestHeaders, UserMetadata, check_header_names, read_standard_headers};
+use crate::lifecycle::RemovalNotice;
 use crate::lock::RequestedLock;
 use crate::query::Query;
 use crate::response::checksum_fields::checksum_headers;
@@ -152,6 +153,8 @@ pub struct PutObjectOutput {
     pub encryption: Option<ShownEncryption>,
     /// Size in bytes of the whole object. Only an append reports it.
     pub object_size: Option<u64>,
+    /// `None` if no lifecycle rule expires the object.
+    pub expiration: Option<RemovalNotice>,
 }
 
 impl IntoResponse for PutObjectOutput {
@@ -163,6 +166,7 @@ impl IntoResponse for PutObjectOutput {
             checksum_headers(&mut response.head, checksum);
         }
         response.head.show_encryption(self.encryption.as_ref());
+        response.head.show_expiration(self.expiration.as_ref());
         if let Some(bytes) = self.object_size {
             response.head.show_object_size(bytes);
         }
@@ -181,6 +185,7 @@ mod tests {
     #[test]
     fn a_put_answers_in_headers() {
         let output = PutObjectOutput {
+            expiration: None,
             etag: ETag::new("e"),
             checksum: Some(checksum_fields::example()),
             version_id: Some(VersionId::Null),

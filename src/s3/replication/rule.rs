@@ -74,7 +74,7 @@ impl Switch {
         if is_enabled { Self::Enabled } else { Self::Disabled }
     }
 
-    pub(super) fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Enabled => "Enabled",
             Self::Disabled => "Disabled",

@@ -7,6 +7,7 @@ use super::ResponseHead;
 use crate::checksum::{ChecksumValue, ObjectChecksum};
 use crate::encryption::ShownEncryption;
 use crate::header::{UserMetadata, WebsiteRedirect};
+use crate::lifecycle::RemovalNotice;
 use crate::lock::LegalHold;
 use crate::range::ByteRange;
 use crate::replication::ShownReplication;
@@ -42,6 +43,8 @@ pub struct ShownSettings {
     pub storage_class: StorageClass,
     /// Redirect target for website requests to this object.
     pub website_redirect: Option<WebsiteRedirect>,
+    /// `None` if no lifecycle rule expires the version, or if the version is noncurrent.
+    pub expiration: Option<RemovalNotice>,
     pub encryption: Option<ShownEncryption>,
     /// The lock that protects the version from deletion until a date. `None` if there is none, or if the caller lacks
     /// permission to read it.
@@ -64,6 +67,7 @@ impl ShownSettings {
             self.website_redirect.as_ref().map(|location| location.as_str().to_owned()),
         );
         head.show_encryption(self.encryption.as_ref());
+        head.show_expiration(self.expiration.as_ref());
         if let Some(Retention { mode, until }) = self.retention {
             head.text("x-amz-object-lock-mode", mode.as_str());
             head.text("x-amz-object-lock-retain-until-date", &until.to_string());
@@ -119,6 +123,7 @@ mod tests {
         assert!(plain.headers.is_empty());
         let mut head = ResponseHead::new(StatusCode::OK);
         let settings = ShownSettings {
+            expiration: None,
             storage_class: StorageClass::GlacierIr,
             website_redirect: Some(WebsiteRedirect::parse("/x").expect("good")),
             encryption: Some(ShownEncryption::Managed),

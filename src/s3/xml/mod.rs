@@ -13,6 +13,5 @@ mod writer;
 
 pub(crate) use malformed::{invalid_value, malformed, missing, too_many, unexpected};
 pub(crate) use reader::Document;
-#[cfg(test)]
 pub(crate) use writer::escape_into;
 pub use writer::{DECLARATION, XmlWriter};

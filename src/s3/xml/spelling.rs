@@ -9,6 +9,7 @@ use cairn_types::s3::ChecksumAlgorithm;
 
 /// All elements below a root, except the checksums.
 const ELEMENTS: &[&str] = &[
+    "AbortIncompleteMultipartUpload",
     "AccessControlList",
     "AccessControlTranslation",
     "Account",
@@ -23,8 +24,11 @@ const ELEMENTS: &[&str] = &[
     "Bucket",
     "BucketKeyEnabled",
     "CORSRule",
+    "Date",
     "Days",
+    "DaysAfterInitiation",
     "DefaultRetention",
+    "DefaultStorageClass",
     "DeleteMarkerReplication",
     "Destination",
     "DisplayName",
@@ -36,6 +40,8 @@ const ELEMENTS: &[&str] = &[
     "ExcludeFolders",
     "ExcludedPrefixes",
     "ExistingObjectReplication",
+    "Expiration",
+    "ExpiredObjectDeleteMarker",
     "ExposeHeader",
     "Filter",
     "Grant",
@@ -52,10 +58,16 @@ const ELEMENTS: &[&str] = &[
     "MfaDelete",
     "Minutes",
     "Mode",
+    "NewerNoncurrentVersions",
+    "NoncurrentDays",
+    "NoncurrentVersionExpiration",
+    "NoncurrentVersionTransition",
     "Not",
     "Object",
     "ObjectLockEnabled",
     "ObjectOwnership",
+    "ObjectSizeGreaterThan",
+    "ObjectSizeLessThan",
     "Or",
     "Owner",
     "Part",
@@ -82,6 +94,7 @@ const ELEMENTS: &[&str] = &[
     "TagSet",
     "Tags",
     "Time",
+    "Transition",
     "URI",
     "Value",
     "VersionId",
@@ -89,7 +102,7 @@ const ELEMENTS: &[&str] = &[
 ];
 
 /// Other names of elements below a root, each with the usual name.
-const OTHER_NAMES: [(&str, &str); 11] = [
+const OTHER_NAMES: [(&str, &str); 13] = [
     ("AllowedHeaders", "AllowedHeader"),
     ("AllowedMethods", "AllowedMethod"),
     ("AllowedOrigins", "AllowedOrigin"),
@@ -97,15 +110,18 @@ const OTHER_NAMES: [(&str, &str); 11] = [
     ("CORSRules", "CORSRule"),
     ("ExposeHeaders", "ExposeHeader"),
     ("Grants", "AccessControlList"),
+    ("NoncurrentVersionTransitions", "NoncurrentVersionTransition"),
     ("ObjectIdentifier", "Object"),
     ("Objects", "Object"),
     ("Parts", "Part"),
     ("Rules", "Rule"),
+    ("Transitions", "Transition"),
 ];
 
 /// Other names of roots, each with the usual name. Any other root is refused, because the document may be meant for
 /// another operation.
-const OTHER_ROOTS: [(&str, &str); 7] = [
+const OTHER_ROOTS: [(&str, &str); 8] = [
+    ("BucketLifecycleConfiguration", "LifecycleConfiguration"),
     ("CompletedMultipartUpload", "CompleteMultipartUpload"),
     ("MultipartUpload", "CompleteMultipartUpload"),
     ("CreateBucketConstraint", "CreateBucketConfiguration"),

@@ -110,8 +110,8 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         C::check_all_rights(self).await
     }
 
-    /// Prepares to do the whole request again, if it has failed because the bucket's id or encryption has changed. This
-    /// is for requests without a body. Returns any other `error`.
+    /// Prepares to do the whole request again, if it has failed because the bucket's id, encryption or default class
+    /// has changed. This is for requests without a body. Returns any other `error`.
     pub(crate) async fn prepare_restart(&mut self, error: S3Error) -> Result<(), S3Error> {
         if self.pin != Pin::Broken {
             return Err(error);
@@ -185,7 +185,9 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
 }
 
 /// Returns whether staged (already stored) bytes can still be published after the bucket changed from `before` to
-/// `now`. The bytes depend on the bucket's id and on its encryption settings.
+/// `now`. The bytes depend on the bucket's id, its encryption settings and its default class.
 fn can_publish_staged(before: &Bucket, now: &Bucket) -> bool {
-    before.id == now.id && before.encryption == now.encryption
+    before.id == now.id
+        && before.encryption == now.encryption
+        && before.settings.default_class == now.settings.default_class
 }

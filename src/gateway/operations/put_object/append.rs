@@ -10,9 +10,9 @@ use cairn_policy::Acl;
 use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::operation::{PutObject, PutObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::ObjectKey;
 use cairn_types::record::Record;
 use cairn_types::s3::Precondition;
+use cairn_types::{ObjectKey, UnixMillis};
 
 use crate::access::{AuthorisedBucket, CheckedVersion};
 use crate::request::{BodyChecks, CallFailure, Exchange, Payload, StagedBody, bucket_has_versioning, object_lock_off};
@@ -20,7 +20,7 @@ use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_rules::{admit, has_guards_format, stage_encrypted_copy};
 use crate::steps::encryption::{key_for_more_bytes, new_encryption, seal_for_object, seal_with_new_salt};
 use crate::steps::facts::object_checksum;
-use crate::steps::new_object::new_meta;
+use crate::steps::new_object::{new_class, new_meta};
 use crate::steps::preconditions::with_condition;
 
 /// Appends the body to the object, and returns after the new bytes are durable and visible.
@@ -34,7 +34,7 @@ pub(super) async fn append(
     bucket.check_configuration(|bucket| refuse_versions_and_locks(bucket, &put)).await?;
     let acl = ResolvedAcl::of(exchange, &put.settings.acl).await?;
     let (headers, user_metadata) = (put.headers.clone(), put.user_metadata.clone());
-    let mut meta = new_meta(&exchange.writer(), headers, user_metadata, put.tags.clone(), &put.settings);
+    let mut meta = new_meta(bucket, &exchange.writer(), headers, user_metadata, put.tags.clone(), &put.settings);
     let mut append = Append { exchange, key: &put.key, offset, acl, precondition: put.precondition.clone() };
     let mut existing = append.check(bucket, &mut meta).await?;
     let encryption = encryption_after(exchange, bucket, &put.settings.encryption, existing.as_ref()).await?;
@@ -43,6 +43,8 @@ pub(super) async fn append(
         (new, _) => seal_for_object(new.as_ref()),
     };
     meta.encryption = encryption.as_ref().map(|encryption| encryption.row.clone());
+    // The checks may have reloaded the bucket.
+    meta.class = new_class(bucket, &put.settings);
 
     // The checksum of the appended bytes must be computed with the algorithm of the existing object.
     let required_algorithm =
@@ -69,7 +71,8 @@ pub(super) async fn append(
     // `prepare_retry` ends the loop after `BUCKET_ATTEMPTS_MAX` attempts.
     let appended = loop {
         // Access was checked against the tags and the ACL of `existing`, so the shard must refuse any other version.
-        let checked = existing.map_or(CheckedVersion::Missing, |found| CheckedVersion::Only(found.version().order));
+        let checked =
+            existing.as_ref().map_or(CheckedVersion::Missing, |found| CheckedVersion::Only(found.version().order));
         request.decided = checked.for_shard();
         let failure = match bucket.objects().append(&bucket.view(), request.clone(), &staged).await {
             Ok(appended) => break appended,
@@ -88,12 +91,15 @@ pub(super) async fn append(
     // The checksum also covers the earlier bytes, and a few bytes can be recovered from their CRC. So show the checksum
     // only if there are no earlier bytes, or if the caller may read the object.
     let shows_checksum = offset == 0 || bucket.may_read_written(&request.key).await;
+    let meta = existing.as_ref().map_or(&request.meta, |found| &found.version().meta);
+    let modified = UnixMillis(appended.version.order.time);
     Ok(PutObjectOutput {
         etag: appended.facts.etag.clone(),
         checksum: if shows_checksum { object_checksum(&appended.facts, None) } else { None },
         version_id: bucket.shown_id(appended.version.id()),
         encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
         object_size: Some(appended.facts.size),
+        expiration: bucket.configuration().expiration(put.key.as_str(), modified, appended.facts.size, meta),
     })
 }
 

@@ -72,6 +72,7 @@ pub(super) async fn unpack(
         version_id: None,
         encryption: None,
         object_size: None,
+        expiration: None,
     })
 }
 
@@ -144,7 +145,7 @@ impl Upload<'_> {
         let put = self.put;
         let writer = &self.protection.writer;
         let mut bucket = self.bucket.authorised_for_archive_file(rights_to_put(put, &key)).await?;
-        let mut meta = new_meta(writer, headers, user_metadata, put.tags.clone(), &put.settings);
+        let mut meta = new_meta(self.bucket, writer, headers, user_metadata, put.tags.clone(), &put.settings);
         meta.encryption = encryption;
         let request = PutRequest { key, precondition: put.precondition.clone(), meta, checksum: None };
         let published = self.protection.publish(&mut bucket, &request, &staged).await;

@@ -14,7 +14,7 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Encryption => Action::GetEncryptionConfiguration,
         BucketConfiguration::IntelligentTiering => Action::GetIntelligentTieringConfiguration,
         BucketConfiguration::Inventory => Action::GetInventoryConfiguration,
-        BucketConfiguration::Lifecycle => Action::GetLifecycleConfiguration,
+        BucketConfiguration::Lifecycle | BucketConfiguration::DefaultStorageClass => Action::GetLifecycleConfiguration,
         BucketConfiguration::Logging => Action::GetBucketLogging,
         BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
             Action::GetBucketMetadataTableConfiguration
@@ -44,7 +44,8 @@ pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Encryption => Action::PutEncryptionConfiguration,
         BucketConfiguration::IntelligentTiering => Action::PutIntelligentTieringConfiguration,
         BucketConfiguration::Inventory => Action::PutInventoryConfiguration,
-        BucketConfiguration::Lifecycle => Action::PutLifecycleConfiguration,
+        // S3 has no action for the default class. The right to set lifecycle rules already decides about classes.
+        BucketConfiguration::Lifecycle | BucketConfiguration::DefaultStorageClass => Action::PutLifecycleConfiguration,
         BucketConfiguration::Logging => Action::PutBucketLogging,
         BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
             Action::CreateBucketMetadataTableConfiguration

@@ -4,6 +4,8 @@
 //! parsing and storing a document.
 
 pub(crate) mod actions;
+pub(crate) mod default_class;
+pub(crate) mod lifecycle;
 pub(crate) mod object_lock;
 pub(crate) mod ownership;
 pub(crate) mod policy;
@@ -34,7 +36,7 @@ pub(crate) struct Change {
 }
 
 enum DocumentChange {
-    AclOnly,
+    SettingsOnly,
     Set(BucketConfiguration, Bytes),
     Remove(BucketConfiguration),
     /// New replication rules. Empty rules remove the document.
@@ -44,7 +46,10 @@ enum DocumentChange {
 impl Change {
     /// Replaces the ACL, which is one of the settings in the bucket's row.
     pub(crate) fn acl(bucket: &Bucket, acl: Option<Bytes>) -> Self {
-        Self { document: DocumentChange::AclOnly, settings: Some(BucketSettings { acl, ..bucket.settings.clone() }) }
+        Self {
+            document: DocumentChange::SettingsOnly,
+            settings: Some(BucketSettings { acl, ..bucket.settings.clone() }),
+        }
     }
 
     pub(crate) fn set(kind: BucketConfiguration, document: Bytes) -> Self {
@@ -83,12 +88,15 @@ impl Change {
         }
     }
 
-    /// Returns true for a change of versioning or of the replication rules: each region sets these itself. Everything
-    /// else may be changed only in the home region of the bucket's owner; other regions copy it.
+    /// Returns true for a change of versioning, replication, lifecycle or inventory: each region sets these itself.
+    /// Everything else may be changed only in the home region of the bucket's owner; other regions copy it.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
-            DocumentChange::AclOnly => false,
-            DocumentChange::Set(kind, _) | DocumentChange::Remove(kind) => kind == BucketConfiguration::Versioning,
+            DocumentChange::SettingsOnly => false,
+            DocumentChange::Set(kind, _) | DocumentChange::Remove(kind) => matches!(
+                kind,
+                BucketConfiguration::Versioning | BucketConfiguration::Lifecycle | BucketConfiguration::Inventory
+            ),
             DocumentChange::Rules(_) => true,
         }
     }
@@ -97,7 +105,7 @@ impl Change {
         let session = exchange.gateway.objects().session();
         let (sub_resource, document) = match self.document {
             // An empty `sub_resource` leaves all documents as they are.
-            DocumentChange::AclOnly => ("", None),
+            DocumentChange::SettingsOnly => ("", None),
             DocumentChange::Set(kind, document) => (kind.parameter(), Some(document)),
             DocumentChange::Remove(kind) => (kind.parameter(), None),
             DocumentChange::Rules(new) => {
@@ -127,13 +135,14 @@ mod tests {
     use cairn_catalog::query::BucketFound;
     use cairn_model::buckets::Bucket;
 
-    use super::{Bytes, S3ErrorCode, ownership, replication, tagging};
+    use super::{Bytes, S3ErrorCode, lifecycle, ownership, replication, tagging};
 
     #[test]
     fn an_unreadable_document_is_neither_shown_as_unset_nor_blamed_on_the_client() {
-        let documents =
-            ["ownershipControls", "replication", "tagging"].map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
+        let documents = ["lifecycle", "ownershipControls", "replication", "tagging"]
+            .map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
         let bucket = Bucket::of(BucketFound { documents: documents.into(), ..BucketFound::default() });
+        assert_eq!(lifecycle::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(ownership::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(replication::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(tagging::pairs(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));

@@ -98,6 +98,11 @@ bucket_configurations! {
         delete: "DeleteBucketCors",
         unset: WhenUnset::Error(S3ErrorCode::NoSuchCORSConfiguration),
     }
+    DefaultStorageClass "default-storage-class" {
+        get: "GetBucketDefaultStorageClass",
+        put: "PutBucketDefaultStorageClass",
+        unset: WhenUnset::EmptyDocument("DefaultStorageClassConfiguration"),
+    }
     Encryption "encryption" {
         get: "GetBucketEncryption",
         put: "PutBucketEncryption",
@@ -205,15 +210,16 @@ bucket_configurations! {
     }
 }
 
-/// Operations that read a configuration but are not in the table above: two old names, and four that list all
+/// Operations on a configuration that are not in the table above: three old names, and four that list all
 /// configurations of one kind.
-const OTHER_READ_NAMES: [&str; 6] = [
+const OTHER_NAMES: [&str; 7] = [
     "GetBucketLifecycle",
     "GetBucketNotification",
     "ListBucketAnalyticsConfigurations",
     "ListBucketIntelligentTieringConfigurations",
     "ListBucketInventoryConfigurations",
     "ListBucketMetricsConfigurations",
+    "PutBucketLifecycle",
 ];
 
 impl BucketConfiguration {
@@ -226,7 +232,7 @@ impl BucketConfiguration {
         let names_of =
             |kind: &Self| [Some(kind.operation_name()), kind.put_operation_name(), kind.delete_operation_name()];
         let is_in_table = Self::ALL.iter().flat_map(names_of).any(|known| known == Some(name));
-        (is_in_table && !has(OPERATIONS_NOT_BUILT, name)) || OTHER_READ_NAMES.contains(&name)
+        (is_in_table && !has(OPERATIONS_NOT_BUILT, name)) || OTHER_NAMES.contains(&name)
     }
 
     /// Returns whether a bucket may have several of these configurations, told apart by ids.

@@ -262,7 +262,7 @@ fn ids_in_a_foreign_format_are_treated_as_unknown_ids() {
 #[test]
 fn unsupported_operations_get_not_implemented() {
     for (method, target) in [
-        ("PUT", "/bkt?lifecycle"),
+        ("PUT", "/bkt?website"),
         ("HEAD", "/bkt?acl"),
         ("PUT", "/bkt?metadataInventoryTable"),
         ("POST", "/bkt"),
@@ -310,7 +310,7 @@ const SSE_C: Headers<'static> = &[
 #[test]
 fn parsed_operations_that_are_not_built_are_refused() {
     for (method, target, headers, name) in [
-        ("DELETE", "/bkt?lifecycle", NONE, "DeleteBucketLifecycle"),
+        ("DELETE", "/bkt?website", NONE, "DeleteBucketWebsite"),
         ("PUT", "/bkt?inventory&id=a", NONE, "PutBucketInventoryConfiguration"),
     ] {
         let operation = parse_any_operation(method, target, headers);

@@ -1,0 +1,173 @@
+//! The enabled rules of a bucket, indexed so that a look-up reads only those that can fit an object.
+//!
+//! Every PUT and GET makes a look-up, and the walk makes one for each version. Rules with equal conditions are merged
+//! into one [`Selection`]. Selections are found by their prefix, and then by one of their tags.
+
+use std::collections::BTreeMap;
+use std::iter::successors;
+
+use super::{Action, Conditions, Expiration, LifecycleConfiguration, LifecycleRule, MinimumSize, NoncurrentAge, When};
+use crate::replication::{Switch, Tag};
+
+/// The compiled rules of a bucket. [`Lifecycle::plan`] applies them.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Lifecycle {
+    ids: Vec<String>,
+    pub(super) minimum_size: MinimumSize,
+    /// Sorted by prefix.
+    groups: Vec<Group>,
+}
+
+/// The selections with one prefix.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+struct Group {
+    prefix: String,
+    /// Index of the group with the longest prefix of `prefix`.
+    parent: Option<usize>,
+    untagged: Vec<Selection>,
+    /// Each selection with tags stands under the tag that the fewest other selections share.
+    by_tag: BTreeMap<Tag, Vec<Selection>>,
+}
+
+/// The actions of all rules that have the same conditions.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Selection {
+    pub(super) conditions: Conditions,
+    pub(super) clauses: Vec<Clause>,
+}
+
+/// One action of a rule.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Clause {
+    pub(super) target: Target,
+    pub(super) action: Action,
+    /// `None` means at once.
+    pub(super) when: Option<When>,
+    pub(super) rule: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Target {
+    Current,
+    LoneMarker,
+    Noncurrent { kept: u32 },
+    Upload,
+}
+
+impl Lifecycle {
+    pub fn new(configuration: &LifecycleConfiguration) -> Self {
+        let merged = merge(&configuration.rules);
+        let mut uses = BTreeMap::<Tag, usize>::new();
+        for tag in merged.keys().flat_map(|conditions| &conditions.tags) {
+            *uses.entry(tag.clone()).or_default() += 1;
+        }
+        let mut by_prefix = BTreeMap::<String, Group>::new();
+        for (mut conditions, clauses) in merged {
+            let group = by_prefix.entry(conditions.prefix.take().unwrap_or_default()).or_default();
+            let selections = match conditions.tags.iter().min_by_key(|tag| uses.get(*tag)) {
+                Some(rarest) => group.by_tag.entry(rarest.clone()).or_default(),
+                None => &mut group.untagged,
+            };
+            selections.push(Selection { conditions, clauses });
+        }
+        let ids = configuration.rules.iter().map(|rule| rule.id.clone()).collect();
+        let mut lifecycle = Self { ids, minimum_size: configuration.minimum_size, groups: Vec::new() };
+        for (prefix, group) in by_prefix {
+            let parent = lifecycle.longest_prefix_of(&prefix);
+            lifecycle.groups.push(Group { prefix, parent, ..group });
+        }
+        lifecycle
+    }
+
+    /// Returns the ids of all rules, also of disabled ones, in the order of the document.
+    pub fn rule_ids(&self) -> &[String] {
+        &self.ids
+    }
+
+    /// Returns the prefixes below which a rule can act on versions. They are sorted, and none lies inside another.
+    pub fn version_prefixes(&self) -> Vec<&str> {
+        self.prefixes(|clause| clause.target != Target::Upload)
+    }
+
+    /// Works like [`Self::version_prefixes`] for incomplete uploads.
+    pub fn upload_prefixes(&self) -> Vec<&str> {
+        self.prefixes(|clause| clause.target == Target::Upload)
+    }
+
+    /// Returns whether a plan can depend on the tags of a version.
+    pub fn reads_tags(&self) -> bool {
+        self.groups.iter().any(|group| !group.by_tag.is_empty())
+    }
+
+    /// Returns the selections whose prefix fits `key`, except for some that need other tags.
+    pub(super) fn candidates<'a>(&'a self, key: &str, tags: &'a [Tag]) -> impl Iterator<Item = &'a Selection> {
+        self.ancestry(self.longest_prefix_of(key)).flat_map(move |index| {
+            let group = &self.groups[index];
+            group.untagged.iter().chain(tags.iter().filter_map(|tag| group.by_tag.get(tag)).flatten())
+        })
+    }
+
+    fn longest_prefix_of(&self, key: &str) -> Option<usize> {
+        // Every prefix of the key is also a prefix of the last group that sorts at or before the key.
+        let last = self.groups.partition_point(|group| group.prefix.as_str() <= key).checked_sub(1);
+        self.ancestry(last).find(|index| key.starts_with(&self.groups[*index].prefix))
+    }
+
+    fn ancestry(&self, first: Option<usize>) -> impl Iterator<Item = usize> {
+        successors(first, |index| self.groups[*index].parent)
+    }
+
+    fn prefixes(&self, is_wanted: fn(&Clause) -> bool) -> Vec<&str> {
+        let acts = |group: &&Group| {
+            let selections = group.untagged.iter().chain(group.by_tag.values().flatten());
+            selections.flat_map(|selection| &selection.clauses).any(is_wanted)
+        };
+        let mut prefixes: Vec<&str> = self.groups.iter().filter(acts).map(|group| group.prefix.as_str()).collect();
+        prefixes.dedup_by(|inner, outer| inner.starts_with(*outer));
+        prefixes
+    }
+}
+
+/// Collects the actions of the enabled rules by their conditions. Of two actions that differ only in their number of
+/// days, or only in their date, the earlier one is kept.
+fn merge(rules: &[LifecycleRule]) -> BTreeMap<Conditions, Vec<Clause>> {
+    let kind = |clause: &Clause| (clause.target, clause.action, clause.when.map(When::is_date));
+    let mut merged = BTreeMap::<Conditions, Vec<Clause>>::new();
+    for (index, rule) in rules.iter().enumerate().filter(|(_, rule)| rule.status == Switch::Enabled) {
+        let Some(conditions) = rule.scope.conditions() else { continue };
+        let clauses = merged.entry(conditions).or_default();
+        for new in clauses_of(index, rule) {
+            match clauses.iter_mut().find(|known| kind(known) == kind(&new)) {
+                Some(known) if new.when < known.when => *known = new,
+                Some(_) => {}
+                None => clauses.push(new),
+            }
+        }
+    }
+    merged
+}
+
+fn clauses_of(index: usize, rule: &LifecycleRule) -> Vec<Clause> {
+    let clause = |target, action, when| Clause { target, action, when, rule: index };
+    let noncurrent = |age: NoncurrentAge, action| {
+        clause(Target::Noncurrent { kept: age.kept.unwrap_or(0) }, action, Some(When::Days(age.days)))
+    };
+    let mut clauses = match rule.expiration {
+        Some(Expiration::At(days @ When::Days(_))) => vec![
+            clause(Target::Current, Action::Expire, Some(days)),
+            clause(Target::LoneMarker, Action::Remove, Some(days)),
+        ],
+        Some(Expiration::At(date @ When::Date(_))) => vec![clause(Target::Current, Action::Expire, Some(date))],
+        Some(Expiration::LoneMarkers(true)) => vec![clause(Target::LoneMarker, Action::Remove, None)],
+        Some(Expiration::LoneMarkers(false)) | None => Vec::new(),
+    };
+    for transition in &rule.transitions {
+        clauses.push(clause(Target::Current, Action::Transition(transition.class), Some(transition.when)));
+    }
+    for transition in &rule.noncurrent_transitions {
+        clauses.push(noncurrent(transition.age, Action::Transition(transition.class)));
+    }
+    clauses.extend(rule.noncurrent_expiration.map(|age| noncurrent(age, Action::Remove)));
+    clauses.extend(rule.abort_days.map(|days| clause(Target::Upload, Action::Abort, Some(When::Days(days)))));
+    clauses
+}

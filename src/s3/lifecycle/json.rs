@@ -1,0 +1,44 @@
+//! Reads lifecycle rules from the JSON of the AWS command line and of MinIO's `mc`.
+//!
+//! Both formats mirror the XML. So the JSON is translated into XML, and passes the same parser and the same checks.
+
+use serde_json::Value;
+
+use super::LifecycleConfiguration;
+use super::read::ROOT;
+use crate::error::{S3Error, S3ErrorCode};
+use crate::xml::{escape_into, invalid_value, unexpected};
+
+impl LifecycleConfiguration {
+    /// Reads and checks a document such as `{"Rules": [{"Status": "Enabled", "Expiration": {"Days": 7}}]}`.
+    pub fn parse_json(body: &[u8]) -> Result<Self, S3Error> {
+        let value = serde_json::from_slice(body).map_err(|error| {
+            S3Error::with_message(S3ErrorCode::InvalidArgument, format!("The rules are not valid JSON: {error}"))
+        })?;
+        let mut xml = String::new();
+        translate(&mut xml, ROOT, &value)?;
+        Self::from_stored(xml.as_bytes())
+    }
+}
+
+/// Appends the elements for one field. `serde_json` limits the depth of the recursion.
+fn translate(xml: &mut String, field: &str, value: &Value) -> Result<(), S3Error> {
+    if let Value::Array(items) = value {
+        // The items of `Rules`, `Tags` and `Transitions` are elements with the singular name.
+        let name = field.strip_suffix('s').unwrap_or(field);
+        return items.iter().try_for_each(|item| translate(xml, name, item));
+    }
+    if !field.bytes().all(|byte| byte.is_ascii_alphabetic()) {
+        return Err(unexpected(field));
+    }
+    xml.extend(["<", field, ">"]);
+    match value {
+        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| translate(xml, name, value))?,
+        Value::String(text) => escape_into(xml, text),
+        Value::Bool(_) | Value::Number(_) => xml.push_str(&value.to_string()),
+        // `"Prefix": null` often comes from an unset variable. Read as absent, it would select the whole bucket.
+        Value::Null | Value::Array(_) => return Err(invalid_value(field)),
+    }
+    xml.extend(["</", field, ">"]);
+    Ok(())
+}
