@@ -42,6 +42,19 @@ pub const REPEATED_COMPLETE_VERSIONS_MAX: usize = 64;
 /// Maximum number of changes to a version in one command. This is enough for one change of every kind.
 pub const VERSION_CHANGES_MAX: usize = 8;
 
+/// Maximum number of lifecycle actions in one command. Clients' writes to the shard wait while the command is applied.
+pub const ACTIONS_PER_COMMAND_MAX: usize = 128;
+
+/// A command expires no further version once this many blobs have become garbage. Each blob can cost one write.
+pub const EXPIRY_STEP_BLOBS: usize = 512;
+
+/// The highest value of `NewerNoncurrentVersions` in a lifecycle rule (S3).
+pub const NEWER_NONCURRENT_MAX: u32 = 100;
+
+/// An arriving version looks for an expired delete marker among this many of its key's newest removal rows. Such a
+/// marker was the key's latest version, so it is normally the first row.
+pub const EXPIRED_MARKER_SEARCH_MAX: usize = 16;
+
 /// Maximum number of active access keys per user. The same limit applies to an account's own keys.
 pub const ACTIVE_KEYS_PER_USER_MAX: usize = 2;
 
@@ -196,6 +209,10 @@ pub const DOCUMENT_BYTES_MAX: usize = 4 * MIB as usize;
 const _: () = assert!(GARBAGE_DONE_MAX * (PAGES_PER_RUN_MAX + 3) + REPLIES_PER_SESSION_MAX <= WRITES_PER_COMMAND_MAX);
 const _: () = assert!(
     UNROLL_STEP * 6 + UNROLL_STEP_BLOBS + BLOBS_PER_RUN_MAX + REPLIES_PER_SESSION_MAX <= WRITES_PER_COMMAND_MAX
+);
+const _: () = assert!(
+    ACTIONS_PER_COMMAND_MAX * 14 + EXPIRY_STEP_BLOBS + BLOBS_PER_RUN_MAX + REPLIES_PER_SESSION_MAX
+        <= WRITES_PER_COMMAND_MAX
 );
 const _: () = assert!(3 * SESSIONS_MAX + REPLIES_PER_SESSION_MAX <= WRITES_PER_COMMAND_MAX);
 const _: () = assert!(BLOBS_PER_RUN_MAX.is_multiple_of(BLOBS_PER_PAGE));

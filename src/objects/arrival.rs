@@ -204,15 +204,17 @@ impl Objects {
         Ok(self.0.submit(scope, command, None).await?)
     }
 
-    /// Marks the sender's replica as removed at its source. Does nothing in a shard of format 1.
+    /// Marks the sender's replica as removed at its source. `expired` says whether lifecycle has removed it there. Does
+    /// nothing in a shard of format 1.
     #[boxed]
     pub async fn note_removal(
         &self,
         bucket: &BucketView,
         arrival: &Arrival,
         order: VersionOrder,
+        expired: bool,
     ) -> Result<(), ArrivalError> {
-        let command = NoteRemoval { terms: arrival.terms(bucket), order, ..NoteRemoval::default() };
+        let command = NoteRemoval { terms: arrival.terms(bucket), order, expired, ..NoteRemoval::default() };
         match self.0.submit(bucket.key_scope(&arrival.key), command, None).await {
             Ok(_) | Err(ObjectError::Metadata(MetadataError::Refused(Refusal::FormatNotReached(_)))) => Ok(()),
             Err(error) => Err(error.into()),

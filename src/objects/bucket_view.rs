@@ -39,7 +39,7 @@ impl BucketView {
         BucketScope { bucket: self.id, config_version: self.config_version }
     }
 
-    pub(crate) fn key_scope(&self, key: &ObjectKey) -> KeyScope {
+    pub fn key_scope(&self, key: &ObjectKey) -> KeyScope {
         KeyScope {
             bucket: self.id,
             key: key.clone(),

@@ -27,6 +27,7 @@ mod checksum;
 mod delete;
 mod error;
 mod export;
+mod lifecycle;
 pub mod limits;
 mod list;
 mod objects;

@@ -88,10 +88,20 @@ pub enum Bug {
     OrphanedReplicasIgnored,
     /// A region announces its backlog without the buckets that have a gap, so a backfill looks like "nothing waiting".
     GapsNotAnnounced,
+    /// A lifecycle action takes effect although the key has got a newer version since the decision.
+    NewerVersionIgnored,
+    /// A lifecycle action takes effect although the version's tags have changed since the decision.
+    ChangedTagsIgnored,
+    /// A lifecycle action takes effect although its rule has been deleted.
+    DeletedRuleObeyed,
+    /// A move to a tier frees the local bytes before it has read the copy back.
+    FreedBeforeReadBack,
+    /// An expiration leaves no removal row, so a repair brings the version back.
+    ExpiredVersionRepaired,
 }
 
 impl Bug {
-    pub const ALL: [Self; 33] = [
+    pub const ALL: [Self; 38] = [
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,
@@ -125,6 +135,11 @@ impl Bug {
         Self::ResyncRemovesUnsent,
         Self::OrphanedReplicasIgnored,
         Self::GapsNotAnnounced,
+        Self::NewerVersionIgnored,
+        Self::ChangedTagsIgnored,
+        Self::DeletedRuleObeyed,
+        Self::FreedBeforeReadBack,
+        Self::ExpiredVersionRepaired,
     ];
 
     /// Returns whether this bug is active on this thread.

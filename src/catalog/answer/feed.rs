@@ -206,7 +206,7 @@ pub(super) fn untidy_shares<S: CatalogRead>(
 
 /// Returns the delivery state of `version` (pending, completed or failed) for each reader of the bucket's feed. Usually
 /// `share` already shows that all readers are up to date, and then no further row is read.
-pub(super) fn deliveries<S: CatalogRead>(
+pub(crate) fn deliveries<S: CatalogRead>(
     state: &S,
     shard: &ShardContext,
     scope: &KeyScope,

@@ -21,6 +21,7 @@ mod shard;
 mod tier_list;
 mod walk;
 
+pub(crate) use self::feed::deliveries;
 use crate::apply::{Halt, refuse, shard_row};
 use crate::format::format_of;
 use crate::keys::ShardContext;

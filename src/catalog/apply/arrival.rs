@@ -21,7 +21,7 @@ use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody};
 use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
-use super::{arriving_upload, removal, sender};
+use super::{arriving_upload, late_arrival, removal, sender};
 use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, NoteRemoval, SenderAccess};
 use crate::format::{REPLICA_DEFAULTS_FORMAT, SECOND_COPY_FORMAT, SHARED_REMOVALS_FORMAT};
 use crate::keys::{removal_key, reserved_id_key, version_key};
@@ -104,6 +104,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(
             removal::row_of(&version, &share, draft.now)
         }
         None => {
+            late_arrival::remove_expired_marker(draft, &mut share, terms, order)?;
             let RemovalRow { null, reserved_id, marker, .. } = command.removal;
             let source = Some(source.clone());
             RemovalRow { removed: draft.now, source, null, reserved_id, marker, ..RemovalRow::default() }
@@ -137,9 +138,10 @@ pub(super) fn note_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &N
     let Some(replica) = version.replica.as_mut().filter(|replica| replica.source == terms.sender.source) else {
         return Ok(Arrived::Missing);
     };
-    if std::mem::replace(&mut replica.removed_at_source, true) {
+    if replica.removed_at_source && replica.expired_at_source == command.expired {
         return Ok(Arrived::Unchanged);
     }
+    (replica.removed_at_source, replica.expired_at_source) = (true, command.expired);
     draft.put(key, &version);
     Ok(Arrived::Changed)
 }
@@ -326,10 +328,12 @@ fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: 
     if terms.access == SenderAccess::Restore {
         feed_restored(draft, share, terms, &mut version);
     }
+    late_arrival::uncover(draft, share, &mut edit, scope, version.order)?;
     edit.insert_arrived(draft, share, &mut version)?;
     if terms.access != SenderAccess::Restore {
         share.feed_arrival(draft, &scope.key, &version, FeedEvent::Published, &terms.sender.source);
     }
+    late_arrival::cover(draft, share, &mut edit, scope, &version)?;
     edit.store(draft, share)?;
     Ok(Arrived::Created)
 }

@@ -108,6 +108,7 @@ impl KeyEdit {
     ) -> Result<(), Halt> {
         let replaced = self.head.as_ref().and_then(|head| head.null).filter(|_| version.null);
         (version.replica, version.stamps, version.first_tags) = (None, None, None);
+        (version.first_class, version.superseded) = (None, None);
         version.unversioned = self.versioning == VersioningMode::Excluded;
         version.feed = share.feed(draft, &self.key, version, event);
         self.insert(draft, share, version);
@@ -149,7 +150,7 @@ impl KeyEdit {
         Ok(())
     }
 
-    /// Removes a version at the request of a client of this bucket. For a removal that was replicated from another
+    /// Removes a version for a client or a lifecycle rule of this bucket. For a removal that was replicated from another
     /// bucket, see `remove_arrived`.
     pub(super) fn remove<S: CatalogRead>(
         &mut self,
@@ -225,8 +226,8 @@ impl KeyEdit {
         share: &mut Share,
         version: &VersionRow,
     ) -> Result<(), ReadError> {
-        // A version that was written while its key was excluded from versioning is never replicated.
-        if version.replica.is_none() && version.unversioned {
+        let is_forgotten = share.cause.is_some() && Bug::ExpiredVersionRepaired.is_planted();
+        if (version.replica.is_none() && version.stays_local()) || is_forgotten {
             return Ok(());
         }
         if version.replica.is_none() && !share.has_readers() {
@@ -257,7 +258,8 @@ impl KeyEdit {
         if head.versions == 0 {
             self.head = None;
         } else if head.latest == version.order {
-            let next = older_version(draft.state, &row_key, self.bucket, &self.key)?;
+            let next = find_older(draft.state, &row_key, self.bucket, &self.key)?;
+            let next = next.ok_or_else(|| contradiction(&row_key, "the head counts more versions than there are"))?;
             head.latest = next.order;
             head.summary = HeadSummary::of(&next);
         }
@@ -338,21 +340,17 @@ pub(crate) fn order_of_id(
     Ok(read_row::<ReservedIdRow>(state, &reserved_id_key(bucket, key, id))?.map(|row| row.order))
 }
 
-/// Returns the newest version that is older than the version at `row_key`. Call this only if the head's version count
-/// shows that an older version exists.
-fn older_version(
+/// Returns the newest version that is older than the version at `row_key`.
+pub(super) fn find_older(
     state: &impl CatalogRead,
     row_key: &Bytes,
     bucket: BucketId,
     key: &ObjectKey,
-) -> Result<VersionRow, ReadError> {
+) -> Result<Option<VersionRow>, ReadError> {
     // Versions are sorted newest first, so the next row is the next older version. Appending a 0 byte gives the lowest
     // row key after `row_key`.
     let mut start = row_key.to_vec();
     start.push(0);
     let end = prefix_range(object_prefix(Table::Version, bucket, key)).end;
-    match state.scan(&start[..]..&end[..]).next() {
-        Some(row) => row.and_then(|(key, value)| decode_row(&key, value)),
-        None => Err(contradiction(row_key, "the head counts more versions than there are")),
-    }
+    state.scan(&start[..]..&end[..]).next().map(|row| row.and_then(|(key, value)| decode_row(&key, value))).transpose()
 }

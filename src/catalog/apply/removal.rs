@@ -19,7 +19,7 @@ use crate::format::NOTED_REMOVALS_FORMAT;
 use crate::keys::{Table, object_range, removal_key};
 use crate::limits::REMOVAL_KEPT_MS;
 use crate::reply::Stepped;
-use crate::rows::{BucketGarbage, GapCause, GarbageRow, ReaderRow, RemovalRow, ShareRow, VersionRow};
+use crate::rows::{BucketGarbage, GapCause, GarbageRow, LifecycleCause, ReaderRow, RemovalRow, ShareRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Builds the removal row of a version.
@@ -35,6 +35,7 @@ pub(super) fn row_of(version: &VersionRow, share: &Share, now: UnixMillis) -> Re
         stamps: version.stamps.as_deref().cloned(),
         config_version: share.row.config_version,
         first_tags: version.first_tags.clone(),
+        expired: share.cause == Some(LifecycleCause::Expiration),
         ..RemovalRow::default()
     }
 }

@@ -17,8 +17,8 @@ use crate::command::{BucketScope, KeyScope};
 use crate::keys::{feed_key, news_key, share_key};
 use crate::reply::{Refusal, SealedBy};
 use crate::rows::{
-    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, ReaderId, Requester, Row, ShareRow,
-    ShareState, VersionRow, lane_of,
+    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, LifecycleCause, ReaderId, Requester, Row,
+    ShareRow, ShareState, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction};
 
@@ -30,6 +30,8 @@ pub(super) struct Share {
     had_news: bool,
     /// The sender of the S3 request. The command's feed rows record this. `None` while the feed is off.
     requester: Option<Box<Requester>>,
+    /// Set while the command acts for a lifecycle rule. Feed rows and removal rows record this.
+    pub(super) cause: Option<LifecycleCause>,
     pub(super) row: ShareRow,
 }
 
@@ -48,12 +50,19 @@ impl Share {
         let mut row = check_share(row, scope.bucket, scope.config_version)?;
         row.config_version = scope.config_version;
         let requester = if row.readers().is_empty() { None } else { scope.requester.clone() };
-        Ok(Self { bucket: scope.bucket, key, had_news: has_news(&row), requester, row })
+        Ok(Self { bucket: scope.bucket, key, had_news: has_news(&row), requester, cause: None, row })
     }
 
     /// Begins to edit `row`, for a command that concerns no single key.
     pub(super) fn of<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, row: ShareRow) -> Self {
-        Self { bucket, key: share_key(draft.shard.shard, bucket), had_news: has_news(&row), requester: None, row }
+        Self {
+            bucket,
+            key: share_key(draft.shard.shard, bucket),
+            had_news: has_news(&row),
+            requester: None,
+            cause: None,
+            row,
+        }
     }
 
     /// Reads the share of a bucket. Refuses if the shard does not know the bucket.
@@ -170,7 +179,7 @@ impl Share {
             true => FeedMark { written_under: self.row.config_version, ..FeedMark::default() },
             false => version.feed.unwrap_or_default(),
         };
-        let row = FeedRow { requester: self.requester.clone(), ..describe(key, version, event) };
+        let row = FeedRow { requester: self.requester.clone(), cause: self.cause, ..describe(key, version, event) };
         Some(FeedMark { sequence: self.append(draft, row), ..mark })
     }
 

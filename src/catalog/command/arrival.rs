@@ -121,6 +121,8 @@ record! {
     pub struct NoteRemoval {
         1 => pub terms: ArrivalTerms,
         2 => pub order: VersionOrder,
+        /// Whether a lifecycle rule has removed the version.
+        3 => pub expired: bool,
     }
 }
 

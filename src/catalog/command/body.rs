@@ -14,6 +14,7 @@ use super::garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 use super::identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
 };
+use super::lifecycle::{ChangeClasses, ExpireUploads, ExpireVersions};
 use super::members::{
     HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetDiskState,
     SetMaps, SetNodeState,
@@ -23,7 +24,7 @@ use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, Re
 use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 use super::tier_list::{DeleteTier, PutTier};
-use crate::reply::{Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Stepped};
+use crate::reply::{Acted, Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Stepped};
 use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster};
 
 commands! {
@@ -132,6 +133,24 @@ commands! {
             shard: Data, session: Required, format: SHARED_REMOVALS_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: Arrived, handler: arrival::note_removal;
+
+        /// Removes versions, or hides them behind delete markers, because lifecycle rules say so.
+        100 => ExpireVersions(Box<ExpireVersions>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: Acted, handler: expire::expire_versions;
+
+        /// Aborts uploads because lifecycle rules say so.
+        101 => ExpireUploads(Box<ExpireUploads>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: Acted, handler: expire::expire_uploads;
+
+        /// Changes the storage class of versions.
+        102 => ChangeClasses(Box<ChangeClasses>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: Acted, handler: class_change::change_classes;
 
         /// Begins a multipart upload.
         30 => CreateUpload(Box<CreateUpload>),

@@ -13,6 +13,7 @@ mod declaration;
 mod feed;
 mod garbage;
 mod identity;
+mod lifecycle;
 mod members;
 mod multipart;
 mod object;
@@ -44,6 +45,9 @@ pub use feed::{
 pub use garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 pub use identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser, VersionCheck,
+};
+pub use lifecycle::{
+    ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, VersionPosition,
 };
 pub use members::{
     DiskNote, HoldNode, InitCluster, MapChange, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode,

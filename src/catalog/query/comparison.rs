@@ -55,7 +55,8 @@ record_choice! {
     pub enum VersionFilter {
         /// At the source: the versions that the rules select.
         1 => Selected(Selection),
-        /// At the destination: the replicas that came from the given source bucket.
+        /// At the destination: the replicas that came from the given source bucket. Objects that have expired at the
+        /// source are left out, so that the digests of both sides stay equal.
         2 => ReplicasOf(BucketAddress),
         /// At the source: the versions that were written there, and that no rule selects. Needs format 2.
         120 => LeftOut(Selection),
@@ -66,7 +67,10 @@ impl VersionFilter {
     pub fn admits(&self, key: &ObjectKey, version: &VersionRow) -> bool {
         match self {
             Self::Selected(selection) => selection.selects(key, version),
-            Self::LeftOut(selection) => version.replica.is_none() && !selection.selects(key, version),
+            Self::LeftOut(selection) => {
+                version.replica.is_none() && version.expired_up_to.is_none() && !selection.selects(key, version)
+            }
+            Self::ReplicasOf(_) if version.is_expired_at_source() && !version.is_marker() => false,
             Self::ReplicasOf(source) => version.replica.as_ref().is_some_and(|replica| replica.source == *source),
         }
     }

@@ -96,6 +96,47 @@ record_enum! {
     }
 }
 
+record_enum! {
+    /// The result of one action of a lifecycle rule.
+    pub enum ActionOutcome {
+        /// The version or upload is gone, or a fact on which the action was decided has changed.
+        1 => Changed,
+        /// By the shard's clock, the action's date has not come.
+        2 => NotDue,
+        /// Retention or a legal hold forbids the removal.
+        3 => Locked,
+        /// A destination of the bucket still waits for the version.
+        4 => AwaitsReplication,
+        /// A new delete marker hides the version.
+        5 => Marked,
+        /// The key got a delete marker with the id `null`, which has replaced the null version.
+        6 => NullMarked,
+        7 => Removed,
+        /// The version was a delete marker and the only version of its key.
+        8 => LoneMarkerRemoved,
+        9 => Aborted,
+        /// The version has its new storage class.
+        10 => Moved,
+    }
+}
+
+impl ActionOutcome {
+    /// Returns whether the action has taken effect.
+    pub fn is_done(self) -> bool {
+        !matches!(self, Self::Changed | Self::NotDue | Self::Locked | Self::AwaitsReplication)
+    }
+}
+
+record! {
+    /// Result of a command with several lifecycle actions.
+    #[derive(Eq)]
+    pub struct Acted {
+        /// The outcomes of the first actions, at least one. The list ends early at a key of another shard, or when the
+        /// command has done enough work. The sender sends the other actions again.
+        1 => pub outcomes: Vec<ActionOutcome>,
+    }
+}
+
 record_choice! {
     pub enum Reply {
         /// The command is done and has no result.
@@ -119,6 +160,7 @@ record_choice! {
         12 => BucketChanged(BucketChanged),
         /// An account, user, access key or document was stored. Holds its new version.
         13 => DocumentPut(u64),
+        105 => Acted(Acted),
         20 => Arrived(Arrived),
         /// The id of the upload that collects the parts of a large version from another bucket.
         21 => ArrivingUpload(UploadId),
@@ -154,6 +196,7 @@ reply_values! {
     Deleted(Deleted),
     PartPublished(PartPublished),
     Completed(Completed),
+    Acted(Acted),
     Stepped(Stepped),
     Replicators(ReplicatorRoster),
     SessionOpened(SessionId),

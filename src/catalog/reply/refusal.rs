@@ -5,6 +5,7 @@ use std::fmt;
 use cairn_types::record::{record, record_choice};
 use cairn_types::{BlobId, ConfigVersion, Epoch, ErrorKind, FormatNumber, HasKind, LogIndex, NodeId};
 
+use super::ActionOutcome;
 use crate::command::BucketScope;
 use crate::rows::AliasKind;
 
@@ -77,6 +78,10 @@ record_choice! {
         28 => InvalidWriteOffset(u64),
         /// The object has reached the maximum number of appends.
         29 => TooManyAppends,
+        /// A lifecycle action cannot take effect. Holds the reason.
+        105 => ActionRefused(ActionOutcome),
+        /// Nothing expires or moves until an administrator has finished the restore of the metadata.
+        106 => RestoreUnfinished,
 
         30 => NoSuchUpload,
         /// The part does not exist, or has another ETag or checksum.
@@ -208,6 +213,8 @@ impl fmt::Display for Refusal {
                 return write!(f, "the append does not begin at the object's end, which is at byte {size}");
             }
             Self::TooManyAppends => "the object has reached the maximum number of appends",
+            Self::ActionRefused(reason) => return write!(f, "the lifecycle action was refused: {reason:?}"),
+            Self::RestoreUnfinished => "nothing expires or moves until the restore of the metadata is finished",
             Self::NoSuchUpload => "no such upload",
             Self::InvalidPart(part) => {
                 return write!(f, "part {} does not exist or has another ETag or checksum", part.number);
@@ -304,6 +311,8 @@ impl HasKind for Refusal {
             | Self::NoSuchEntity => ErrorKind::NotFound,
             Self::PreconditionFailed
             | Self::UploadExists
+            | Self::ActionRefused(_)
+            | Self::RestoreUnfinished
             | Self::OldReplicator(_)
             | Self::VersionConflict
             | Self::FormatNotReached(_)

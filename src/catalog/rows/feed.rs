@@ -25,6 +25,16 @@ record_enum! {
     }
 }
 
+record_enum! {
+    /// The kind of lifecycle action that caused a change.
+    pub enum LifecycleCause {
+        /// A version was removed, or a delete marker was added.
+        1 => Expiration,
+        /// A version got another storage class.
+        2 => Transition,
+    }
+}
+
 record! {
     /// Position of a change in a feed. The default value is the position before the first change.
     #[derive(Copy, Eq, PartialOrd, Ord, Hash)]
@@ -124,6 +134,8 @@ record! {
         /// `FeedState::written_bytes` before this row was written.
         13 => pub written_before: u64,
         14 => pub requester: Option<Box<Requester>>,
+        /// Set if lifecycle made the change. Such a change is not replicated. Needs format 2.
+        15 => pub cause: Option<LifecycleCause>,
     }
 }
 

@@ -38,7 +38,7 @@ pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumForm, ChecksumOrigin, SecretChecksums};
 pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow};
 pub use encryption::{Encryption, EncryptionMode, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion};
-pub use feed::{FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, FeedTotals, Requester, lane_of};
+pub use feed::{FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, FeedTotals, LifecycleCause, Requester, lane_of};
 pub use garbage::{BucketGarbage, GarbageId, GarbageRow, UploadGarbage};
 pub use head::{HeadRow, HeadSummary};
 pub use identity::{
@@ -63,6 +63,6 @@ pub use tier_list::{TierList, TierRow, TierState};
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadOrigin, UploadRow, UploadState};
 pub use version::{
     BodyFacts, BodyPlace, InlinePlace, ObjectLock, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces,
-    UploadPlace, VersionKind, VersionRow,
+    Superseded, UploadPlace, VersionKind, VersionRow,
 };
 pub use version_state::{VersionName, VersionState};

@@ -68,6 +68,8 @@ record! {
         7 => pub clear_body: Option<ClearBody>,
         /// Set if the replica got the bucket's default retention. Needs format 2.
         8 => pub retentions: Option<Retentions>,
+        /// Whether the removal at the source was an expiration. Needs format 2.
+        9 => pub expired_at_source: bool,
     }
 }
 
@@ -100,6 +102,9 @@ record! {
         11 => pub config_version: ConfigVersion,
         /// The tags that the version was written with, copied from `VersionRow::first_tags`.
         12 => pub first_tags: Option<Box<FirstTags>>,
+        /// Whether a lifecycle rule of this bucket removed the version. Other buckets keep their copies. Needs
+        /// format 2.
+        13 => pub expired: bool,
     }
 }
 

@@ -63,7 +63,7 @@ impl Selection {
     /// Returns the position in `filters` of the rule that replicates this version; `None` if the version is not
     /// replicated.
     pub fn rule_of(&self, key: &ObjectKey, version: &VersionRow) -> Option<usize> {
-        if version.unversioned {
+        if version.stays_local() {
             return None;
         }
         let position = self.filters.iter().position(|filter| filter.applies_to(key, version))?;
@@ -103,10 +103,11 @@ impl Selection {
     /// must check that the destination is the replica's source. A rule never applies to removals that are older than
     /// the rule: the client that removed the version expected the other copy to stay.
     ///
-    /// The removal of a delete marker destroys no data. So every rule that replicates markers selects it.
+    /// The removal of a delete marker destroys no data. So every rule that replicates markers selects it. No rule
+    /// selects an expiration.
     pub fn selects_removal(&self, key: &ObjectKey, removal: &RemovalRow) -> bool {
         let by_first_tags = || self.first_match(key, &removal.first_tags.as_ref()?.tags);
-        let filter = self.first_match(key, &removal.tags).or_else(by_first_tags);
+        let filter = self.first_match(key, &removal.tags).or_else(by_first_tags).filter(|_| !removal.expired);
         filter.is_some_and(|filter| {
             (removal.marker && filter.markers) || (filter.removals && removal.config_version >= filter.removals_since)
         })

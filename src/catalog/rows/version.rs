@@ -195,6 +195,25 @@ record! {
         /// The tags that the version was written with. Stored only after the tags have changed, and only if the version
         /// was written in this bucket while the feed was on.
         15 => pub first_tags: Option<Box<FirstTags>>,
+        /// The class that the version was written with, if lifecycle has changed it. A replica has `Replica::class`
+        /// instead. Needs format 2.
+        16 => pub first_class: Option<StorageClass>,
+        /// Set in a delete marker that lifecycle has written: the newest version that the marker is meant to hide. Such
+        /// a marker is never replicated. Needs format 2.
+        17 => pub expired_up_to: Option<VersionOrder>,
+        /// Set if the next newer version has expired. Needs format 2.
+        18 => pub superseded: Option<Box<Superseded>>,
+    }
+}
+
+record! {
+    /// Says since when a version is noncurrent, after the version that superseded it has expired.
+    #[derive(Copy, Eq)]
+    pub struct Superseded without unknown {
+        1 => pub at: UnixMillis,
+        /// The next newer version that was left. With any other successor the record is void, because the version may
+        /// have been current in between.
+        2 => pub successor: VersionOrder,
     }
 }
 
@@ -215,6 +234,28 @@ impl VersionRow {
         if had_rules && self.first_tags.is_none() {
             self.first_tags = Some(Box::new(FirstTags { tags, ..FirstTags::default() }));
         }
+    }
+
+    /// Changes the class that clients see, and keeps the class that other buckets see.
+    pub(crate) fn set_class(&mut self, class: StorageClass) {
+        let first = self.replica.as_mut().map_or(&mut self.first_class, |replica| &mut replica.class);
+        first.get_or_insert(std::mem::replace(&mut self.meta.class, class));
+    }
+
+    /// Returns when the version became noncurrent. `successor` is the next newer version of its key.
+    pub fn noncurrent_since(&self, successor: VersionOrder) -> UnixMillis {
+        let kept = self.superseded.as_ref().filter(|kept| kept.successor == successor);
+        kept.map_or(UnixMillis(successor.time), |kept| kept.at)
+    }
+
+    /// Returns whether the version is of a kind that no replication rule selects.
+    pub fn stays_local(&self) -> bool {
+        self.unversioned || self.expired_up_to.is_some()
+    }
+
+    /// Returns whether this is a replica of a version that has expired at its source.
+    pub fn is_expired_at_source(&self) -> bool {
+        self.replica.as_ref().is_some_and(|replica| replica.expired_at_source)
     }
 
     /// Returns the version id that clients see.

@@ -59,10 +59,11 @@ pub(crate) struct Newer {
 
 impl VersionState {
     /// Returns the state of a stored version. If a replica got another owner, another storage class or the bucket's
-    /// defaults when it arrived, the state has the original values.
+    /// defaults when it arrived, the state has the original values. It also has the class from before any transition.
     pub fn of(version: VersionRow) -> Self {
         let version = version.without_defaults();
         let mut meta = ObjectMeta { restore: None, ..version.meta };
+        meta.class = version.first_class.unwrap_or(meta.class);
         if let Some(replica) = version.replica {
             meta.class = replica.class.unwrap_or(meta.class);
             if let Some(original) = replica.owner {

@@ -159,8 +159,8 @@ async fn needed_by(
     let format = replication.metadata().format(ShardId::ROOT, deadline(replication)).await?.format;
     let (mut needed, mut staying) = (Vec::new(), Vec::new());
     for (ListedRemoval { name, row, .. }, is_held) in entries.iter().copied().zip(answers) {
-        let travels =
-            row.marker || bucket.route_to(other).is_some_and(|route| route.selection.selects_removal(&name.key, row));
+        let travels = (row.marker && !row.expired)
+            || bucket.route_to(other).is_some_and(|route| route.selection.selects_removal(&name.key, row));
         let is_adopted = |source| bucket.route_to(other).is_some_and(|route| route.selection.adopts(source));
         let stays = row.source.as_ref().is_none_or(is_adopted) && !travels && format >= SHARED_REMOVALS_FORMAT;
         let names = if stays { &mut staying } else { &mut needed };

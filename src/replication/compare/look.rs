@@ -109,7 +109,7 @@ impl Comparison {
     async fn touched(&self, names: &[VersionName], replicas: &[Exported]) -> Result<Touched, SiteError> {
         let is_touched = |replica: &Exported| match replica {
             Exported::Version(version) => version.row.feed.is_some(),
-            Exported::Removed(removal) => removal.sent_by.is_none(),
+            Exported::Removed(removal) => removal.sent_by.is_none() && !removal.expired,
             Exported::Absent => false,
         };
         let touched = names.iter().zip(replicas).filter(|(_, replica)| is_touched(replica));

@@ -86,8 +86,12 @@ impl Comparison {
 
     /// Tells the destination of the removals whose replicas have no mark yet.
     pub(super) async fn send_missing_notices(&self, findings: &[Finding]) -> Result<(), SiteError> {
-        let unmarked = Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep);
-        let names = findings.iter().filter(|finding| finding.verdict == unmarked).map(|found| &found.candidate.name);
+        let unmarked = [
+            Judgement::Differs(DifferenceKind::RemovedAtSource, Remedy::Keep),
+            Judgement::ExpiredAtSource { is_marked: false },
+        ];
+        let names =
+            findings.iter().filter(|finding| unmarked.contains(&finding.verdict)).map(|found| &found.candidate.name);
         let changes: Vec<_> =
             names.map(|name| Change { key: name.key.clone(), order: name.order, kind: ChangeKind::Changed }).collect();
         self.shipper.ship(&changes).await.map(drop)
@@ -100,8 +104,15 @@ impl Comparison {
         hidden: &BTreeSet<VersionName>,
         from: &VersionCursor,
     ) -> Result<(), SiteError> {
-        let mut kept = Vec::new();
+        let (mut kept, mut expired_key) = (Vec::new(), None);
         for finding in findings {
+            // A version that has expired at the source still hides the older versions at the destination.
+            if matches!(finding.verdict, Judgement::ExpiredAtSource { .. }) {
+                expired_key = Some(finding.candidate.name.key.clone());
+            }
+            if is_removed_only_at_source(finding) && expired_key.as_ref() == Some(&finding.candidate.name.key) {
+                continue;
+            }
             let stays_local = matches!(
                 finding.verdict,
                 Judgement::KeptLocal(_) | Judgement::Differs(DifferenceKind::RemovedAtSource, _)
@@ -159,6 +170,7 @@ pub async fn compare_replicas(
         let mut page = replication.objects.list_removals(&bucket.view, &from).await?;
         page.entries
             .retain(|entry| entry.row.source.as_ref() == Some(&route.destination) && entry.row.sent_by.is_none());
+        page.entries.retain(|entry| !entry.row.expired);
         let names: Vec<_> = page.entries.iter().map(|entry| entry.name.clone()).collect();
         let held = replication.counterpart(bucket, &route.destination).holds(&names).await?;
         let mut findings = Vec::new();

@@ -64,7 +64,7 @@ impl Comparison {
                 Judgement::Differs(_, Remedy::FetchBack) => to_fetch.push(finding),
                 Judgement::Differs(_, Remedy::RemoveReplica) => self.remove_replica(&finding.candidate.name).await?,
                 Judgement::Differs(_, Remedy::Ship | Remedy::Keep) | Judgement::Same | Judgement::InFlight => {}
-                Judgement::KeptLocal(_) => {}
+                Judgement::KeptLocal(_) | Judgement::ExpiredAtSource { .. } => {}
             }
         }
         let shipments: Vec<_> = to_ship.iter().map(|finding| Resend::of(finding)).collect();

@@ -63,7 +63,7 @@ impl Tally {
 
     pub(super) fn count(&mut self, finding: Finding) {
         let (kind, remedy) = match finding.verdict {
-            Judgement::Same => return,
+            Judgement::Same | Judgement::ExpiredAtSource { .. } => return,
             Judgement::InFlight => return increase(&mut self.in_flight),
             Judgement::Differs(kind, remedy) => (kind, remedy),
             Judgement::KeptLocal(kind) => (kind, Remedy::Keep),

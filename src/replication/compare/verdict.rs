@@ -43,12 +43,17 @@ pub(super) enum Loss {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Judgement {
-    /// Both sides have the version in the same state, or neither has it.
+    /// Both sides have the version in the same state, or neither has it, or it has expired at the destination.
     Same,
     InFlight,
     Differs(DifferenceKind, Remedy),
     /// One side has removed the version and the other keeps it, as the rules say. Nothing is left to send.
     KeptLocal(DifferenceKind),
+    /// A lifecycle rule of the source has removed the version, and the destination keeps it. This is no difference.
+    ExpiredAtSource {
+        /// Whether the destination has recorded the expiration in its replica.
+        is_marked: bool,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -120,6 +125,12 @@ impl Evidence<'_> {
             },
             (_, None) => Judgement::Same,
             (Exported::Version(_), Some(_)) => Judgement::Differs(DifferenceKind::NotSelected, Remedy::Keep),
+            (Exported::Removed(removal), Some(replica)) if removal.expired => {
+                Judgement::ExpiredAtSource { is_marked: replica.is_expired_at_source() }
+            }
+            (Exported::Absent, Some(replica)) if replica.is_expired_at_source() => {
+                Judgement::ExpiredAtSource { is_marked: true }
+            }
             (Exported::Removed(removal), Some(replica)) => self.removed_at_source(removal, replica),
             (Exported::Absent, Some(replica)) if replica.is_removed_at_source() => {
                 Judgement::KeptLocal(DifferenceKind::RemovedAtSource)
@@ -167,6 +178,7 @@ impl Evidence<'_> {
 
     fn only_at_source(&self) -> Judgement {
         match self.destination {
+            Exported::Removed(removal) if removal.expired => Judgement::Same,
             Exported::Removed(_) if self.is_returning => Judgement::InFlight,
             Exported::Removed(_) if self.is_kept_local => Judgement::KeptLocal(DifferenceKind::RemovedAtDestination),
             Exported::Removed(_) => Judgement::Differs(DifferenceKind::RemovedAtDestination, Remedy::Keep),

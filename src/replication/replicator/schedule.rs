@@ -151,7 +151,9 @@ impl Schedule {
         for change in page.changes {
             let is_passed = self.cursors.get(&lane_of(&change.row.key)).is_none_or(|cursor| change.position <= *cursor);
             let came_from_there = change.row.origin.as_ref().is_some_and(|origin| ReaderId::of(origin) == self.reader);
-            if !is_passed && (!came_from_there || Bug::ReplicaShippedBack.is_planted()) {
+            // The changes of lifecycle stay local. Only a removal needs a call: a notice that marks the replica.
+            let stays_local = change.row.cause.is_some() && change.row.event != FeedEvent::Removed;
+            if !is_passed && !stays_local && (!came_from_there || Bug::ReplicaShippedBack.is_planted()) {
                 self.add_change(change);
             }
         }

@@ -110,6 +110,23 @@ impl ReplicationRoute {
     }
 }
 
+/// Returns the readers of the routes that send neither this version nor its changes. Lifecycle does not wait for them,
+/// so a destination that is down holds back only the versions that it is meant to get.
+pub fn exempt_readers<'a>(
+    routes: impl IntoIterator<Item = &'a ReplicationRoute>,
+    key: &ObjectKey,
+    version: &VersionRow,
+) -> Vec<ReaderId> {
+    // A replica's field `feed` is set only when a client of this bucket changes it.
+    let changed_replica = version.replica.as_ref().filter(|_| version.feed.is_some());
+    let goes_back = |route: &ReplicationRoute| {
+        changed_replica.is_some_and(|replica| replica.source == route.destination)
+            && route.selection.selects_replica_change(key, version)
+    };
+    let exempt = routes.into_iter().filter(|route| !route.selection.selects(key, version) && !goes_back(route));
+    exempt.map(|route| route.reader).collect()
+}
+
 /// Returns the replication headers of a version. `deliveries` is the shard's answer for each reader of the bucket. As
 /// on AWS, the status shown is the worst one among all destinations.
 pub fn shown_replication(

@@ -39,8 +39,7 @@ impl Shipper {
         let names: Vec<VersionName> = changes.iter().map(Change::name).collect();
         let sent = self.replication.context.clock.wall();
         let exported = self.stored().export(&names, BATCH_BYTES_MAX).await?;
-        let removed = names.iter().zip(&exported).filter(|(name, exported)| self.needs_notice(name, exported));
-        let notices = removed.map(|(name, _)| name.clone()).collect();
+        let notices = self.notices(sent, &names, &exported);
         let mut steps = Vec::new();
         let mut round = Vec::new();
         for (position, exported) in exported.into_iter().enumerate() {
@@ -64,7 +63,7 @@ impl Shipper {
             let calls = groups_of(std::mem::take(&mut round)).into_iter().map(|group| self.send(sent, group));
             steps = try_join_all(calls).await?.into_iter().flatten().collect();
         }
-        self.send_notices(sent, notices).await?;
+        self.send_notices(notices).await?;
         Ok(outcomes)
     }
 

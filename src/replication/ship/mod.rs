@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::query::Exported;
-use cairn_catalog::rows::{BucketAddress, VersionName, VersionRow};
+use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName, VersionRow};
 use cairn_runtime::boxed;
 use cairn_types::planted::Bug;
 use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
@@ -117,9 +117,8 @@ impl Shipper {
         let outcome = Box::pin(Transfer::outgoing(self, change.name()).run()).await.or_else(refusal_as_outcome)?;
         if outcome == ShipOutcome::NothingToDo {
             let (name, sent) = (change.name(), self.replication.context.clock.wall());
-            if self.needs_notice(&name, &self.stored().export_one(&name).await?) {
-                self.send_notices(sent, vec![name]).await?;
-            }
+            let exported = self.stored().export_one(&name).await?;
+            self.send_notices(self.notices(sent, &[name], &[exported])).await?;
         }
         Ok(outcome)
     }
@@ -191,21 +190,33 @@ impl Shipper {
 
     /// Returns whether the source has removed a version whose replica stays. The destination then gets a *notice*, and
     /// marks the replica. The mark outlives a restore of the source, and takes the place of the removal row.
-    fn needs_notice(&self, name: &VersionName, exported: &Exported) -> bool {
-        let Exported::Removed(row) = exported else { return false };
+    fn needs_notice(&self, name: &VersionName, row: &RemovalRow) -> bool {
         let selection = &self.route.selection;
         let is_sent_from_here = row.source.as_ref().is_none_or(|source| selection.adopts(source));
         let is_own = is_sent_from_here && row.sent_by.as_ref() != Some(&self.route.destination);
         is_own && selection.covers_key(&name.key) && !selection.selects_removal(&name.key, row)
     }
 
+    /// Returns a batch with the notices for the versions `names`, which have the states `states`.
+    fn notices(&self, sent: UnixMillis, names: &[VersionName], states: &[Exported]) -> Batch {
+        let mut batch = self.batch(sent, Vec::new());
+        for (name, state) in names.iter().zip(states) {
+            if let Exported::Removed(row) = state
+                && self.needs_notice(name, row)
+            {
+                let list = if row.expired { &mut batch.expirations } else { &mut batch.notices };
+                list.0.push(name.clone());
+            }
+        }
+        batch
+    }
+
     /// Sends notices. If the destination refuses or ignores them, the next comparison sends them again.
-    async fn send_notices(&self, sent: UnixMillis, names: Vec<VersionName>) -> Result<(), SiteError> {
-        if names.is_empty() {
+    async fn send_notices(&self, batch: Batch) -> Result<(), SiteError> {
+        if batch.notices.0.is_empty() && batch.expirations.0.is_empty() {
             return Ok(());
         }
         self.throttle.admit(0).await;
-        let batch = Batch { notices: Entries(names), ..self.batch(sent, Vec::new()) };
         match self.destination().deliver(batch, empty_body()).await {
             Ok(_) | Err(SiteError::Refused(_)) => Ok(()),
             Err(error) => Err(error),

@@ -120,6 +120,8 @@ record! {
         /// Versions that the caller has removed, and whose replicas stay. They are not items, because release 0.1.0
         /// must ignore them: it would refuse an unknown kind of item, and obey a removal with an unknown field.
         4 => pub notices: Entries<VersionName>,
+        /// Like `notices`, for the versions that a lifecycle rule of the caller has removed.
+        5 => pub expirations: Entries<VersionName>,
     }
 }
 

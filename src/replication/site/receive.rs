@@ -45,7 +45,7 @@ impl Visit<'_> {
     /// does not affect the others.
     pub(super) async fn deliver(&self, batch: Batch, body: &mut LinkBody) -> Result<SiteAnswer, SiteError> {
         let items = batch.items.0;
-        if items.len() + batch.notices.0.len() > BATCH_CHANGES_MAX {
+        if items.len() + batch.notices.0.len() + batch.expirations.0.len() > BATCH_CHANGES_MAX {
             return Err(SiteError::protocol("the batch has too many items"));
         }
         self.require_versioning()?;
@@ -72,7 +72,8 @@ impl Visit<'_> {
                 join_all(items.into_iter().map(apply)).await
             }
         };
-        try_join_all(batch.notices.0.iter().map(|name| delivery.note_removal(name))).await?;
+        try_join_all(batch.notices.0.iter().map(|name| delivery.note_removal(name, false))).await?;
+        try_join_all(batch.expirations.0.iter().map(|name| delivery.note_removal(name, true))).await?;
         let verdict = |result| match result {
             Ok(Arrived::Missing) => Ok(Verdict::Accepted(Effect::Missing)),
             Ok(Arrived::Created | Arrived::Changed | Arrived::Unchanged | Arrived::Removed) => {
@@ -180,7 +181,7 @@ impl Delivery<'_> {
                 let name = item.name.clone();
                 let removed = self.remove(*item).await;
                 if matches!(removed, Err(SiteError::Refused(_))) {
-                    self.note_removal(&name).await?;
+                    self.note_removal(&name, false).await?;
                 }
                 removed
             }
@@ -189,12 +190,12 @@ impl Delivery<'_> {
 
     /// Marks a replica that stays although the caller has removed the version. A refusal is not reported: the caller
     /// keeps its removal row until it sees the mark.
-    async fn note_removal(&self, name: &VersionName) -> Result<(), SiteError> {
+    async fn note_removal(&self, name: &VersionName, expired: bool) -> Result<(), SiteError> {
         let Visit { site, bucket, .. } = self.visit;
         let note = async {
             self.visit.require(ReplicationRight::Object, &name.key).await?;
             let arrival = self.arrival(name.key.clone());
-            site.objects.note_removal(&bucket.view, &arrival, name.order).await.map_err(SiteError::from)
+            site.objects.note_removal(&bucket.view, &arrival, name.order, expired).await.map_err(SiteError::from)
         };
         match note.await {
             Err(SiteError::Refused(_)) => Ok(()),
