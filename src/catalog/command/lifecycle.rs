@@ -17,7 +17,7 @@ record! {
     /// The key's head, and the position of a version below it. The head's number of versions would not do: it is the
     /// same after one version was removed and another has arrived.
     #[derive(Copy, Eq)]
-    pub struct VersionPosition without unknown {
+    pub struct HeadPosition without unknown {
         /// The key's latest version.
         1 => pub latest: VersionOrder,
         /// The next newer version or delete marker; absent for the latest version.
@@ -39,7 +39,7 @@ record! {
         /// Every change of the tags or the lock raises a stamp, in every bucket.
         3 => pub stamps: Stamps,
         4 => pub class: StorageClass,
-        5 => pub position: VersionPosition,
+        5 => pub position: HeadPosition,
         /// The action is refused until the shard's own clock shows this time.
         6 => pub due: UnixMillis,
         /// The readers whose replication rules do not select the version. The action waits for all other readers.
@@ -49,7 +49,7 @@ record! {
 
 impl Decision {
     /// Returns a decision on `version` that exempts no reader.
-    pub fn on(scope: KeyScope, version: &VersionRow, position: VersionPosition, due: UnixMillis) -> Self {
+    pub fn on(scope: KeyScope, version: &VersionRow, position: HeadPosition, due: UnixMillis) -> Self {
         let stamps = version.stamps.as_deref().cloned().unwrap_or_default();
         Self { scope, order: version.order, stamps, class: version.meta.class, position, due, ..Self::default() }
     }

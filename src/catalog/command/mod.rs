@@ -47,7 +47,7 @@ pub use identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser, VersionCheck,
 };
 pub use lifecycle::{
-    ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, VersionPosition,
+    ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, HeadPosition,
 };
 pub use members::{
     DiskNote, HoldNode, InitCluster, MapChange, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode,

@@ -618,12 +618,29 @@ fn formats(golden: &mut Golden) {
     golden.row("stand-in", shard_prefix(Table::StandIn, ShardId::ROOT).into(), ());
 }
 
+/// Adds the traces that expirations and transitions leave.
+fn lifecycle_marks(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
+    let version = VersionRow {
+        replica: Some(Box::new(Replica { expired_at_source: true, ..Replica::default() })),
+        first_class: Some(StorageClass::Standard),
+        expired_up_to: Some(order(900)),
+        superseded: Some(Box::new(Superseded { at: UnixMillis(2_000), successor: order(3_000) })),
+        ..VersionRow::default()
+    };
+    golden.row("version with the marks of lifecycle", version_key(bucket, key, order(1_000)), version);
+    let removal = RemovalRow { expired: true, ..RemovalRow::default() };
+    golden.row("removal by lifecycle", removal_key(bucket, key, order(1_000)), removal);
+    let change = FeedRow { cause: Some(LifecycleCause::Expiration), ..FeedRow::default() };
+    golden.row("change by lifecycle", feed_key(ShardId(3), bucket, 1), change);
+}
+
 /// Adds the fields that format 2 has brought.
 fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     let replica = Replica { source: other_bucket(), removed_at_source: true, ..Replica::default() };
     let version = VersionRow { replica: Some(Box::new(replica)), ..VersionRow::default() };
     golden.row("replica that its source has removed", version_key(bucket, key, order(1_000)), version);
     replica_defaults(golden, bucket, key);
+    lifecycle_marks(golden, bucket, key);
     let reader = reader_key(ShardId(3), bucket, ReaderId::of(&other_bucket()));
     let row = ReaderRow { has_overflowed: true, different_bodies: 2, skipped_replicas: Some(3), ..Default::default() };
     golden.row("reader with an overflow and counts", reader.clone(), row);

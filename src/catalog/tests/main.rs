@@ -8,6 +8,7 @@ mod codecs;
 mod comparisons;
 mod convergence;
 mod costs;
+mod expiry;
 mod feeds;
 mod format_page;
 mod formats;
@@ -28,6 +29,7 @@ mod script {
     pub(crate) mod arrivals;
     pub(crate) mod edits;
     pub(crate) mod feeds;
+    pub(crate) mod lifecycle;
     pub(crate) mod parse;
     pub(crate) mod root;
     pub(crate) mod tidy;

@@ -80,7 +80,12 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
             let command = ArriveRemoval { terms, order, removal: removal(words), ..ArriveRemoval::default() };
             CommandBody::ArriveRemoval(Box::new(command))
         }
-        "arrive-note" => CommandBody::NoteRemoval(Box::new(NoteRemoval { terms, order, ..Default::default() })),
+        "arrive-note" => CommandBody::NoteRemoval(Box::new(NoteRemoval {
+            terms,
+            order,
+            expired: words.has("expired"),
+            ..Default::default()
+        })),
         "arrive-forget" => CommandBody::ForgetRemoval(Box::new(ForgetRemoval { scope, order, ..Default::default() })),
         "arrive-begin" => {
             let encryption =

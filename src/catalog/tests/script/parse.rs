@@ -16,7 +16,7 @@ use cairn_types::{
     RegionNumber, RequestNumber, RunId, SessionId, UnixMillis, UploadId, VersionOrder,
 };
 
-use super::{arrivals, edits, feeds, root};
+use super::{arrivals, edits, feeds, lifecycle, root};
 use crate::support;
 
 /// Verb and arguments of a line.
@@ -228,6 +228,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
             root::of_identities(words)
         }
         verb if verb.starts_with("arrive") => arrivals::command(words),
+        "expire" | "expire-upload" | "change-class" => lifecycle::command(words),
         "require" => CommandBody::RequireRelease(words.release()),
         "raise" => CommandBody::RaiseFormat(words.release().format),
         _ => of_shards(words),

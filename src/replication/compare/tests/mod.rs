@@ -1,5 +1,6 @@
 //! Comparisons between two simulated clusters. No replicator runs, so the tests decide which changes are delivered.
 
+mod expirations;
 mod in_flight;
 mod recoveries;
 mod removals;
