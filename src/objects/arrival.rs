@@ -28,6 +28,7 @@ use cairn_catalog::rows::{BodyFacts, RemovalRow, UploadEncryption, VersionName, 
 use cairn_encryption::{PartSalt, SealingKey};
 use cairn_metadata::MetadataError;
 use cairn_runtime::boxed;
+use cairn_types::s3::StorageClass;
 use cairn_types::{ErrorKind, HasKind, ObjectKey, UploadId, VersionOrder};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 use futures::Stream;
@@ -94,6 +95,7 @@ impl Objects {
         &self,
         bucket: &BucketView,
         key: &ObjectKey,
+        class: StorageClass,
         length: u64,
         seal: Option<BodySeal>,
         bytes: S,
@@ -102,7 +104,8 @@ impl Objects {
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Error + Send + 'static,
     {
-        let target = StageTarget { bucket: bucket.id, key: key.clone(), length: Some(length), checksum: None, seal };
+        let target =
+            StageTarget { bucket: bucket.id, key: key.clone(), class, length: Some(length), checksum: None, seal };
         self.stage(target, bytes)
     }
 

@@ -8,6 +8,7 @@ use cairn_catalog::command::{CommandBody, KeyScope, TypedCommand};
 use cairn_catalog::query::TypedQuery;
 use cairn_catalog::reply::{Reply, ReplyValue};
 use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
+use cairn_placement::ClusterMap;
 use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant, OnExit, boxed, trace};
@@ -96,6 +97,12 @@ impl Objects {
     #[boxed]
     pub async fn refresh_placement(&self) -> Result<(), MetadataError> {
         self.0.placement.refresh(&self.0.context).await.map(drop)
+    }
+
+    /// Looks up the cluster map now, and returns it. The map says where each storage class is kept.
+    #[boxed]
+    pub async fn cluster_map(&self) -> Result<Arc<ClusterMap>, MetadataError> {
+        Ok(Arc::clone(self.0.placement.refresh(&self.0.context).await?.map()))
     }
 
     /// Returns the number of blobs with missing fragments, grouped by how many are missing. The result is exact: each

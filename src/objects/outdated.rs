@@ -137,7 +137,7 @@ impl Objects {
 /// such groups. While one of the two nodes is down, new blobs are stored only on the other node. The returning node
 /// does not report ready until these blobs are spread over both nodes.
 fn urgent_groups(map: &ClusterMap) -> BTreeSet<GroupId> {
-    let urgent = map.groups.iter().filter(|group| map.target.needs_both_nodes() && map.could_be_safer(group));
+    let urgent = map.groups.iter().filter(|group| map.target_of(group).needs_both_nodes() && map.could_be_safer(group));
     urgent.map(|group| group.id).collect()
 }
 

@@ -15,6 +15,7 @@ use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::FragmentServices;
 use cairn_types::record::Record;
+use cairn_types::s3::StorageClass;
 use cairn_types::{Epoch, GroupId, ShardId};
 use parking_lot::RwLock;
 
@@ -74,6 +75,16 @@ impl PlacementView {
                 return result;
             }
         }
+    }
+
+    /// Returns a table for placing a blob of `class`. Any class but `STANDARD` may have been mapped since the last
+    /// lookup, so it needs a [recent](Self::recent) table.
+    pub(crate) async fn for_class(
+        &self,
+        context: &Context,
+        class: StorageClass,
+    ) -> Result<Arc<PlacementTable>, MetadataError> {
+        if class == StorageClass::Standard { self.table(context).await } else { self.recent(context).await }
     }
 
     /// Returns a group. If the known map does not have the group, looks up the map again.

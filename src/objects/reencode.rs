@@ -1,4 +1,4 @@
-//! Re-encodes a stored blob in the geometry that is used for new blobs.
+//! Re-encodes a stored blob in the geometry that is used for new blobs of its pool, or moves it to another pool.
 //!
 //! An example: a server had one disk and now has six. Its old blobs have a single fragment each, so the loss of one
 //! disk would destroy them. Once re-encoded in 4 + 2, they survive the loss of any two disks.
@@ -16,6 +16,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::MetadataError;
 use cairn_runtime::boxed;
+use cairn_types::s3::StorageClass;
 use cairn_types::{ErrorKind, HasKind, Label};
 
 use crate::error::{ObjectError, StageError, StreamError};
@@ -41,7 +42,20 @@ impl Objects {
         old: &BlobPlace,
         known: Option<&[u8]>,
     ) -> Result<BlobPlace, ReencodeError> {
-        let staged = self.0.stage_again(label, old, known).await?;
+        let group = self.0.placement.group(&self.0.context, old.group).await.map_err(ObjectError::Metadata)?;
+        // After a recovery, the map may lack the group. The blob then goes to the default pool.
+        self.reencode_as(label, old, group.map(|group| group.class).unwrap_or_default(), known).await
+    }
+
+    /// Works like [`Objects::reencode_from`], but puts the new blob into the pool of `class`.
+    pub(crate) async fn reencode_as(
+        &self,
+        label: &Label,
+        old: &BlobPlace,
+        class: StorageClass,
+        known: Option<&[u8]>,
+    ) -> Result<BlobPlace, ReencodeError> {
+        let staged = self.0.stage_again(label, old, class, known).await?;
         // The scope is only used to find the shard. It has no configuration version, because the command does not
         // depend on the bucket's configuration.
         let scope = KeyScope { bucket: label.bucket, key: label.key.clone(), ..KeyScope::default() };

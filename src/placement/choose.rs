@@ -3,16 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, FragmentIndex, FragmentSet, Geometry, GroupId};
 
 use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup};
 use crate::group_builder::mix;
 use crate::limits::RANDOM_TRIES;
+use crate::pool::Pool;
 
 /// A cluster map whose groups are sorted by preference. The table is created once per version of the map. After that,
 /// most choices need to look at only a few groups.
 pub struct PlacementTable {
     map: Arc<ClusterMap>,
+    pools: BTreeMap<StorageClass, PoolTable>,
+}
+
+struct PoolTable {
     /// The usable groups, best tier first. The target geometry comes before smaller ones. Within a geometry, groups
     /// with a better spread over zones come first.
     tiers: Vec<Tier>,
@@ -42,8 +48,8 @@ pub struct PlacementChoice<'a> {
     pub missing: Vec<FragmentIndex>,
 }
 
-impl PlacementTable {
-    /// Sorts the groups of `map` that may take new blobs. A group qualifies if all of these hold:
+impl PoolTable {
+    /// Sorts the groups of `pool` that may take new blobs. A group qualifies if all of these hold:
     ///
     /// - it has not permanently lost more disks than it has parity fragments (see `ClusterMap::is_broken`);
     /// - it has as many parity fragments as the target geometry, and no more data fragments;
@@ -51,11 +57,11 @@ impl PlacementTable {
     ///
     /// A cluster of two nodes also has groups on a single node. These groups come last and are used while the other
     /// node is down.
-    pub fn new(map: Arc<ClusterMap>) -> Self {
-        let target = map.target;
+    fn new(map: &ClusterMap, pool: Pool<'_>) -> Self {
+        let target = pool.target;
         let mut tiers: BTreeMap<(bool, u8, usize), Vec<Candidate>> = BTreeMap::new();
         let mut last_resort = Tier { geometry: target.geometry, groups: Vec::new() };
-        for (index, group) in map.groups.iter().enumerate() {
+        for (index, group) in map.groups.iter().enumerate().filter(|(_, group)| pool.has(group)) {
             let fits = group.geometry.parity() == target.geometry.parity()
                 && group.geometry.data() <= target.geometry.data()
                 && group.disks.len() == usize::from(group.geometry.fragments())
@@ -63,11 +69,12 @@ impl PlacementTable {
             if !fits || map.is_broken(group) {
                 continue;
             }
-            let mut candidate = Candidate { index, writable: bits(&group.disks, |disk| map.takes_writes(disk)) };
+            let writable = bits(&group.disks, |disk| map.takes_writes(disk) && !map.is_foreign(group, disk));
+            let mut candidate = Candidate { index, writable };
             if map.is_spread(group) {
                 let narrower = target.geometry.data() - group.geometry.data();
                 let is_on_one_node = group.domain < target.domain;
-                tiers.entry((is_on_one_node, narrower, crowding(&map, group))).or_default().push(candidate);
+                tiers.entry((is_on_one_node, narrower, crowding(map, group))).or_default().push(candidate);
             } else if group.geometry == target.geometry {
                 let closed = group.geometry.indexes().filter(|index| candidate.writable & 1 << index.get() == 0);
                 let doubled = map.doubled_places(group, FailureDomain::Node, closed.collect::<FragmentSet>());
@@ -77,14 +84,21 @@ impl PlacementTable {
         }
         let tier = |groups: Vec<Candidate>| Tier { geometry: map.groups[groups[0].index].geometry, groups };
         let tiers = tiers.into_values().map(tier).collect();
-        Self { map, tiers, last_resort }
+        Self { tiers, last_resort }
+    }
+}
+
+impl PlacementTable {
+    pub fn new(map: Arc<ClusterMap>) -> Self {
+        let pools = map.pools().map(|pool| (pool.class, PoolTable::new(&map, pool))).collect();
+        Self { map, pools }
     }
 
     pub fn map(&self) -> &Arc<ClusterMap> {
         &self.map
     }
 
-    /// Chooses a group for a new blob. The order of preference is:
+    /// Chooses a group for a new blob, always in the pool of `class`. The order of preference is:
     ///
     /// 1. groups of the target geometry with all disks `up`;
     /// 2. groups of a smaller geometry with all disks up, those with the most data fragments first;
@@ -101,16 +115,19 @@ impl PlacementTable {
     /// disks up.
     pub fn choose(
         &self,
+        class: StorageClass,
         up: &dyn Fn(DiskId) -> bool,
         filled: &dyn Fn(DiskId) -> u8,
         random: u64,
         exclude: &[GroupId],
     ) -> Option<PlacementChoice<'_>> {
         let search = Search { map: &self.map, up, filled, random, exclude };
-        let whole = self.tiers.iter().find_map(|tier| search.all_up(tier));
-        let targets = self.tiers.iter().filter(|tier| tier.geometry == self.map.target.geometry);
+        let pool = self.map.pool_of(class);
+        let table = self.pools.get(&pool.class)?;
+        let whole = table.tiers.iter().find_map(|tier| search.all_up(tier));
+        let targets = table.tiers.iter().filter(|tier| tier.geometry == pool.target.geometry);
         let spread = whole.or_else(|| search.most_up(targets));
-        let chosen = spread.or_else(|| search.most_up(std::iter::once(&self.last_resort)))?;
+        let chosen = spread.or_else(|| search.most_up(std::iter::once(&table.last_resort)))?;
         let group = &self.map.groups[chosen.index];
         let writable = chosen.writable & bits(&group.disks, up);
         let missing = group.geometry.indexes().filter(|index| writable & 1 << index.get() == 0);

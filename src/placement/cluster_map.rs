@@ -6,7 +6,10 @@
 use std::collections::BTreeSet;
 
 use cairn_types::record::{record, record_enum};
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, Epoch, FragmentIndex, Geometry, GroupCount, GroupId, NodeId, NodeState};
+
+use crate::pool::ClassMapping;
 
 record! {
     #[derive(Eq)]
@@ -49,6 +52,8 @@ record! {
         /// The disk's size. Its only purpose is to put a large disk into more groups than a small disk.
         3 => pub capacity_bytes: u64,
         4 => pub state: MappedDiskState,
+        /// Set by an operator, such as `hdd`. Empty for the disks of the default pool.
+        5 => pub label: String,
     }
 }
 
@@ -61,6 +66,17 @@ record_enum! {
         1 => Disk,
         2 => Node,
         3 => Zone,
+    }
+}
+
+impl FailureDomain {
+    /// Returns the word for several domains of this kind.
+    pub fn plural(self) -> &'static str {
+        match self {
+            Self::Disk => "disks",
+            Self::Node => "nodes",
+            Self::Zone => "zones",
+        }
     }
 }
 
@@ -93,6 +109,10 @@ record! {
         5 => pub domain: FailureDomain,
         /// Places that are still being filled, ordered by index.
         6 => pub filling: Vec<Filling>,
+        /// The class for whose pool the group was built; `STANDARD` for the default pool.
+        7 => pub class: StorageClass,
+        /// The label of the disks that may hold the group's places.
+        8 => pub label: String,
     }
 }
 
@@ -123,11 +143,14 @@ record! {
         2 => pub nodes: Vec<MappedNode>,
         3 => pub disks: Vec<MappedDisk>,
         4 => pub groups: Vec<PlacementGroup>,
+        /// The target of the default pool.
         5 => pub target: PlacementTarget,
         /// New groups start with an epoch above this one. The field is set when the metadata is restored from a backup.
         /// A restore forgets the groups that were made after the backup, so new groups reuse their ids. Disks might
         /// still remember the epochs of the forgotten groups, and would refuse writes with lower epochs.
         6 => pub restored_epoch: Epoch,
+        /// The storage classes that have settings, ordered by class.
+        7 => pub classes: Vec<ClassMapping>,
     }
 }
 

@@ -5,6 +5,7 @@
 //! The disks of a group are in distinct failure domains (P1 in docs/internals/invariants.md). Each group says whether
 //! its domains are disks, nodes or zones. If an operator moves a disk into the domain of another, the planner spreads
 //! their groups again. Groups are never removed, and a given group id and epoch always refer to the same disks.
+//! Each group belongs to a [`Pool`], and its places move only between disks with the same label.
 //! Building groups is deterministic: from the same map, every machine builds the same groups.
 //!
 //! # Limits
@@ -26,6 +27,8 @@ mod growth;
 pub mod limits;
 mod places;
 mod planner;
+mod pool;
+mod pool_changes;
 mod shard_map;
 mod strays;
 mod topology;
@@ -40,6 +43,8 @@ pub use geometry_rule::{fitting_target, geometry_of, smaller_geometries};
 pub use growth::{Growth, growth};
 pub use places::PlaceMove;
 pub use planner::{AbandonedPlace, DiskLoad, Evacuation, StuckPlace, StuckReason, evacuate, rebalance};
+pub use pool::{ClassHome, ClassMapping, ClassPool, Pool};
+pub use pool_changes::{ClassRequest, Narrowing, PoolRefusal, Shortage, disks_text};
 pub use shard_map::{ShardInfo, ShardMap, ShardRange};
 pub use strays::StrayFragments;
 

@@ -49,3 +49,17 @@ pub const MISSING_DISKS_MAX_DIVISOR: usize = 3;
 /// change of the map, every acknowledged blob is either counted by its shard, or was checked against the new map.
 /// Gateways look up the map every 2 seconds, and this limit leaves room for an election in the root shard.
 pub const MAP_AGE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+
+/// Longest label of a disk. Each group in the map repeats its label.
+pub const LABEL_BYTES_MAX: usize = 16;
+
+/// Most data fragments in the geometry of a class. Rebuilding one fragment reads this many others.
+pub const CLASS_DATA_MAX: u8 = 16;
+
+/// Most parity fragments in the geometry of a class. Its narrowest fallback is then 1 + 4, like that of the default
+/// pool, and takes five times a blob's size in a gateway's memory.
+pub const CLASS_PARITY_MAX: u8 = 4;
+
+/// The pools of classes get no new groups beyond this number of groups in the map. The widest group takes about 110
+/// bytes. So the map stays below the 4 MiB that the root shard accepts, with room for the default pool to grow.
+pub const GROUPS_WITH_POOLS_MAX: usize = 24_000;

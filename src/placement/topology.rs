@@ -27,13 +27,15 @@ pub(crate) struct Topology {
 }
 
 impl Topology {
-    pub(crate) fn new(map: &ClusterMap, domain: FailureDomain) -> Self {
-        Self::of_disks(map, map.disks.iter().collect(), domain)
+    /// Describes the disks with `label`.
+    pub(crate) fn new(map: &ClusterMap, label: &str, domain: FailureDomain) -> Self {
+        Self::of_disks(map, map.disks.iter().filter(|disk| disk.label == label).collect(), domain)
     }
 
     /// Describes a single node, whose disks are the failure domains.
-    pub(crate) fn of_node(map: &ClusterMap, node: NodeId) -> Self {
-        Self::of_disks(map, map.disks.iter().filter(|disk| disk.node == node).collect(), FailureDomain::Disk)
+    pub(crate) fn of_node(map: &ClusterMap, label: &str, node: NodeId) -> Self {
+        let disks = map.disks.iter().filter(|disk| disk.node == node && disk.label == label);
+        Self::of_disks(map, disks.collect(), FailureDomain::Disk)
     }
 
     fn of_disks(map: &ClusterMap, mut disks: Vec<&MappedDisk>, domain: FailureDomain) -> Self {

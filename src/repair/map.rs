@@ -1,5 +1,7 @@
 //! Reads and changes the cluster map, which assigns disks to the placement groups.
 
+use std::path::Path;
+
 use cairn_catalog::command::{MapChange, SetMaps};
 use cairn_catalog::query::{GetMembers, MemberDisk, MemberNode, Members};
 use cairn_catalog::reply::Refusal;
@@ -82,7 +84,19 @@ pub(crate) async fn members(client: &MetadataClient, deadline: Instant) -> Resul
 /// Puts registered nodes and disks on the map.
 pub(crate) fn take_members(map: &mut ClusterMap, members: &Members) {
     members.nodes.iter().for_each(|member| map.put_node(node(member)));
-    members.disks.iter().for_each(|member| map.put_disk(disk(member)));
+    for member in &members.disks {
+        map.put_disk(MappedDisk { label: label(map, members, member), ..disk(member) });
+    }
+}
+
+/// Returns the label of a disk. Only the map stores labels. A new disk gets the label of the last disk in its
+/// directory, so that a replacement is in the right pool from its first moment.
+fn label(map: &ClusterMap, members: &Members, member: &MemberDisk) -> String {
+    let is_in_same_directory = |other: &&MemberDisk| {
+        other.row.node == member.row.node && Path::new(&other.row.directory) == Path::new(&member.row.directory)
+    };
+    let replaced = || members.disks.iter().rev().filter(is_in_same_directory).find_map(|other| map.disk(other.disk));
+    map.disk(member.disk).or_else(replaced).map(|disk| disk.label.clone()).unwrap_or_default()
 }
 
 fn node(member: &MemberNode) -> MappedNode {

@@ -232,6 +232,7 @@ impl Attempt<'_> {
         let target = StageTarget {
             bucket: bucket.pin(),
             key: self.copy.key.clone(),
+            class: self.meta().class,
             length: Some(size),
             checksum: self.copy.checksum_algorithm.or(source_algorithm),
             seal: seal_for_object(encryption),

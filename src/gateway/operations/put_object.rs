@@ -86,7 +86,8 @@ async fn stage_body(
     payload: Payload<'_>,
 ) -> Result<StagedBody, S3Error> {
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm: None };
-    payload.stage(&exchange.gateway, bucket.pin(), &put.key, seal_for_object(encryption), checks).await
+    let class = put.settings.storage_class.unwrap_or_default();
+    payload.stage(&exchange.gateway, bucket.pin(), &put.key, class, seal_for_object(encryption), checks).await
 }
 
 /// A published version, as the answer shows it.

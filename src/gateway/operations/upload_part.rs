@@ -42,8 +42,10 @@ impl Serve for UploadPart {
         check_same_encryption(encryption, &self.encryption)?;
         let seal = seal_for_part(exchange, encryption, self.encryption.customer_key()).await?;
 
-        let StagedBody { staged, checksum } =
-            body.into_payload().stage(&exchange.gateway, bucket.pin(), &self.key, seal, checks).await?;
+        let StagedBody { staged, checksum } = body
+            .into_payload()
+            .stage(&exchange.gateway, bucket.pin(), &self.key, upload.meta.class, seal, checks)
+            .await?;
         let part = PutPart { key: self.key, upload: self.upload_id, number: self.part_number.get(), checksum };
         retry_on_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 

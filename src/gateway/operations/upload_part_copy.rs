@@ -60,6 +60,7 @@ async fn copy_part(
     let target = StageTarget {
         bucket: bucket.pin(),
         key: copy.key.clone(),
+        class: upload.meta.class,
         length: Some(bytes.end - bytes.start),
         checksum: upload_checksum(upload.checksum.as_ref()).map(|required| required.algorithm()),
         seal,

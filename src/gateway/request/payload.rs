@@ -11,7 +11,7 @@ use cairn_objects::{BodySeal, StageTarget, Staged, VerifiedChecksum};
 use cairn_s3::checksum::{BodyChecksum, ContentMd5};
 use cairn_s3::payload::{BodyProof, PayloadDecoder, PayloadPlan, PayloadSummary};
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::s3::ChecksumAlgorithm;
+use cairn_types::s3::{ChecksumAlgorithm, StorageClass};
 use cairn_types::{BucketId, ObjectKey};
 use futures::Stream;
 use futures::stream::BoxStream;
@@ -82,13 +82,15 @@ impl<'b> Payload<'b> {
         gateway: &Gateway,
         bucket: BucketId,
         key: &ObjectKey,
+        class: StorageClass,
         seal: Option<BodySeal>,
         checks: BodyChecks,
     ) -> Result<StagedBody, S3Error> {
         let (raw, plan) = self.0.begin(checks.checksum)?;
         let sent_algorithm = checks.checksum.map(|checksum| checksum.algorithm());
         let algorithm_to_compute = checks.required_algorithm.filter(|required| sent_algorithm != Some(*required));
-        let target = StageTarget { bucket, key: key.clone(), length: plan.len(), checksum: algorithm_to_compute, seal };
+        let target =
+            StageTarget { bucket, key: key.clone(), class, length: plan.len(), checksum: algorithm_to_compute, seal };
         let summary = Arc::new(OnceLock::new());
         let stream = Decoded::new(raw, plan, Arc::clone(&summary));
         let staged = gateway.objects().stage(target, stream).await.map_err(CallFailure::from)?;

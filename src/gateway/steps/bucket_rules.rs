@@ -111,6 +111,7 @@ pub(crate) async fn stage_encrypted_copy(
     let target = StageTarget {
         bucket: bucket.pin(),
         key: key.clone(),
+        class: source.version().meta.class,
         length: Some(source.size()),
         checksum: source.version().facts.checksums.first().map(|checksum| checksum.algorithm),
         seal: seal_for_object(Some(encryption)),

@@ -12,6 +12,7 @@ use cairn_admin_listener::ClusterVerdict;
 use cairn_metadata::{Health, MetadataError, NodeStatus};
 use cairn_placement::PlacementTable;
 use cairn_storage::WritePace;
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
 
 use super::ClusterStatus;
@@ -129,7 +130,7 @@ impl Survey {
         let writable = self.responses.working_disks().filter(|disk| disk.write_pace() <= slowest).map(|disk| disk.disk);
         let writable: BTreeSet<DiskId> = writable.filter(|disk| self.owner(*disk) != without).collect();
         // Ask the question that an upload would ask: is there a placement group with enough writable disks?
-        let choice = self.table.choose(&|disk| writable.contains(&disk), &|_| 0, 0, &[]);
+        let choice = self.table.choose(StorageClass::Standard, &|disk| writable.contains(&disk), &|_| 0, 0, &[]);
         choice.is_none().then(|| "too few disks take writes".to_owned())
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cairn_catalog::rows::{BlobPlace, StagedRun};
 use cairn_metadata::BlobTicket;
 use cairn_runtime::{OnExit, trace};
+use cairn_types::s3::StorageClass;
 use cairn_types::{DigestBuilder, Label};
 use tokio::sync::oneshot;
 
@@ -25,16 +26,17 @@ pub(crate) struct StagedBlob {
 }
 
 impl Core {
-    /// Stages the bytes of `old` as a new blob in the target geometry, with all of its fragments. `label` names the
+    /// Stages the bytes of `old` as a new blob in the pool of `class`, with all of its fragments. `label` names the
     /// bucket, object key and run that the blob belongs to. The bytes are read from the disks, unless the caller has
     /// them in `known`.
     pub(crate) async fn stage_again(
         self: &Arc<Self>,
         label: &Label,
         old: &BlobPlace,
+        class: StorageClass,
         known: Option<&[u8]>,
     ) -> Result<StagedBlob, StageError<StreamError>> {
-        let (group, ticket) = (self.choose_target_group().await?, self.session.next_blob());
+        let (group, ticket) = (self.choose_target_group(class).await?, self.session.next_blob());
         let filled = self.fill_again(label, old, known, &group, &ticket).await?;
         let (publish_signal, (sender, written)) = (PublishSignal::open(), oneshot::channel());
         let (geometry, label) = (group.geometry, label.clone());

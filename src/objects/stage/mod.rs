@@ -48,7 +48,7 @@ use bytes::Bytes;
 use cairn_catalog::limits::INLINE_BYTES_MAX;
 use cairn_encryption::{BodyCipher, ChecksumKey};
 use cairn_runtime::boxed;
-use cairn_types::s3::ChecksumAlgorithm;
+use cairn_types::s3::{ChecksumAlgorithm, StorageClass};
 use cairn_types::{BucketId, ObjectKey};
 use futures::Stream;
 
@@ -65,6 +65,8 @@ pub struct StageTarget {
     pub bucket: BucketId,
     /// The object key. It is stored with every fragment, so that the garbage collector knows which shard to ask.
     pub key: ObjectKey,
+    /// The storage class of the object. The blobs go to the pool of this class.
+    pub class: StorageClass,
     /// Length of the body in bytes, if known in advance.
     pub length: Option<u64>,
     /// A checksum to compute in addition to the two CRC-64 values that every body gets. Needed if the client asked for

@@ -8,6 +8,7 @@ use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, OnExit};
 use cairn_storage::{FragmentService, PutFragment, Reservation, StorageError};
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, FragmentIndex};
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -43,9 +44,9 @@ pub(super) struct PutEnd {
 
 impl Puts {
     /// Starts to send a fragment. It is sent while [`Puts::next`] is polled.
-    pub(super) fn start(&mut self, core: Arc<Core>, room: Room, fragment: PutFragment) {
+    pub(super) fn start(&mut self, core: Arc<Core>, class: StorageClass, room: Room, fragment: PutFragment) {
         self.disks.insert(room.index, room.reservation.disk);
-        self.running.push(Box::pin(put_one(core, room, fragment)));
+        self.running.push(Box::pin(put_one(core, class, room, fragment)));
     }
 
     /// Waits for the next put to end. Returns `None` if none is running.
@@ -68,14 +69,14 @@ impl Puts {
     }
 }
 
-async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
+async fn put_one(core: Arc<Core>, class: StorageClass, room: Room, fragment: PutFragment) -> PutEnd {
     let clock = &core.context.clock;
     let (index, disk, began) = (room.index, room.reservation.disk, clock.now());
     let deadline = began + DURABLE_WAIT_MAX;
     let was_promised = room.reservation.guard.is_promised();
     let (group, epoch) = (fragment.group, fragment.epoch);
     let put = room.service.put(room.reservation, fragment, deadline);
-    let result = match clock.until(deadline, select(put, patience_ends(&core, disk, began))).await {
+    let result = match clock.until(deadline, select(put, patience_ends(&core, class, disk, began))).await {
         Ok(Either::Left(result)) => result,
         Ok(Either::Right(())) | Err(_) => Err(StorageError::Lost),
     };
@@ -99,9 +100,9 @@ async fn put_one(core: Arc<Core>, room: Room, fragment: PutFragment) -> PutEnd {
 }
 
 /// Waits until a put that began at `began` should be given up.
-async fn patience_ends(core: &Core, disk: DiskId, began: Instant) {
+async fn patience_ends(core: &Core, class: StorageClass, disk: DiskId, began: Instant) {
     core.context.clock.sleep_until(began + FRAGMENT_PUT_MAX).await;
-    while core.is_worth_waiting_for(disk) {
+    while core.is_worth_waiting_for(class, disk) {
         core.context.clock.sleep(SLOW_PUT_CHECK_INTERVAL).await;
     }
 }

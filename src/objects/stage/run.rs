@@ -14,6 +14,7 @@ use cairn_metadata::BlobTicket;
 use cairn_runtime::permits::BytePermit;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{OnExit, trace};
+use cairn_types::s3::StorageClass;
 use cairn_types::{BlobId, Geometry, Label, RunId};
 use futures::Stream;
 use metrics::Counter;
@@ -43,6 +44,7 @@ static COPIED_BYTES: LazyLock<Counter> =
 pub(super) struct RunStager {
     core: Arc<Core>,
     label: Label,
+    class: StorageClass,
     tickets: Vec<BlobTicket>,
     places: Vec<BlobPlace>,
     in_flight: VecDeque<oneshot::Receiver<Result<Written, BlobError>>>,
@@ -68,6 +70,7 @@ impl RunStager {
         let label = Label { bucket: target.bucket, key: target.key.clone(), run: RunId(run_ticket.blob()) };
         Self {
             label,
+            class: target.class,
             tickets: vec![run_ticket],
             places: Vec::new(),
             in_flight: VecDeque::new(),
@@ -89,7 +92,7 @@ impl RunStager {
     {
         let begun = self.core.context.clock.now();
         while intake.has_more().await? {
-            let group = self.core.choose_group(&[]).await?;
+            let group = self.core.choose_group(self.class, &[]).await?;
             let ticket = self.core.session.next_blob();
             let filled = self.fill(&mut intake, group.geometry, ticket.blob()).await?;
             self.start(group, filled, ticket).await?;

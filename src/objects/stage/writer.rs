@@ -18,6 +18,7 @@ use cairn_catalog::rows::{BlobPlace, FragmentSet};
 use cairn_metadata::{BlobTicket, Route};
 use cairn_runtime::{Instant, watch};
 use cairn_storage::{PutFragment, StorageError, Traffic};
+use cairn_types::s3::StorageClass;
 use cairn_types::{BlobId, FragmentIndex, GroupId, Label};
 use tokio::sync::oneshot;
 
@@ -119,16 +120,16 @@ impl Writer {
                 let is_slow = group.targets().into_iter().any(|(_, disk)| self.core.is_slow(disk));
                 return Err(if is_slow { BlobError::Busy } else { error });
             }
-            group = self.next_group(&tried, error).await?;
+            group = self.next_group(group.class, &tried, error).await?;
         }
     }
 
     /// Chooses the group for the next attempt, after the last one ended with `error`.
-    async fn next_group(&self, tried: &[GroupId], error: BlobError) -> Result<Group, BlobError> {
-        match self.core.choose_group(tried).await {
+    async fn next_group(&self, class: StorageClass, tried: &[GroupId], error: BlobError) -> Result<Group, BlobError> {
+        match self.core.choose_group(class, tried).await {
             // In a small cluster there may be no other group. Then choose again among all groups, including those
             // already tried. The new choice avoids the disks that are now known to be down.
-            Err(BlobError::NoPlacement) => self.core.choose_group(&[]).await.map_err(|_| error),
+            Err(BlobError::NoPlacement) => self.core.choose_group(class, &[]).await.map_err(|_| error),
             result => result,
         }
     }
@@ -144,7 +145,7 @@ impl Writer {
         let mut puts = Puts::default();
         for room in self.reserve(group).await? {
             let fragment = self.fragment(group, room.index);
-            puts.start(Arc::clone(&self.core), room, fragment);
+            puts.start(Arc::clone(&self.core), group.class, room, fragment);
         }
         let durable = self.wait_until_durable(group, &mut puts).await?;
         let missing = group.geometry.indexes().filter(|index| !durable.contains(*index)).collect();

@@ -10,7 +10,7 @@ use cairn_catalog::rows::{
 use cairn_encryption::{PartSalt, SEGMENT_BYTES};
 use cairn_test_cluster::{key, owner};
 use cairn_types::MIB;
-use cairn_types::s3::Precondition;
+use cairn_types::s3::{Precondition, StorageClass};
 
 use super::encrypted::{encrypted, sealing, stage};
 use super::support::{BLOB, Cluster, body, collect, on_cluster, pieces, put};
@@ -41,7 +41,11 @@ async fn restage(cluster: &Cluster, row: &VersionRow, range: std::ops::Range<u64
     let name = VersionName { key: key("key"), order: row.order };
     let read = cluster.objects.open_stored(&cluster.bucket, &name, range.start).await.unwrap();
     let length = range.end - range.start;
-    cluster.objects.stage_stored(&cluster.bucket, &key(COPY), length, None, read.stream_stored(range)).await.unwrap()
+    cluster
+        .objects
+        .stage_stored(&cluster.bucket, &key(COPY), StorageClass::Standard, length, None, read.stream_stored(range))
+        .await
+        .unwrap()
 }
 
 async fn arrive(cluster: &Cluster, row: &VersionRow, bytes: ArrivingBytes<'_>) -> Result<Arrived, ArrivalError> {
@@ -81,8 +85,10 @@ fn a_body_arrives_as_it_is_stored_and_damaged_bytes_are_refused() {
         for size in [0, 10, BLOB + 1] {
             cluster.put("key", &body(size, 1)).await;
             let row = original(&cluster).await;
-            let damaged =
-                cluster.objects.stage_stored(&cluster.bucket, &key(COPY), 10, None, pieces(&body(10, 2))).await;
+            let damaged = cluster
+                .objects
+                .stage_stored(&cluster.bucket, &key(COPY), StorageClass::Standard, 10, None, pieces(&body(10, 2)))
+                .await;
             let refused = arrive(&cluster, &row, ArrivingBytes::Staged(&damaged.unwrap())).await;
             assert_eq!(refused, Err(ArrivalError::BodyDamaged));
             assert_eq!(arrive(&cluster, &row, ArrivingBytes::Absent).await, Ok(Arrived::Missing));
@@ -104,7 +110,10 @@ fn pieces_with_a_damaged_byte_do_not_become_a_version() {
         for (last, outcome) in [(&b"twn"[..], Err(ArrivalError::BodyDamaged)), (b"two", Ok(Arrived::Created))] {
             for (number, bytes) in (1..).zip([&b"one "[..], last]) {
                 let length = bytes.len() as u64;
-                let staged = objects.stage_stored(bucket, &key(COPY), length, None, pieces(bytes)).await.unwrap();
+                let staged = objects
+                    .stage_stored(bucket, &key(COPY), StorageClass::Standard, length, None, pieces(bytes))
+                    .await
+                    .unwrap();
                 let part = ArrivingPart { order: row.order, upload, part: PartState::piece(number, length) };
                 objects.arrive_part(bucket, &arrival, part, &staged).await.unwrap();
             }

@@ -16,7 +16,7 @@ use cairn_runtime::Instant;
 use cairn_runtime::sim::SimWorld;
 use cairn_storage::{FragmentService, FragmentServices, ListRange, StorageDirectory};
 use cairn_test_cluster::{NoTransport, StoreSizes, TestCluster, key, map_of_nodes, owner, set_map};
-use cairn_types::s3::Precondition;
+use cairn_types::s3::{Precondition, StorageClass};
 use cairn_types::{DiskId, Epoch, KIB, MIB, NodeId};
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -98,7 +98,14 @@ impl Cluster {
 
     pub(super) fn target(&self, name: &str, length: Option<usize>) -> StageTarget {
         let length = length.map(|length| length as u64);
-        StageTarget { bucket: self.bucket.id, key: key(name), length, checksum: None, seal: None }
+        StageTarget {
+            bucket: self.bucket.id,
+            key: key(name),
+            length,
+            class: StorageClass::Standard,
+            checksum: None,
+            seal: None,
+        }
     }
 
     /// Stages `body` with a known length, in pieces that are not aligned with cells or blobs.

@@ -16,6 +16,7 @@ use crate::combinations::Combinations;
 use crate::geometry_rule::smaller_geometries;
 use crate::limits::SMALLER_GROUPS_MIN;
 use crate::places::PlaceMove;
+use crate::pool::Pool;
 use crate::topology::distinct;
 
 /// Some combinations of domains have no group, and others have several. Where possible, moves a spare group to each
@@ -28,8 +29,9 @@ pub(super) fn cover_domains(
     most: usize,
 ) -> Vec<PlaceMove> {
     let mut moves = Vec::new();
-    for geometry in smaller_geometries(map.target.geometry) {
-        let mut cover = Cover::new(map, disks, geometry);
+    let fallbacks = map.pools().flat_map(|pool| std::iter::repeat(pool).zip(smaller_geometries(pool.target.geometry)));
+    for (pool, geometry) in fallbacks {
+        let mut cover = Cover::new(map, disks, pool, geometry);
         cover.movable.retain(|group| !pinned.contains(&group.id));
         for wanted in cover.missing_sets() {
             moves.extend(cover.move_to(&wanted, disks));
@@ -43,7 +45,7 @@ pub(super) fn cover_domains(
     moves
 }
 
-/// The groups of one smaller geometry.
+/// The groups of one smaller geometry in one pool.
 struct Cover<'a> {
     geometry: Geometry,
     /// The failure domains in which at least one active disk is responding.
@@ -55,17 +57,17 @@ struct Cover<'a> {
 }
 
 impl<'a> Cover<'a> {
-    fn new(map: &'a ClusterMap, disks: &Disks, geometry: Geometry) -> Self {
-        let domain = map.target.domain;
+    fn new(map: &'a ClusterMap, disks: &Disks, pool: Pool<'_>, geometry: Geometry) -> Self {
+        let domain = pool.target.domain;
         let takes_blobs = |group: &PlacementGroup| {
-            let in_use = |disk| disks.get(disk).is_some_and(|disk| disk.is_in_use);
+            let in_use = |disk| disks.get(disk).is_some_and(|disk| disk.is_in_use && disk.label == pool.label);
             group.disks.iter().all(|disk| in_use(*disk)) && map.is_spread(group) && !map.is_broken(group)
         };
         let groups = map.groups.iter().filter(|group| group.geometry == geometry && group.domain == domain);
-        let groups: Vec<&PlacementGroup> = groups.filter(|group| takes_blobs(group)).collect();
+        let groups: Vec<&PlacementGroup> = groups.filter(|group| pool.has(group) && takes_blobs(group)).collect();
         let mut groups_on = BTreeMap::new();
         groups.iter().for_each(|group| *groups_on.entry(domains_of(group, disks)).or_default() += 1);
-        let in_use = disks.iter().filter(|disk| disk.is_in_use);
+        let in_use = disks.iter().filter(|disk| disk.is_in_use && disk.label == pool.label);
         Self {
             geometry,
             domains: distinct(in_use.map(|disk| disk.domain(domain))),
@@ -117,7 +119,7 @@ impl<'a> Cover<'a> {
             domain.is_none_or(|domain| !wanted.contains(&domain))
         });
         let moves = left.zip(wanted.difference(&domains)).map(|((index, _), domain)| {
-            let is_there = |disk: &&PlannedDisk| disk.domain(group.domain) == *domain;
+            let is_there = |disk: &&PlannedDisk| disk.domain(group.domain) == *domain && disk.label == group.label;
             let ready = disks.iter().filter(is_there).filter(|disk| disk.has_room(disks.bytes_of(group.id)));
             let to = ready.min_by(|a, b| a.level().total_cmp(&b.level()))?.id;
             Some(PlaceMove { group: group.id, index, to })

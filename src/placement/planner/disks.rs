@@ -4,7 +4,7 @@
 //! its used bytes, but that number would be misleading: for a while, it includes garbage and old copies of moved
 //! fragments. The planner would then keep moving data off a disk that only looks full.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_types::{DiskId, FragmentIndex, GroupCount, GroupId, NodeId};
 
@@ -18,6 +18,7 @@ use crate::topology::{Topology, distinct};
 pub(super) struct PlannedDisk {
     pub(super) id: DiskId,
     pub(super) node: NodeId,
+    pub(super) label: String,
     /// Index of the node's zone in the sorted list of all zones.
     zone: usize,
     /// In bytes.
@@ -73,13 +74,12 @@ pub(super) struct Disks {
     /// A fixed number of bytes that is added to the work of filling each place. Without it, an empty place would count
     /// as no work, and one disk could get all empty places.
     least_work: f64,
-    /// A place of up to this many bytes is "light": its effect on a disk's fill level is negligible.
-    light_bytes: f64,
-    /// Kind of failure domain that new blobs are spread over.
-    target_domain: FailureDomain,
-    /// The number of fragments in the most crowded zone, if a group is spread as evenly as possible. There is one entry
-    /// for each pair of fragment count and kind of failure domain.
-    zone_shares: BTreeMap<(u8, FailureDomain), usize>,
+    /// The groups whose places have a negligible effect on the fill level of their disks.
+    light: BTreeSet<GroupId>,
+    /// The groups that lie on one node, although their pool spreads new blobs over several.
+    on_one_node: BTreeSet<GroupId>,
+    /// For each group, the number of fragments in the most crowded zone, if the group is spread as evenly as possible.
+    zone_shares: BTreeMap<GroupId, usize>,
 }
 
 impl Disks {
@@ -92,6 +92,7 @@ impl Disks {
             PlannedDisk {
                 id: disk.id,
                 node: disk.node,
+                label: disk.label.clone(),
                 zone: zones.binary_search(&zone_of(disk)).expect("the list has all zones"),
                 capacity: load.map_or(disk.capacity_bytes, |load| load.capacity_bytes).max(1) as f64,
                 assigned: 0.0,
@@ -106,17 +107,24 @@ impl Disks {
         let place_bytes = place_bytes(map, loads, counts);
         let mean = place_bytes.values().sum::<f64>() / place_bytes.len().max(1) as f64;
         let least_work = (mean / 100.0).max(1.0);
+        let is_on_one_node = |group: &&PlacementGroup| {
+            group.domain == FailureDomain::Disk && map.target_of(group).domain > FailureDomain::Disk
+        };
         let mut disks = Self {
             all,
             place_bytes,
             least_work,
-            light_bytes: 0.0,
-            target_domain: map.target.domain,
+            light: BTreeSet::new(),
+            on_one_node: map.groups.iter().filter(is_on_one_node).map(|group| group.id).collect(),
             zone_shares: zone_shares(map),
         };
         map.groups.iter().for_each(|group| disks.assign_group(group));
-        let assigned: f64 = disks.all.iter().map(|disk| disk.assigned).sum();
-        disks.light_bytes = assigned / disks.all.len().max(1) as f64 / 1000.0;
+        for label in distinct(map.groups.iter().map(|group| &group.label)) {
+            let own = || disks.all.iter().filter(|disk| disk.label == *label);
+            let light_bytes = own().map(|disk| disk.assigned).sum::<f64>() / own().count().max(1) as f64 / 1000.0;
+            let groups = map.groups.iter().filter(|group| group.label == *label).map(|group| group.id);
+            disks.light.extend(groups.filter(|group| disks.place_bytes[group] <= light_bytes));
+        }
         disks
     }
 
@@ -150,7 +158,7 @@ impl Disks {
 
     /// Returns whether the group has so few blobs that moving one of its places hardly changes how full a disk is.
     pub(super) fn is_light(&self, group: GroupId) -> bool {
-        self.bytes_of(group) <= self.light_bytes
+        self.light.contains(&group)
     }
 
     /// Returns the work of filling one place of the group, in bytes.
@@ -178,7 +186,7 @@ impl Disks {
     }
 
     fn zone_share(&self, group: &PlacementGroup) -> usize {
-        self.zone_shares.get(&(group.geometry.fragments(), group.domain)).copied().unwrap_or(1)
+        self.zone_shares.get(&group.id).copied().unwrap_or(1)
     }
 
     /// Returns the failure domains and zones of all places of the group except `index`.
@@ -187,10 +195,11 @@ impl Disks {
         let present: Vec<&PlannedDisk> = others().filter_map(|(_, disk)| self.get(*disk)).collect();
         let former = others().filter_map(|(other, _)| group.filling_of(other)).flat_map(|filling| &filling.former);
         let former = former.filter_map(|disk| self.get(*disk)).filter(|disk| !disk.is_gone);
-        let is_on_one_node = group.domain == FailureDomain::Disk && self.target_domain > FailureDomain::Disk;
+        let is_on_one_node = self.on_one_node.contains(&group.id);
         let present_disk = self.get(group.disks[usize::from(index.get())]);
         Neighbours {
             kind: group.domain,
+            label: group.label.clone(),
             node: present_disk.map(|disk| disk.node).filter(|_| is_on_one_node),
             present: present.iter().map(|disk| disk.domain(group.domain)).collect(),
             former: former.map(|disk| disk.domain(group.domain)).collect(),
@@ -203,6 +212,7 @@ impl Disks {
 /// The locations of a group's other places. They determine which disks may take over a given place.
 pub(super) struct Neighbours {
     kind: FailureDomain,
+    label: String,
     /// Some groups have all their disks on one node, so that they can take blobs while the other nodes are down. For
     /// such a group, this is the node that it must stay on. `None` for other groups, and in a cluster of one node.
     node: Option<NodeId>,
@@ -222,10 +232,12 @@ impl Neighbours {
         !self.exclude(disk) && !self.delay(disk)
     }
 
-    /// Returns whether `disk` is ruled out: its failure domain holds another place of the group, or the group must stay
-    /// on one node and `disk` is on another.
+    /// Returns whether `disk` is ruled out: it has another label, its failure domain holds another place of the group,
+    /// or the group must stay on one node and `disk` is on another.
     pub(super) fn exclude(&self, disk: &PlannedDisk) -> bool {
-        self.present.contains(&disk.domain(self.kind)) || self.node.is_some_and(|node| node != disk.node)
+        disk.label != self.label
+            || self.present.contains(&disk.domain(self.kind))
+            || self.node.is_some_and(|node| node != disk.node)
     }
 
     /// Returns whether `disk` has to wait before it may take the place. It has to wait while its failure domain
@@ -244,8 +256,8 @@ impl Neighbours {
 }
 
 /// Estimates the bytes of one place of each group. With `k` data fragments, a fragment is `1/k` of its blob. All blobs
-/// are assumed to have the same size. That size is chosen so that the total of all places equals the used bytes in the
-/// disks' reports.
+/// on the disks of one label are assumed to have the same size. That size is chosen so that the total of all places
+/// equals the used bytes in the disks' reports.
 fn place_bytes(map: &ClusterMap, loads: &BTreeMap<DiskId, DiskLoad>, counts: &[GroupCount]) -> BTreeMap<GroupId, f64> {
     let mut sizes: BTreeMap<GroupId, f64> = map.groups.iter().map(|group| (group.id, 0.0)).collect();
     for count in counts {
@@ -253,25 +265,35 @@ fn place_bytes(map: &ClusterMap, loads: &BTreeMap<DiskId, DiskLoad>, counts: &[G
             *size += count.blobs as f64 / f64::from(group.geometry.data());
         }
     }
-    // Counts the copies of a group's places on disks that have reported. For a place that is being filled, the former
-    // disks are counted, and the new disk is not.
-    let copies = |group: &PlacementGroup| {
-        let whole = group.geometry.indexes().zip(&group.disks).filter(|(index, _)| group.filling_of(*index).is_none());
-        let former = group.filling.iter().flat_map(|filling| &filling.former);
-        whole.map(|(_, disk)| disk).chain(former).filter(|disk| loads.contains_key(disk)).count() as f64
+    // Returns the bytes of a blob, judged by the disks that are `wanted` and have reported.
+    let scale_on = |wanted: &dyn Fn(DiskId) -> bool| {
+        let copies = |group| holders(group).filter(|disk| loads.contains_key(disk) && wanted(*disk)).count() as f64;
+        let total: f64 = map.groups.iter().map(|group| copies(group) * sizes[&group.id]).sum();
+        let used: f64 = loads.iter().filter(|(disk, _)| wanted(**disk)).map(|(_, load)| load.used_bytes as f64).sum();
+        (total > 0.0).then(|| used / total)
     };
-    let total: f64 = map.groups.iter().map(|group| copies(group) * sizes[&group.id]).sum();
-    let used: f64 = loads.values().map(|load| load.used_bytes as f64).sum();
-    let scale = if total > 0.0 { used / total } else { 0.0 };
-    sizes.values_mut().for_each(|size| *size *= scale);
-    sizes
+    let mut scales = BTreeMap::new();
+    let bytes = map.groups.iter().map(|group| {
+        let scale = || scale_on(&|disk| !map.is_foreign(group, disk)).or_else(|| scale_on(&|_| true)).unwrap_or(0.0);
+        (group.id, sizes[&group.id] * *scales.entry(&group.label).or_insert_with(scale))
+    });
+    bytes.collect()
 }
 
-fn zone_shares(map: &ClusterMap) -> BTreeMap<(u8, FailureDomain), usize> {
-    let kinds = distinct(map.groups.iter().map(|group| (group.domain, group.geometry.fragments())));
-    let share = |(domain, fragments)| {
-        let topology = Topology::new(map, domain);
-        ((fragments, domain), topology.crowding_min(usize::from(fragments)))
-    };
-    kinds.into_iter().map(share).collect()
+/// Lists the disks with a copy of one of the group's places. For a place that is being filled, these are the former
+/// disks, and not the new disk.
+fn holders(group: &PlacementGroup) -> impl Iterator<Item = DiskId> {
+    let whole = group.geometry.indexes().zip(&group.disks).filter(|(index, _)| group.filling_of(*index).is_none());
+    let former = group.filling.iter().flat_map(|filling| &filling.former);
+    whole.map(|(_, disk)| disk).chain(former).copied()
+}
+
+fn zone_shares(map: &ClusterMap) -> BTreeMap<GroupId, usize> {
+    let mut known = BTreeMap::new();
+    let shares = map.groups.iter().map(|group| {
+        let fragments = usize::from(group.geometry.fragments());
+        let share = || Topology::new(map, &group.label, group.domain).crowding_min(fragments);
+        (group.id, *known.entry((&group.label, group.domain, fragments)).or_insert_with(share))
+    });
+    shares.collect()
 }

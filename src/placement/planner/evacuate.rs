@@ -55,8 +55,8 @@ pub struct Evacuation {
     pub room_bytes: u64,
 }
 
-/// Finds another disk for each place whose disk is `leaving`, or is in the failure domain of another place. `most`
-/// limits the number of moves returned.
+/// Finds another disk for each place whose disk is `leaving`, was relabelled, or is in the failure domain of another
+/// place. `most` limits the number of moves returned.
 ///
 /// Groups without a counted blob move too. They may hold the staged blobs of a slow upload, and the fallback groups
 /// must have all their disks when they are needed.
@@ -69,6 +69,7 @@ pub fn evacuate(
     leaving: &dyn Fn(&PlacementGroup, DiskId) -> bool,
     most: usize,
 ) -> Evacuation {
+    let leaving = &|group: &PlacementGroup, disk| leaving(group, disk) || map.is_foreign(group, disk);
     let disks = Disks::new(map, loads, counts);
     let live = map.live_groups(counts);
     let impaired = map.groups.iter().filter_map(|group| ImpairedGroup::new(map, group, leaving));

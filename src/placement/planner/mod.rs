@@ -6,7 +6,8 @@
 //! # Rules
 //! A disk that receives a place is active, takes writes and has room. Its failure domain has no other fragment of the
 //! group, not even an old copy that is still needed (P1 in docs/internals/invariants.md). A group fills at most
-//! [`filling_max`](crate::PlacementGroup::filling_max) places at the same time.
+//! [`filling_max`](crate::PlacementGroup::filling_max) places at the same time. A place moves only to a disk with the
+//! label of its group.
 
 mod cover;
 mod disks;

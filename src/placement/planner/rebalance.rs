@@ -11,7 +11,7 @@ use crate::cluster_map::{ClusterMap, PlacementGroup};
 use crate::limits::{UNEVEN_BYTES_MIN, UNEVEN_MIN, UNEVEN_SHARE_MIN};
 use crate::places::PlaceMove;
 
-/// Moves places from fuller disks to emptier ones. `most` limits the number of moves returned.
+/// Moves places from fuller disks to emptier ones with the same label. `most` limits the number of moves returned.
 ///
 /// A place moves only if that clearly evens out the disks ([`UNEVEN_MIN`]). Otherwise places could move forever. An
 /// even spread over zones matters more than even fill levels: a group that has too many fragments in one zone is spread
@@ -39,7 +39,7 @@ pub fn rebalance(
     let mut moves = cover_domains(map, &mut disks, &pinned, most);
     pinned.extend(moves.iter().map(|planned| planned.group));
     // `cover_domains` moves the nearly empty groups of smaller geometries. A return to a former disk would undo that.
-    let covers = |group: &PlacementGroup| group.geometry != map.target.geometry && disks.is_light(group.id);
+    let covers = |group: &PlacementGroup| group.geometry != map.target_of(group).geometry && disks.is_light(group.id);
     let may_move = |group: &&PlacementGroup| !pinned.contains(&group.id) && !map.is_retired(group) && !covers(group);
     let mut waiting: Vec<&PlacementGroup> = map.groups.iter().filter(may_move).collect();
     let largest = disks.iter().max_by(|a, b| a.capacity.total_cmp(&b.capacity)).map(|disk| disk.id);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, GroupId, NodeState};
 use proptest::prelude::{any, prop_assert, proptest};
 
@@ -40,7 +41,7 @@ fn with_a_single_node_each_disk_is_a_failure_domain() {
     assert!(table.map().groups.iter().all(|group| group.is_flagged()));
     for mask in masks(6, 2) {
         let up = |disk: DiskId| mask & 1 << (disk.0 - 1) == 0;
-        let choice = table.choose(&up, &|_| 0, mask, &[]).expect("four of six are up");
+        let choice = table.choose(StorageClass::Standard, &up, &|_| 0, mask, &[]).expect("four of six are up");
         assert_eq!((choice.group.geometry, choice.missing.len()), (geometry(2, 2), 0));
     }
 }
@@ -50,7 +51,9 @@ fn with_one_of_three_nodes_down_two_of_three_copies_are_written() {
     let table = table(cluster(&[1, 1, 1]));
     for mask in masks(3, 1) {
         let up = |disk: DiskId| mask & 1 << (disk.0 - 1) == 0;
-        let choice = table.choose(&up, &|_| 0, 5, &[]).expect("two of three disks reach the write floor");
+        let choice = table
+            .choose(StorageClass::Standard, &up, &|_| 0, 5, &[])
+            .expect("two of three disks reach the write floor");
         assert_eq!(choice.group.geometry, geometry(1, 2));
         let missing: Vec<DiskId> =
             choice.missing.iter().map(|index| choice.group.disks[usize::from(index.get())]).collect();
@@ -85,7 +88,10 @@ fn losing_one_of_three_zones_never_stops_writes() {
         let table = table(grown(bare(&vec![2; nodes], &zones)));
         for zone in zones {
             let up = |disk| table.map().node_of(disk).is_some_and(|node| node.zone != zone);
-            assert!(table.choose(&up, &|_| 0, 3, &[]).is_some(), "{nodes} nodes, zone {zone} down");
+            assert!(
+                table.choose(StorageClass::Standard, &up, &|_| 0, 3, &[]).is_some(),
+                "{nodes} nodes, zone {zone} down"
+            );
         }
     }
 }
@@ -94,7 +100,7 @@ fn losing_one_of_three_zones_never_stops_writes() {
 fn excluded_groups_are_not_chosen_again() {
     let table = table(cluster(&[2; 6]));
     let mut tried: Vec<GroupId> = Vec::new();
-    while let Some(choice) = table.choose(&|_| true, &|_| 0, 9, &tried) {
+    while let Some(choice) = table.choose(StorageClass::Standard, &|_| true, &|_| 0, 9, &tried) {
         assert!(!tried.contains(&choice.group.id));
         tried.push(choice.group.id);
     }
@@ -108,7 +114,8 @@ fn disks_that_take_no_writes_are_passed_over() {
     map.nodes[1].state = NodeState::Draining;
     let table = table(map);
     for random in 0..200 {
-        let choice = table.choose(&|_| true, &|_| 0, random, &[]).expect("five of seven take writes");
+        let choice =
+            table.choose(StorageClass::Standard, &|_| true, &|_| 0, random, &[]).expect("five of seven take writes");
         assert!(choice.missing.is_empty() && choice.group.disks.iter().all(|disk| disk.0 > 2));
     }
 }
@@ -122,7 +129,7 @@ fn a_group_without_parity_takes_no_blobs_once_its_disk_is_gone() {
     add_disk(&mut map, node, TIB);
     let map = grown(map);
     let table = table(map);
-    let choice = table.choose(&|_| true, &|_| 0, 1, &[]).expect("there is a new disk");
+    let choice = table.choose(StorageClass::Standard, &|_| true, &|_| 0, 1, &[]).expect("there is a new disk");
     assert!(choice.group.id > lost && choice.group.disks == [DiskId(2)]);
 }
 
@@ -131,7 +138,8 @@ fn while_one_of_two_nodes_is_down_blobs_go_to_two_disks_of_the_other() {
     let table = table(cluster(&[2, 3]));
     let nodes_of = |down: u64, random| {
         let up = |disk| table.map().node_of(disk).is_some_and(|node| node.id.0 != down);
-        let choice = table.choose(&up, &|_| 0, random, &[]).expect("the other node has two disks");
+        let choice =
+            table.choose(StorageClass::Standard, &up, &|_| 0, random, &[]).expect("the other node has two disks");
         assert_eq!((choice.group.geometry, choice.missing.len()), (geometry(1, 1), 0));
         assert_eq!(table.map().could_be_safer(choice.group), down != 0, "the blob is spread later");
         choice.group.disks.iter().filter_map(|disk| table.map().node_of(*disk)).map(|node| node.id.0).collect()
@@ -157,7 +165,7 @@ fn emptier_disks_get_more_blobs() {
     let filled = |disk: DiskId| if disk.0 == 1 { 90 } else { 50 };
     let mut written: BTreeMap<DiskId, u32> = BTreeMap::new();
     for random in 0..6000 {
-        let choice = table.choose(&|_| true, &filled, mix(random), &[]).expect("all are up");
+        let choice = table.choose(StorageClass::Standard, &|_| true, &filled, mix(random), &[]).expect("all are up");
         choice.group.disks.iter().for_each(|disk| *written.entry(*disk).or_default() += 1);
     }
     // Of two random groups, the emptier one is chosen. Disk 1 is the fullest disk, and is in 2/3 of the groups. So it
@@ -171,7 +179,7 @@ fn choices_spread_over_all_disks() {
     let table = table(cluster(&[2; 9]));
     let mut written: BTreeMap<DiskId, u32> = BTreeMap::new();
     for random in 0..6000 {
-        let choice = table.choose(&|_| true, &|_| 0, random, &[]).expect("all are up");
+        let choice = table.choose(StorageClass::Standard, &|_| true, &|_| 0, random, &[]).expect("all are up");
         choice.group.disks.iter().for_each(|disk| *written.entry(*disk).or_default() += 1);
     }
     assert_eq!(written.len(), 18);
@@ -187,7 +195,7 @@ proptest! {
     ) {
         let table = table(cluster(&vec![disks; nodes]));
         let up = |disk: DiskId| down.rotate_right(disk.0 as u32) & 3 != 0;
-        if let Some(choice) = table.choose(&up, &|_| 0, random, &[]) {
+        if let Some(choice) = table.choose(StorageClass::Standard, &up, &|_| 0, random, &[]) {
             let group = choice.group;
             let written = usize::from(group.geometry.fragments()) - choice.missing.len();
             prop_assert!(written >= usize::from(group.geometry.write_floor()));

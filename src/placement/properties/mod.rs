@@ -10,6 +10,7 @@ mod shards;
 
 use std::sync::Arc;
 
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, Geometry, GroupId, NodeId};
 
 use crate::choose::PlacementTable;
@@ -67,7 +68,7 @@ pub(super) fn table(map: ClusterMap) -> PlacementTable {
 /// `down` stands for node 1.
 pub(super) fn choice(table: &PlacementTable, down: u64, random: u64) -> Option<(Geometry, usize)> {
     let up = |disk| table.map().node_of(disk).is_some_and(|node| down & 1 << (node.id.0 - 1) == 0);
-    let choice = table.choose(&up, &|_| 0, random, &[] as &[GroupId])?;
+    let choice = table.choose(StorageClass::Standard, &up, &|_| 0, random, &[] as &[GroupId])?;
     Some((choice.group.geometry, choice.missing.len()))
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cairn_types::s3::StorageClass;
 use cairn_types::{DiskId, Epoch, FragmentIndex, FragmentSet, GroupCount, GroupId, NodeId};
 use proptest::prelude::{any, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::strategy::{Just, Strategy};
@@ -427,7 +428,9 @@ impl Cluster {
         for (down, data) in [(1, 3), (2, 2), (3, 1)] {
             for mask in masks(6, down) {
                 let up = |disk| disks.iter().position(|other| *other == disk).is_some_and(|bit| mask & 1 << bit == 0);
-                let found = table.choose(&up, &|_| 0, mask, &[]).map(|choice| (choice.group.geometry, choice.missing));
+                let found = table
+                    .choose(StorageClass::Standard, &up, &|_| 0, mask, &[])
+                    .map(|choice| (choice.group.geometry, choice.missing));
                 assert_eq!(found, Some((geometry(data, 2), Vec::new())), "{disks:?}, down: {mask:06b}");
             }
         }
@@ -505,7 +508,10 @@ fn the_groups_of_a_moved_disk_are_in_danger_and_take_no_blobs_until_they_are_spr
         assert_eq!(cluster.can_lose(), [1]);
         let table = table(cluster.map.clone());
         for random in 0..50 {
-            let group = table.choose(&|_| true, &|_| 0, random, &[]).expect("five domains are up").group;
+            let group = table
+                .choose(StorageClass::Standard, &|_| true, &|_| 0, random, &[])
+                .expect("five domains are up")
+                .group;
             assert!(!(group.disks.contains(&DiskId(5)) && group.disks.contains(&DiskId(6))), "{group:?}");
         }
         let node = add_node(&mut cluster.map, "g");

@@ -68,7 +68,7 @@ impl NodeView<'_> {
             // These blobs are lost for good. Do not count them as backlog, or the node would never become ready.
             return None;
         }
-        let is_on_other_node = self.map.target.needs_both_nodes()
+        let is_on_other_node = self.map.target_of(group).needs_both_nodes()
             && self.map.could_be_safer(group)
             && !group.disks.iter().any(|disk| self.owns(*disk));
         let holders = group.geometry.indexes().flat_map(|index| group.holders(index, group.epoch));

@@ -41,7 +41,7 @@ fn with_uncounted(
     let places = |group: &PlacementGroup| group.disks.iter().filter(|disk| reporting.contains(disk)).count() as u64;
     let counted: u64 = known.iter().filter_map(|count| Some(count.blobs * places(map.group(count.group)?))).sum();
     let takes_blobs = |group: &&PlacementGroup| {
-        group.geometry == map.target.geometry && !map.is_broken(group) && !map.is_outdated(group)
+        group.geometry == map.target_of(group).geometry && !map.is_broken(group) && !map.is_outdated(group)
     };
     let open: Vec<&PlacementGroup> = map.groups.iter().filter(takes_blobs).collect();
     let open_places: u64 = open.iter().copied().map(places).sum();

@@ -152,7 +152,7 @@ impl Summary<'_> {
         let mut needed = BTreeMap::new();
         for stuck in self.stuck.iter().filter(|stuck| stuck.reason == StuckReason::NeedsDomain) {
             let Some(group) = self.map.group(stuck.group) else { continue };
-            needed.entry((group.geometry.fragments(), group.domain)).or_insert(group);
+            needed.entry((group.geometry.fragments(), group.domain, &group.label)).or_insert(group);
         }
         notices.extend(needed.into_values().map(|group| self.domain_needed(group)));
         if self.stuck.iter().any(|stuck| stuck.reason == StuckReason::NeedsRoom) {
@@ -175,7 +175,7 @@ impl Summary<'_> {
             .loads()
             .keys()
             .filter(|disk| self.map.takes_writes(**disk) && self.disks.out_since(**disk).is_none())
-            .filter(|disk| !self.disks.keeps_refusing_writes(**disk))
+            .filter(|disk| !self.disks.keeps_refusing_writes(**disk) && !self.map.is_foreign(group, **disk))
             .map(|disk| self.domain_of(*disk, group.domain))
             .collect();
         Notice::DomainNeeded(DomainNeeded {

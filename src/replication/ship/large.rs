@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use cairn_catalog::command::PartState;
 use cairn_catalog::limits::PART_NUMBER_MAX;
 use cairn_catalog::rows::{VersionName, VersionState};
+use cairn_types::s3::StorageClass;
 use cairn_types::{UnixMillis, UploadId};
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -78,8 +79,8 @@ impl<'a> Transfer<'a> {
         if self.deliver(first.taken, first.planned.item.clone(), empty_body()).await? == Effect::Merged {
             return Ok(ShipOutcome::Delivered { bytes: 0 });
         }
-        let state = match &first.planned.item {
-            Item::Version(item) if matches!(item.body, ItemBody::Absent) => &item.state,
+        let (state, class) = match &first.planned.item {
+            Item::Version(item) if matches!(item.body, ItemBody::Absent) => (&item.state, item.class()),
             Item::Version(_) | Item::Removal(_) => return Ok(ShipOutcome::NothingToDo),
         };
         if state.parts.is_none() && state.stored_length <= PIECE_BYTES {
@@ -87,7 +88,7 @@ impl<'a> Transfer<'a> {
             let body = self.open(0..bytes).await?;
             return self.finish(first, ItemBody::Attached, body, bytes).await;
         }
-        let (upload, bytes) = self.upload(self.parts(state, &first.planned).await?).await?;
+        let (upload, bytes) = self.upload(class, self.parts(state, &first.planned).await?).await?;
         // The upload may have taken hours, and the receiver accepts only a recently read state. So read it again.
         let Some(last) = self.snapshot().await? else { return Ok(ShipOutcome::NothingToDo) };
         self.finish(last, ItemBody::Upload(upload), empty_body(), bytes).await
@@ -129,7 +130,7 @@ impl<'a> Transfer<'a> {
     }
 
     /// Delivers the parts that the receiver lacks. Returns the id of the arriving upload and the number of bytes sent.
-    async fn upload(&self, parts: Vec<PlacedPart>) -> Result<(UploadId, u64), SiteError> {
+    async fn upload(&self, class: StorageClass, parts: Vec<PlacedPart>) -> Result<(UploadId, u64), SiteError> {
         self.shipper.throttle.admit(0).await;
         let begin = BeginUpload { epoch: self.shipper.epoch, name: self.name.clone(), ..BeginUpload::default() };
         let begun = self.receiver.begin_upload(begin).await?;
@@ -137,16 +138,16 @@ impl<'a> Transfer<'a> {
         let is_missing = |part: &PlacedPart| arrived.get(&part.state.number) != Some(&part.state.length);
         let missing: Vec<PlacedPart> = parts.into_iter().filter(is_missing).collect();
         let bytes = missing.iter().map(|part| part.state.length).sum();
-        let deliveries = stream::iter(missing).map(|part| self.deliver_part(begun.upload, part));
+        let deliveries = stream::iter(missing).map(|part| self.deliver_part(begun.upload, class, part));
         deliveries.buffer_unordered(PARTS_IN_FLIGHT).try_collect::<()>().await?;
         Ok((begun.upload, bytes))
     }
 
-    async fn deliver_part(&self, upload: UploadId, part: PlacedPart) -> Result<(), SiteError> {
+    async fn deliver_part(&self, upload: UploadId, class: StorageClass, part: PlacedPart) -> Result<(), SiteError> {
         self.shipper.throttle.admit(0).await;
         let body = self.open(part.range).await?;
         let (epoch, name) = (self.shipper.epoch, self.name.clone());
-        let call = DeliverPart { epoch, name, upload, part: part.state, ..DeliverPart::default() };
+        let call = DeliverPart { epoch, name, upload, part: part.state, class, ..DeliverPart::default() };
         self.receiver.deliver_part(call, body).await
     }
 

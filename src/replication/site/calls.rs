@@ -10,6 +10,7 @@ use cairn_catalog::command::PartState;
 use cairn_catalog::query::{Exported, ListedFingerprint, RangeDigest, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, PartIndex, RemovalRow, VersionName, VersionState, VersioningMode};
 use cairn_types::record::{Field, FieldError, Reader, Writer, record, record_choice, record_enum};
+use cairn_types::s3::StorageClass;
 use cairn_types::{AccountId, BucketId, CanonicalId, Digest128, ObjectKey, UnixMillis, UploadId};
 
 use super::SiteRefusal;
@@ -147,6 +148,13 @@ record! {
     }
 }
 
+impl VersionItem {
+    /// Returns the storage class that a new replica gets.
+    pub(crate) fn class(&self) -> StorageClass {
+        self.translation.class.unwrap_or(self.state.meta.class)
+    }
+}
+
 record_choice! {
     /// Where the destination finds the stored bytes of a version that it lacks.
     pub enum ItemBody {
@@ -181,6 +189,8 @@ record! {
         2 => pub name: VersionName,
         3 => pub upload: UploadId,
         4 => pub part: PartState,
+        /// The class that the version gets at the receiver. It decides the pool of the part's bytes.
+        5 => pub class: StorageClass,
     }
 }
 

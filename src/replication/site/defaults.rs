@@ -18,6 +18,7 @@ use cairn_catalog::rows::{ArrivingUploadRow, BucketAddress, Encryption, UploadEn
 use cairn_encryption::{PartSalt, SEGMENT_BYTES, SealingKey, Span};
 use cairn_objects::{Arrival, ArrivalError, ArrivingBytes, BodySeal, SealedETag, Staged};
 use cairn_types::UploadId;
+use cairn_types::s3::StorageClass;
 
 use super::admission::Visit;
 use super::calls::{ItemBody, VersionItem};
@@ -144,6 +145,7 @@ impl Visit<'_> {
         &self,
         name: &VersionName,
         item: &VersionItem,
+        class: StorageClass,
         sealing: Sealing<'_>,
         body: &mut LinkBody,
     ) -> Result<Received, SiteError> {
@@ -153,7 +155,7 @@ impl Visit<'_> {
             ItemBody::Attached => {
                 let sealed = self.key_for(sealing).await?;
                 let seal = sealed.as_ref().map(|sealed| seal(&sealed.key, PartSalt::Whole));
-                let staged = self.stage(&name.key, item.state.stored_length, seal, body).await?;
+                let staged = self.stage(&name.key, class, item.state.stored_length, seal, body).await?;
                 Received::Staged(Box::new(staged), sealed.map(|sealed| sealed.row))
             }
             ItemBody::Upload(upload) => self.collect(name, &item.state, upload, sealing).await?,

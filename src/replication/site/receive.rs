@@ -106,11 +106,11 @@ impl Visit<'_> {
         deliver: DeliverPart,
         body: &mut LinkBody,
     ) -> Result<SiteAnswer, SiteError> {
-        let DeliverPart { epoch, name, upload, part, .. } = deliver;
+        let DeliverPart { epoch, name, upload, part, class, .. } = deliver;
         check_size(&part)?;
         let mut arrival = self.admit_upload(&name, epoch).await?;
         let seal = self.seal_of_part(&name, upload, &part).await?;
-        let staged = self.stage(&name.key, part.length, seal, body).await?;
+        let staged = self.stage(&name.key, class, part.length, seal, body).await?;
         // The shard refuses an arrival that was sent too long ago. A part creates no version, so the part's age does
         // not matter. Use the present time, so that a slow transfer is accepted.
         arrival.sender.sent = self.site.context.clock.wall();
@@ -155,16 +155,21 @@ impl Visit<'_> {
     pub(super) async fn stage(
         &self,
         key: &ObjectKey,
+        class: StorageClass,
         length: u64,
         seal: Option<BodySeal>,
         body: &mut LinkBody,
     ) -> Result<Staged, SiteError> {
-        self.site.objects.stage_stored(&self.bucket.view, key, length, seal, body).await.map_err(|error| match error {
-            StageError::TooLong(_) | StageError::TooShort { .. } => SiteError::refused(reason::INVALID_VERSION, error),
-            StageError::Blob(BlobError::NoPlacement | BlobError::BelowFloor { .. }) => {
-                SiteError::Unavailable("too many disks are full or down".to_owned())
+        self.site.objects.stage_stored(&self.bucket.view, key, class, length, seal, body).await.map_err(|error| {
+            match error {
+                StageError::TooLong(_) | StageError::TooShort { .. } => {
+                    SiteError::refused(reason::INVALID_VERSION, error)
+                }
+                StageError::Blob(BlobError::NoPlacement | BlobError::BelowFloor { .. }) => {
+                    SiteError::Unavailable("too many disks are full or down".to_owned())
+                }
+                StageError::Body(_) | StageError::Busy | StageError::Blob(_) => SiteError::unavailable(&error),
             }
-            StageError::Body(_) | StageError::Busy | StageError::Blob(_) => SiteError::unavailable(&error),
         })
     }
 }
@@ -239,7 +244,7 @@ impl Delivery<'_> {
         let defaults = self.defaults_for(&item)?;
         let sealing = if is_sealed(&item.state, defaults) { Sealing::ByDefault } else { Sealing::Clear };
         let name = VersionName { key: item.key.clone(), order: item.state.order };
-        let received = self.visit.receive(&name, &item, sealing, body).await?;
+        let received = self.visit.receive(&name, &item, item.class(), sealing, body).await?;
         replacements.encryption = replacements.encryption.or_else(|| received.added_encryption());
         replacements.retention = defaults.retention.map(|rule| rule.starting_at(site.context.clock.wall()));
         let version = ArrivingVersion { state: item.state.clone(), replacements };
@@ -283,7 +288,7 @@ impl Delivery<'_> {
         let Exported::Version(old) = self.visit.stored().export_one(&name).await? else { return Ok(Arrived::Removed) };
         let sealing = old.row.clear_body().and(old.row.meta.encryption.as_ref()).map_or(Sealing::Clear, Sealing::As);
         let arrival = self.arrival(name.key.clone());
-        let received = self.visit.receive(&name, &item, sealing, body).await?;
+        let received = self.visit.receive(&name, &item, old.row.meta.class, sealing, body).await?;
         if matches!(received, Received::Absent | Received::ChangeOnly) {
             self.visit.prepare_upload(&arrival, &item.state, sealing).await?;
             return Ok(Arrived::Missing);

@@ -25,7 +25,7 @@ use cairn_test_cluster::{
     NoTransport, StoreSizes, account, cluster_id, key, map_of_nodes, set_map, start_metadata, start_storage,
 };
 use cairn_types::record::Record;
-use cairn_types::s3::{Precondition, VersionSelector};
+use cairn_types::s3::{Precondition, StorageClass, VersionSelector};
 use cairn_types::{AccountId, BucketName, CanonicalId, DiskId, Epoch, MIB, NodeId, ObjectKey};
 use futures::{TryStreamExt, stream};
 
@@ -215,7 +215,14 @@ impl Bucket {
     }
 
     pub(crate) async fn target(&self, name: &str) -> StageTarget {
-        StageTarget { bucket: self.local().await.view.id, key: key(name), length: None, checksum: None, seal: None }
+        StageTarget {
+            bucket: self.local().await.view.id,
+            key: key(name),
+            length: None,
+            class: StorageClass::Standard,
+            checksum: None,
+            seal: None,
+        }
     }
 
     pub(crate) async fn stage(&self, target: StageTarget, body: &[u8]) -> Staged {

@@ -113,6 +113,7 @@ impl EncryptedCopy {
         let target = StageTarget {
             bucket: self.bucket.id(),
             key: key.clone(),
+            class: self.original.meta.class,
             length: Some(source.size()),
             checksum: required.or_else(|| listed.checksum.map(|sent| sent.algorithm())),
             seal: Some(seal_with_new_salt(&self.exchange, &self.encryption.key, &self.encryption.row)),

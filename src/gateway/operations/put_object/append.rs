@@ -50,8 +50,9 @@ pub(super) async fn append(
     let required_algorithm =
         existing.as_ref().and_then(|found| Some(found.version().facts.checksums.first()?.algorithm));
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
+    let class = existing.as_ref().map_or(meta.class, |found| found.version().meta.class);
     let StagedBody { staged, checksum } =
-        payload.stage(&exchange.gateway, bucket.pin(), &put.key, seal, checks).await?;
+        payload.stage(&exchange.gateway, bucket.pin(), &put.key, class, seal, checks).await?;
 
     // The body has arrived and is verified, so a client's mistake can no longer leave the object changed.
     if let (Some(new), Some(plain)) = (&encryption, existing.as_ref().filter(|found| !is_encrypted(found))) {

@@ -132,8 +132,15 @@ impl Upload<'_> {
             Ok::<_, S3Error>(archive.next_data().await?.map(|piece| (piece, archive)))
         });
         let seal = seal_for_object(encryption.as_ref());
-        let target =
-            StageTarget { bucket: bucket.pin(), key: object.key.clone(), length: Some(size), checksum: None, seal };
+        let class = self.put.settings.storage_class.unwrap_or_default();
+        let target = StageTarget {
+            bucket: bucket.pin(),
+            key: object.key.clone(),
+            class,
+            length: Some(size),
+            checksum: None,
+            seal,
+        };
         let staged =
             objects.stage_with_inline_limit(target, data.fuse(), inline_bytes).await.map_err(CallFailure::from)?;
         Ok(StagedFile { object, encryption: encryption.map(|new| new.row), staged: staged.compacted() })

@@ -14,6 +14,7 @@ use cairn_catalog::query::{ListedReader, VersionCursor};
 use cairn_catalog::rows::{GapCause, RecoveryMarks, VersionName, VersionState};
 use cairn_objects::{Arrival, ArrivingBytes, ArrivingVersion};
 use cairn_types::planted::Bug;
+use cairn_types::s3::StorageClass;
 use cairn_types::{ConfigVersion, ShardId, UnixMillis};
 use futures::future::join_all;
 
@@ -360,8 +361,11 @@ fn only_a_deep_comparison_sees_another_body() {
         other.iter_mut().zip(polynomial).for_each(|(byte, term)| *byte ^= term);
         let name = east.put("swapped", b"nine byte").await;
         let (view, bytes) = (&west.local().await.view, Ok::<_, std::convert::Infallible>(other.to_vec().into()));
-        let staged =
-            west.objects().stage_stored(view, &name.key, 9, None, futures::stream::iter([bytes])).await.unwrap();
+        let staged = west
+            .objects()
+            .stage_stored(view, &name.key, StorageClass::Standard, 9, None, futures::stream::iter([bytes]))
+            .await
+            .unwrap();
         let state = VersionState::of(east.row(&name).await.unwrap());
         let version = ArrivingVersion { state, replacements: Default::default() };
         west.objects().arrive(view, &arrival(&east, &name), version, ArrivingBytes::Staged(&staged)).await.unwrap();

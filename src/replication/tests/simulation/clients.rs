@@ -18,7 +18,7 @@ use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Context, Instant};
 use cairn_s3::checksum::Md5Digest;
 use cairn_test_cluster::key;
-use cairn_types::s3::{Precondition, Retention, RetentionMode, VersionSelector};
+use cairn_types::s3::{Precondition, Retention, RetentionMode, StorageClass, VersionSelector};
 use cairn_types::{ObjectKey, UnixMillis};
 use futures::stream;
 
@@ -125,7 +125,14 @@ impl Client<'_> {
         let mut body = vec![0; self.random.index(2 * INLINE)];
         self.random.fill(&mut body);
         let length = Some(body.len() as u64);
-        let target = StageTarget { bucket: view.id, key: key.clone(), length, checksum: None, seal: None };
+        let target = StageTarget {
+            bucket: view.id,
+            key: key.clone(),
+            length,
+            class: StorageClass::Standard,
+            checksum: None,
+            seal: None,
+        };
         let bytes = stream::iter([Ok::<_, Infallible>(Bytes::from(body.clone()))]);
         Ok((self.bucket.objects().stage(target, bytes).await?, body))
     }
