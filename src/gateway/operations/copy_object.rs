@@ -232,7 +232,7 @@ impl Attempt<'_> {
         let target = StageTarget {
             bucket: bucket.pin(),
             key: self.copy.key.clone(),
-            class: self.meta().class,
+            class: self.meta(bucket).class,
             length: Some(size),
             checksum: self.copy.checksum_algorithm.or(source_algorithm),
             seal: seal_for_object(encryption),

@@ -21,7 +21,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Payload, Reply, StagedBody};
 use crate::steps::encryption::{new_encryption, seal_for_object};
-use crate::steps::new_object::{Protection, SentChecksum, new_meta, rights_of_new_object};
+use crate::steps::new_object::{Protection, SentChecksum, new_class, new_meta, rights_of_new_object};
 use crate::steps::preconditions::with_condition;
 
 impl Serve for PutObject {
@@ -86,7 +86,7 @@ async fn stage_body(
     payload: Payload<'_>,
 ) -> Result<StagedBody, S3Error> {
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm: None };
-    let class = put.settings.storage_class.unwrap_or_default();
+    let class = new_class(bucket, &put.settings);
     payload.stage(&exchange.gateway, bucket.pin(), &put.key, class, seal_for_object(encryption), checks).await
 }
 

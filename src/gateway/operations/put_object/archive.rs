@@ -27,7 +27,7 @@ use crate::archive_memory::ArchiveRoom;
 use crate::limits::{ARCHIVE_BLOB_BYTES, ARCHIVE_FILE_BYTES, ARCHIVE_PUBLISHES_AT_ONCE, ARCHIVE_READER_BYTES};
 use crate::request::{CallFailure, Exchange, Payload};
 use crate::steps::encryption::{new_encryption, seal_for_object};
-use crate::steps::new_object::{Protection, SentChecksum, new_meta};
+use crate::steps::new_object::{Protection, SentChecksum, new_class, new_meta};
 
 /// Stores each file of the archive as an object. The archive itself is not stored.
 ///
@@ -132,7 +132,7 @@ impl Upload<'_> {
             Ok::<_, S3Error>(archive.next_data().await?.map(|piece| (piece, archive)))
         });
         let seal = seal_for_object(encryption.as_ref());
-        let class = self.put.settings.storage_class.unwrap_or_default();
+        let class = new_class(self.bucket, &self.put.settings);
         let target = StageTarget {
             bucket: bucket.pin(),
             key: object.key.clone(),
