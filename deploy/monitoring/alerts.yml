@@ -170,6 +170,22 @@ groups:
           summary: "A change has not reached the region {{ $labels.region }} within 60 s."
           runbook_url: docs/operate/runbooks.md#cairnreplicationlate
 
+      - alert: CairnTierLostObject
+        expr: increase(cairn_tier_lost_objects_total[1h]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A tier has lost an object. The log of {{ $labels.instance }} names the key."
+          runbook_url: docs/operate/runbooks.md#cairntierlostobject
+
+      - alert: CairnTierUnavailable
+        expr: increase(cairn_tier_failed_calls_total[10m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls of {{ $labels.instance }} to a tier keep failing."
+          runbook_url: docs/operate/runbooks.md#cairntierunavailable
+
       - alert: CairnClockDrifts
         expr: abs(cairn_clock_timestamp_seconds - timestamp(cairn_clock_timestamp_seconds)) > 5
         for: 10m

@@ -300,6 +300,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cairn_tier_failed_calls_total{job="cairn-good",instance="a"}', values: '0 1x20'}
+      - {series: 'cairn_tier_failed_calls_total{job="cairn-bad",instance="a"}', values: '0+1x20'}
+    alert_rule_test:
+      - {alertname: CairnTierUnavailable, eval_time: 15m, exp_alerts: []}
+      - alertname: CairnTierUnavailable
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, instance: a}
+            exp_annotations:
+              summary: Calls of a to a tier keep failing.
+              runbook_url: docs/operate/runbooks.md#cairntierunavailable
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_tier_lost_objects_total{job="cairn-good",instance="a"}', values: '0x9'}
+      - {series: 'cairn_tier_lost_objects_total{job="cairn-bad",instance="a"}', values: '0 1x9'}
+    alert_rule_test:
+      - {alertname: CairnTierLostObject, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnTierLostObject
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical, instance: a}
+            exp_annotations:
+              summary: A tier has lost an object. The log of a names the key.
+              runbook_url: docs/operate/runbooks.md#cairntierlostobject
+
+  - interval: 1m
+    input_series:
       - {series: 'cairn_task_panics_total{job="cairn-good",instance="a"}', values: '0x3'}
       - {series: 'cairn_task_panics_total{job="cairn-bad",instance="a"}', values: '0 1x9'}
     alert_rule_test:

@@ -10,9 +10,9 @@ pub const TIER_LIST_AGE_MAX: Duration = Duration::from_secs(1);
 /// Longest wait for the list of tiers.
 pub(crate) const TIER_LIST_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Longest wait of an S3 client for the first bytes from a tier, retries included. Far below the 60 s after which SDKs
-/// give up.
-pub(crate) const FIRST_BYTES_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Longest wait of an S3 client for the first bytes from a tier, retries included. After 5 s the gateway sends the
+/// status 200 for a slow copy, and could no longer answer 503.
+pub(crate) const FIRST_BYTES_WAIT_MAX: Duration = Duration::from_secs(4);
 /// For reads, listings and deletions.
 pub(crate) const READ_TIMEOUTS: Timeouts =
     Timeouts { connect: Duration::from_secs(10), tcp_handshake: None, stall: Duration::from_secs(20) };

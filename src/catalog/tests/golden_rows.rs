@@ -574,6 +574,23 @@ fn feeds(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("replicators", replicators_key(), ReplicatorRoster { epoch: 1, members, ..Default::default() });
     let row = RegionDocumentRow { document: "text".into(), version: 1, modified: UnixMillis(2), ..Default::default() };
     golden.row("region document", region_document_key("region/west"), row);
+    let tier = TierRow {
+        name: "cold".into(),
+        state: TierState::Recalling,
+        endpoint: "https://s3.example.com".into(),
+        bucket: "data".into(),
+        region: "west".into(),
+        access_key: "key".into(),
+        wrapped_secret: "secret".into(),
+        authority: "pem".into(),
+        virtual_hosted: true,
+        remote_class: "STANDARD_IA".into(),
+        archive: true,
+        keep_deleted_millis: 1,
+        bandwidth: 2,
+        ..TierRow::default()
+    };
+    golden.row("tiers", tiers_key(), TierList { version: 3, tiers: vec![tier], ..TierList::default() });
 }
 
 fn readers(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {

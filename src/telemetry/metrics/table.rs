@@ -193,6 +193,16 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Tiers",
+        note: "Gateways, replicators and `cairn server` report these, for all tiers together.",
+        metrics: &[
+            counter("cairn_tier_sent_bytes_total", &[], "Bytes that were uploaded to tiers."),
+            counter("cairn_tier_received_bytes_total", &[], "Bytes that were read from tiers."),
+            counter("cairn_tier_failed_calls_total", &[], "Calls that a tier has refused or left unanswered."),
+            counter("cairn_tier_lost_objects_total", &[], "Reads and checks that found an object missing or damaged."),
+        ],
+    },
+    Section {
         title: "Replication",
         note: "Replicators and `cairn server` report these. One of them reports the gauges for the whole cluster. \
                `region` names the\ndestination's region; it is `(here)` for buckets of this cluster.",

@@ -1,4 +1,5 @@
-//! Script lines about feeds, readers, replicators and region documents. `to=NAME` names a reader by its destination.
+//! Script lines about feeds, readers, replicators, region documents and the list of tiers. `to=NAME` names a reader by
+//! its destination.
 
 use bytes::Bytes;
 use cairn_catalog::command::*;
@@ -58,6 +59,20 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
         "replicator" => CommandBody::ReportReplicator(ReportReplicator {
             id: words.number("id").expect("id="),
             leaving: words.has("leaving"),
+        }),
+        "put-tier" => CommandBody::PutTier(Box::new(PutTier {
+            list_version: words.number("is").expect("is="),
+            tier: TierRow {
+                name: words.text("name").unwrap_or("").into(),
+                state: if words.has("closed") { TierState::Closed } else { TierState::Open },
+                ..TierRow::default()
+            },
+            ..PutTier::default()
+        })),
+        "delete-tier" => CommandBody::DeleteTier(DeleteTier {
+            list_version: words.number("is").expect("is="),
+            name: words.text("name").expect("name=").into(),
+            ..DeleteTier::default()
         }),
         "region-document" => CommandBody::PutRegionDocument(PutRegionDocument {
             name: words.text("name").unwrap_or("").into(),
@@ -125,6 +140,7 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
         "?readers" => Query::ListReaders(ListReaders::default()),
         "?news" => Query::ListNews(ListNews::default()),
         "?set-aside" => Query::ListSetAside(ListSetAside { bucket, reader, after: Bytes::new(), max: 10 }),
+        "?tier-list" => Query::Tiers,
         "?documents" => Query::ListRegionDocuments(ListRegionDocuments {
             prefix: words.text("prefix").unwrap_or("").into(),
             after: String::new(),
