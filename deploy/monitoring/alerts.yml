@@ -154,6 +154,22 @@ groups:
           summary: "An upgrade began two days ago and is not finished."
           runbook_url: docs/operate/runbooks.md#cairnupgradeunfinished
 
+      - alert: CairnJobOverdue
+        expr: max by (job, name) (cairn_job_overdue) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The background job {{ $labels.name }} is overdue."
+          runbook_url: docs/operate/runbooks.md#cairnjoboverdue
+
+      - alert: CairnJobFailsForBuckets
+        expr: max by (job, name) (cairn_job_failed_buckets) > 0
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "The background job {{ $labels.name }} cannot handle some buckets."
+          runbook_url: docs/operate/runbooks.md#cairnjobfailsforbuckets
+
       - alert: CairnRestoreUnfinished
         expr: max by (job) (cairn_problems{kind="restore_unfinished"}) > 0
         for: 24h

@@ -328,6 +328,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cairn_job_overdue{job="cairn-good",name="walk"}', values: '0x17'}
+      - {series: 'cairn_job_overdue{job="cairn-bad",name="walk"}', values: '1x17'}
+    alert_rule_test:
+      - {alertname: CairnJobOverdue, eval_time: 14m, exp_alerts: []}
+      - alertname: CairnJobOverdue
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, name: walk}
+            exp_annotations:
+              summary: The background job walk is overdue.
+              runbook_url: docs/operate/runbooks.md#cairnjoboverdue
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_job_failed_buckets{job="cairn-good",name="walk"}', values: '0x62'}
+      - {series: 'cairn_job_failed_buckets{job="cairn-bad",name="walk"}', values: '1x62'}
+    alert_rule_test:
+      - {alertname: CairnJobFailsForBuckets, eval_time: 59m, exp_alerts: []}
+      - alertname: CairnJobFailsForBuckets
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, name: walk}
+            exp_annotations:
+              summary: The background job walk cannot handle some buckets.
+              runbook_url: docs/operate/runbooks.md#cairnjobfailsforbuckets
+
+  - interval: 1m
+    input_series:
       - {series: 'cairn_task_panics_total{job="cairn-good",instance="a"}', values: '0x3'}
       - {series: 'cairn_task_panics_total{job="cairn-bad",instance="a"}', values: '0 1x9'}
     alert_rule_test:

@@ -46,6 +46,11 @@ fn samples_of(page: &StatusPage) -> Samples {
     }
     page.disks.iter().for_each(|disk| add_disk(disk, &mut out));
     page.shards.iter().for_each(|shard| add_shard(shard, &mut out));
+    for job in &page.jobs {
+        out.add("cairn_job_overdue", &[("name", &job.name)], job.overdue.into());
+        out.add("cairn_job_paused", &[("name", &job.name)], job.is_paused().into());
+        out.add("cairn_job_failed_buckets", &[("name", &job.name)], job.failed_buckets.len() as u64);
+    }
     let counts = [
         ("cairn_degraded_versions", page.degraded_versions),
         ("cairn_degraded_blobs", page.degraded_blobs),

@@ -38,8 +38,9 @@ pub use pages::{ShowHealing, ShowStatus};
 pub use port::AdminPort;
 pub use problems::problems;
 pub use procedures::{
-    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, LostLine, MetadataNodes, MetadataPlace, ProcedureError,
-    ProcessParts, ReadBackup, RemoveMetadataNode, RestoreReport, Verify,
+    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobLine, JobList, ListJobs, LostLine, MetadataNodes,
+    MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup, RemoveMetadataNode, RestoreReport, ResumeJob,
+    RunJob, Verify,
 };
 pub use route::AdminOperation;
 pub use status::{

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_text::output::gib;
 
+use super::procedures::JobLine;
 use super::status::{DiskLine, NodeLine, ShardLine, StatusPage};
 
 #[derive(Debug, PartialEq, Eq)]
@@ -34,11 +35,13 @@ pub(crate) enum ProblemKind {
     /// The syncs of a disk or of a metadata member take seconds.
     DiskSlow,
     RestoreUnfinished,
+    /// A background job is overdue, or has no replicator to run in.
+    JobOverdue,
     Unknown,
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::NodeDown,
         Self::DiskDown,
         Self::DiskMissing,
@@ -50,6 +53,7 @@ impl ProblemKind {
         Self::MovesBlocked,
         Self::DiskSlow,
         Self::RestoreUnfinished,
+        Self::JobOverdue,
         Self::Unknown,
     ];
 
@@ -67,6 +71,7 @@ impl ProblemKind {
             Self::MovesBlocked => "moves_blocked",
             Self::DiskSlow => "disk_slow",
             Self::RestoreUnfinished => "restore_unfinished",
+            Self::JobOverdue => "job_overdue",
             Self::Unknown => "unknown",
         }
     }
@@ -86,6 +91,7 @@ pub fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
         .chain(of_slow_devices(page))
         .chain(of_restore(page))
+        .chain(page.jobs.iter().filter_map(of_job))
         .chain(unknowns(page))
         .collect()
 }
@@ -140,6 +146,21 @@ fn of_disk(line: &DiskLine) -> Option<Problem> {
         }
         _ => None,
     }
+}
+
+fn of_job(line: &JobLine) -> Option<Problem> {
+    let name = &line.name;
+    let text = if line.lacks_replicator() {
+        format!(
+            "the job {name} has work, but no replicator runs: start `cairn replicator`. Lifecycle rules, inventories, \
+             tiers and replication need one"
+        )
+    } else if line.is_paused() {
+        format!("the job {name} is paused and overdue: run `cairn admin job resume {name}`")
+    } else {
+        format!("the job {name} is overdue: `cairn admin job list` shows its last error")
+    };
+    line.overdue.then(|| problem(ProblemKind::JobOverdue, text))
 }
 
 fn of_shard(line: &ShardLine) -> Option<Problem> {

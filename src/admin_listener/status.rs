@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
 use super::heal_page::HealPage;
+use super::procedures::JobLine;
 
 #[async_trait]
 pub trait StatusSource: Send + Sync + 'static {
@@ -55,6 +56,9 @@ pub struct StatusPage {
     pub obstacles: Vec<String>,
     /// Deleted objects and parts whose space is still to be freed.
     pub garbage_rows: Option<u64>,
+    /// The background jobs. Only gateways and `cairn server` list them, and only from format 2 on.
+    #[serde(default)]
+    pub jobs: Vec<JobLine>,
     /// While a restore is unfinished: the time at which its backup was taken.
     pub unfinished_restore: Option<String>,
     /// Shards whose members have written different rows for the same commands.

@@ -118,6 +118,16 @@ routes! {
         /// Compares all blobs with the fragments on the disks.
         POST "/admin/v1/heal/verify", Administrator, Procedure(procedures::Verify);
     }
+    "Background jobs" {
+        /// Lists the background jobs and their state.
+        POST "/admin/v1/job/list", Administrator, Procedure(procedures::ListJobs);
+        /// Asks for a pass of a job now.
+        POST "/admin/v1/job/run", Administrator, Procedure(procedures::RunJob);
+        /// Stops a job until it is resumed.
+        POST "/admin/v1/job/pause", Administrator, Procedure(procedures::PauseJob);
+        /// Lets a paused job go on.
+        POST "/admin/v1/job/resume", Administrator, Procedure(procedures::ResumeJob);
+    }
     "Metadata" {
         /// Adds a metadata node.
         POST "/admin/v1/metadata/add", Administrator, Procedure(procedures::AddMetadataNode);

@@ -127,6 +127,21 @@ pub const REPLICATORS_MAX: usize = 256;
 /// A replicator is dropped from the roster after this many milliseconds without a report. It reports once a second.
 pub const REPLICATOR_SILENCE_MILLIS: u64 = 3_000;
 
+/// Maximum number of background jobs with rows. Every process that runs jobs reads the orders of all of them at once.
+pub const JOBS_MAX: usize = 64;
+
+/// Longest name of a job, in bytes.
+pub const JOB_NAME_BYTES_MAX: usize = 64;
+
+/// Largest report of a job, in bytes. Most of the room is for the errors of single buckets.
+pub const JOB_REPORT_BYTES_MAX: usize = 32 * 1_024;
+
+/// Reports in one answer, which so stays near 4 MiB at worst.
+pub const JOB_REPORTS_PER_QUERY_MAX: usize = 100;
+
+/// Largest place of a job in a bucket, in bytes: an inventory's list of files, and some keys.
+pub const JOB_PLACE_BYTES_MAX: usize = MIB as usize + 64 * 1_024;
+
 /// Longest region document (a row with facts about linked regions), in bytes.
 pub const REGION_DOCUMENT_BYTES_MAX: usize = MIB as usize;
 

@@ -61,6 +61,8 @@ pub const KEYS_LISTED: u32 = 1_000;
 /// Interval between scans for KMS keys that are due for deletion. The delay is harmless, because these keys are already
 /// unusable.
 pub const KEY_DELETION_PAUSE: Duration = Duration::from_secs(10 * 60);
+/// The deletion of KMS keys is overdue after this time without a successful scan.
+pub const KEY_DELETION_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 3_600);
 /// Maximum number of versions of a KMS key. Keeps the key's row far below the catalog's document size limit.
 pub const KEY_VERSIONS_MAX: usize = 1_000;
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use cairn_jobs::Job;
 use cairn_metadata::MetadataClient;
 use cairn_objects::Objects;
 use cairn_replication::link::Link;
 use cairn_replication::regions::Regions;
 use cairn_replication::{Replication, ReplicationParts};
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::Context;
 use cairn_s3::auth::SigningKeyCache;
 use cairn_tiers::{TierStore, TierStoreParts};
 use cairn_types::ClusterId;
@@ -17,7 +18,7 @@ use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
 use crate::encryption::Vault;
 use crate::identity::Identities;
-use crate::kms::{BuiltInKeys, KeyCatalog, delete_due_keys};
+use crate::kms::{BuiltInKeys, KeyCatalog, KeyDeletionJob};
 use crate::replication_host::{HostParts, ModelHost};
 use crate::settings::ModelSettings;
 
@@ -53,7 +54,6 @@ struct Core {
 }
 
 impl Model {
-    /// Builds the model and starts the background task that deletes KMS keys when they are due.
     pub fn new(components: Components, settings: ModelSettings, make_link: MakeLink) -> Self {
         let regions = Regions::new(components.context.clone(), components.objects.metadata().clone());
         let link = make_link(&components, regions.clone());
@@ -69,8 +69,6 @@ impl Model {
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
-        let deletions = delete_due_keys(context.clone(), Arc::clone(&key_catalog));
-        context.tasks.spawn("key deletions", OnExit::Report, deletions);
         let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key));
         let buckets = Arc::new(Buckets::new(metadata.clone()));
         let host = Arc::new(ModelHost::new(HostParts {
@@ -126,6 +124,11 @@ impl Model {
     #[inline]
     pub fn identities(&self) -> &Identities {
         &self.0.identities
+    }
+
+    /// Returns the job that deletes KMS keys when they are due.
+    pub fn key_deletion_job(&self) -> Arc<dyn Job> {
+        Arc::new(KeyDeletionJob(Arc::clone(&self.0.key_catalog)))
     }
 
     /// Creates, changes and finds KMS keys.

@@ -14,6 +14,7 @@ pub mod format0;
 pub mod founding;
 pub mod gateway;
 mod given_up;
+mod jobs;
 mod local_disks;
 mod marker;
 mod member_changes;

@@ -19,6 +19,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_directories as directories;
 use cairn_fragments::{DiskIdentity, OnFence};
+use cairn_jobs::{Runner, Seat};
 use cairn_repair::{Collector, DegradedMarks, Filler};
 use cairn_runtime::select::select;
 use cairn_runtime::{Clock, Instant, OnExit, Tasks, files};
@@ -159,7 +160,7 @@ impl LocalDisks {
             OnExit::Report,
             async move { select(tasks.shutdown_requested(), find).await },
         );
-        context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node));
+        Runner::new(client.clone()).start(&context.tasks, Seat::StorageNode(node), collector.sweep_job(node));
         let filler = Filler::new(context, client, services, node, local);
         if self.options.platform.rebuilds() { filler.start() } else { filler.start_without_filling() }
     }

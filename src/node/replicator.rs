@@ -9,13 +9,16 @@ use anyhow::Result;
 use cairn_admin_listener::AdminListener;
 use cairn_config::ReplicatorConfig;
 use cairn_directories::release;
+use cairn_jobs::Runner;
 use cairn_metadata::SessionOwner;
 use cairn_model::{Components, Model, ModelSettings};
 use cairn_regions::{LinkedRegions, http_link};
+use cairn_replication::replicator::ReplicatorJobs;
 use cairn_runtime::boxed;
 use cairn_types::Role;
 
 use super::gateway::{Joined, Joining};
+use super::jobs::replicator_jobs;
 use super::process::{Process, Stop};
 use super::s3_edge::{close_session, fragment_services, open_data_path, start_replicator};
 use super::status::ClusterStatus;
@@ -44,7 +47,8 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let session = objects.session().clone();
     let settings = ModelSettings { encrypt_all: config.data_path.encrypt_all, ..ModelSettings::new(&region) };
     let model = Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, http_link);
-    let stop_replicator = start_replicator(&context, LinkedRegions::new(model));
+    let jobs = ReplicatorJobs { runner: Runner::new(client.clone()), jobs: replicator_jobs(&model) };
+    let stop_replicator = start_replicator(&context, LinkedRegions::new(model), jobs);
 
     process.readiness.set_node(node);
     process.readiness.depend_on(client.clone());

@@ -12,11 +12,13 @@ use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
 use cairn_gateway::{Gateway, GatewaySettings};
 use cairn_http_server::entrance::Entrance;
+use cairn_jobs::{Job, Overview, Runner, Seat};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
 use cairn_regions::{LinkedRegions, http_link};
 use cairn_repair::Collector;
+use cairn_replication::replicator::ReplicatorJobs;
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
 use cairn_runtime::{Context, OnExit};
@@ -29,11 +31,14 @@ use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
 use super::disk_orders::OrderSender;
+use super::jobs::{gateway_jobs, replicator_jobs};
 use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;
 use super::process::{Process, Stop};
 use super::status::ClusterStatus;
 use super::weak_secrets::addresses_behind;
+
+const SESSION_PURPOSE: &str = "gateway";
 
 /// How long a stopping replicator may take to hand its work to the other replicators.
 const REPLICATOR_LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -137,8 +142,7 @@ pub(super) async fn start_edge(
     let context = &process.context;
     let objects = edge.start_data_path(process, Arc::clone(&services)).await?;
     let session = objects.session().clone();
-    let collector = edge.start_collector(context, services, session.clone());
-    let parts = edge.process_parts(context, &objects, collector);
+    let collector = Collector::new(context.clone(), edge.client.clone(), services, edge.settings.collector);
     let status = edge.cluster_status(process);
     let pages = edge.minio_pages(process, &status);
     let orders = edge.order_sender(process, &status);
@@ -158,10 +162,30 @@ pub(super) async fn start_edge(
     let regions = LinkedRegions::new(model.clone());
     let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
     gateway.show_minio_pages(pages);
+    let runner = Runner::new(edge.client.clone());
+    let (own_jobs, jobs) = (gateway_jobs(process, &model, &collector), replicator_jobs(&model));
+    let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(edge.node)], &jobs].concat();
+    all_jobs.sort_by_key(|job| job.plan().name);
+    own_jobs.into_iter().for_each(|job| runner.start(&context.tasks, Seat::Gateway(session.clone()), job));
     // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
     // processes, the replicator is a separate process.
-    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions));
+    let jobs = ReplicatorJobs { runner: runner.clone(), jobs };
+    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions, jobs));
+    let replicator_purpose = if edge.local.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
+    let overview = Arc::new(Overview::new(edge.client.clone(), all_jobs, replicator_purpose));
+    status.show_jobs(Arc::clone(&overview));
 
+    let parts = ProcessParts {
+        context: context.clone(),
+        client: edge.client.clone(),
+        collector,
+        objects: model.objects().clone(),
+        encoder: BackupEncoder::new(model.cluster_key(), context.entropy.clone()),
+        metadata: edge.metadata.clone(),
+        model: model.clone(),
+        runner,
+        overview,
+    };
     let operations = Some(Operations { api: AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)), parts });
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
@@ -190,36 +214,12 @@ pub(super) async fn start_edge(
 
 impl Edge {
     async fn start_data_path(&self, process: &Process, services: Arc<dyn FragmentServices>) -> Result<Objects> {
-        let owner =
-            SessionOwner { node: self.node, purpose: "gateway".to_owned(), release: cairn_directories::release::own() };
-        let objects = open_data_path(process, self.client.clone(), owner, services, &self.settings.data_path).await?;
-        if process.platform.rebuilds() {
-            objects.start_reencoding();
-        }
-        Ok(objects)
-    }
-
-    fn start_collector(
-        &self,
-        context: &Context,
-        services: Arc<dyn FragmentServices>,
-        session: WriterSession,
-    ) -> Collector {
-        let collector = Collector::new(context.clone(), self.client.clone(), services, self.settings.collector);
-        let background = collector.clone();
-        context.tasks.spawn("collector", OnExit::Report, async move { background.run(session).await });
-        collector
-    }
-
-    fn process_parts(&self, context: &Context, objects: &Objects, collector: Collector) -> ProcessParts {
-        ProcessParts {
-            context: context.clone(),
-            client: self.client.clone(),
-            collector,
-            objects: objects.clone(),
-            encoder: BackupEncoder::new(&self.cluster_key, context.entropy.clone()),
-            metadata: self.metadata.clone(),
-        }
+        let owner = SessionOwner {
+            node: self.node,
+            purpose: SESSION_PURPOSE.to_owned(),
+            release: cairn_directories::release::own(),
+        };
+        open_data_path(process, self.client.clone(), owner, services, &self.settings.data_path).await
     }
 
     fn cluster_status(&self, process: &Process) -> Arc<ClusterStatus> {
@@ -292,9 +292,9 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
 }
 
 /// Starts a replicator. Returns the future that stops the replicator.
-pub(super) fn start_replicator(context: &Context, regions: LinkedRegions) -> Stop {
+pub(super) fn start_replicator(context: &Context, regions: LinkedRegions, jobs: ReplicatorJobs) -> Stop {
     let tasks = context.tasks.child();
     let own = tasks.clone();
-    tasks.spawn("replicator", OnExit::Report, async move { regions.run_replicator(&own).await });
+    tasks.spawn("replicator", OnExit::Report, async move { regions.run_replicator(&own, jobs).await });
     Box::pin(async move { tasks.shutdown(REPLICATOR_LEAVE_WAIT_MAX).await })
 }

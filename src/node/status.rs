@@ -6,13 +6,14 @@ mod needed_voter;
 mod verdict;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cairn_admin_listener::{ClusterVerdict, HealPage, StatusPage, StatusSource, obstacles};
+use cairn_admin_listener::{ClusterVerdict, HealPage, JobLine, StatusPage, StatusSource, obstacles};
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
+use cairn_jobs::Overview;
 use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
@@ -39,6 +40,8 @@ pub(crate) struct ClusterStatus {
     client: MetadataClient,
     transport: Arc<dyn Transport>,
     local: Option<(NodeId, Arc<dyn FragmentService>)>,
+    /// Set only in gateways and `cairn server`.
+    jobs: OnceLock<Arc<Overview>>,
 }
 
 impl ClusterStatus {
@@ -49,7 +52,22 @@ impl ClusterStatus {
         local: Option<(NodeId, Arc<dyn FragmentService>)>,
     ) -> Self {
         let context = process.context.clone();
-        Self { transport: Arc::new(HttpTransport::new(context.clone(), process.security())), context, client, local }
+        Self {
+            transport: Arc::new(HttpTransport::new(context.clone(), process.security())),
+            context,
+            client,
+            local,
+            jobs: OnceLock::new(),
+        }
+    }
+
+    pub(super) fn show_jobs(&self, overview: Arc<Overview>) {
+        self.jobs.get_or_init(|| overview);
+    }
+
+    async fn jobs(&self, deadline: Instant) -> Option<Vec<JobLine>> {
+        let jobs = self.context.clock.until(deadline, self.jobs.get()?.list()).await.ok()?.ok()?;
+        Some(jobs.into_iter().map(JobLine::from).collect())
     }
 
     /// Returns the readable disks and their openings, as the storage nodes report them.
@@ -175,13 +193,14 @@ impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
-        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary) = futures::join!(
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
             self.client.format(ShardId::ROOT, deadline),
             self.client.cluster_map(deadline),
             self.counts(deadline),
-            self.summary()
+            self.summary(),
+            self.jobs(deadline)
         );
         let disks = lines::disks(&members, &responses);
         // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
@@ -201,6 +220,7 @@ impl StatusSource for ClusterStatus {
             degraded_blobs,
             obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
             garbage_rows: garbage,
+            jobs: jobs.unwrap_or_default(),
             diverged_shards: lines::diverged_shards(&responses),
             upgrade: format.ok().and_then(|root| lines::upgrade(&root, &members, &responses)),
         }

@@ -187,6 +187,12 @@ pub const FRAGMENT_VERIFY_MAX: Duration = Duration::from_secs(30);
 /// little if there are none.
 pub const REENCODE_INTERVAL: Duration = Duration::from_secs(15);
 
+/// Re-encoding rests as long as it has worked, to leave capacity for clients.
+pub const REENCODE_BUSY_PERCENT: u32 = 50;
+
+/// Re-encoding is overdue after this time without success or progress. It can fail for as long as a node is serviced.
+pub const REENCODE_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 3_600);
+
 /// Number of blobs that are re-encoded at the same time. Each needs memory for a whole blob.
 pub const REENCODES_AT_ONCE: usize = 2;
 

@@ -12,45 +12,62 @@
 //! No progress is stored. Each pass starts with the first blob that is still outdated.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use async_trait::async_trait;
 use cairn_catalog::query::{ListRuns, ListedRun, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
+use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_metadata::{MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
-use cairn_runtime::OnExit;
-use cairn_runtime::select::{Either, select};
 use cairn_types::{ErrorKind, GroupId, HasKind, Label, ShardId};
 use futures::StreamExt;
 
-use crate::limits::{REENCODE_INTERVAL, REENCODES_AT_ONCE, RUNS_PER_PAGE};
+use crate::limits::{
+    REENCODE_BUSY_PERCENT, REENCODE_INTERVAL, REENCODE_OVERDUE_AFTER, REENCODES_AT_ONCE, RUNS_PER_PAGE,
+};
 use crate::objects::Objects;
 
-impl Objects {
-    /// Starts a task that re-encodes outdated blobs until shutdown. Every gateway runs this task, but only the gateway
-    /// with the oldest session does the work.
-    pub fn start_reencoding(&self) {
-        let objects = self.clone();
-        let tasks = self.0.context.tasks.clone();
-        self.0.context.tasks.spawn("encode blobs again", OnExit::Report, async move {
-            let turn = || async {
-                objects.0.context.clock.sleep_about(REENCODE_INTERVAL).await;
-                if let Err(error) = objects.reencode_outdated().await {
-                    tracing::debug!(%error, "could not look for blobs that need re-encoding");
-                }
-            };
-            while let Either::Right(()) = select(tasks.shutdown_requested(), turn()).await {}
-        });
+struct ReencodeJob(Objects);
+
+#[async_trait]
+impl Job for ReencodeJob {
+    fn plan(&self) -> Plan {
+        Plan {
+            name: "reencode",
+            runs_on: RunsOn::OldestGateway,
+            first_pause: REENCODE_INTERVAL,
+            pause: REENCODE_INTERVAL,
+            retry_pause: REENCODE_INTERVAL,
+            overdue_after: REENCODE_OVERDUE_AFTER,
+            busy_percent: REENCODE_BUSY_PERCENT,
+        }
     }
 
-    pub(crate) async fn reencode_outdated(&self) -> Result<(), MetadataError> {
+    async fn has_work(&self) -> Result<bool, JobError> {
+        Ok(true)
+    }
+
+    async fn run(&self, pass: &Pass) -> Result<(), JobError> {
+        self.0.reencode_outdated(pass).await
+    }
+}
+
+impl Objects {
+    /// Returns the job that re-encodes outdated blobs.
+    pub fn reencode_job(&self) -> Arc<dyn Job> {
+        Arc::new(ReencodeJob(self.clone()))
+    }
+
+    async fn reencode_outdated(&self, pass: &Pass) -> Result<(), JobError> {
         let table = self.0.placement.table(&self.0.context).await?;
         let map = table.map();
         let groups = map.groups.iter().filter(|group| map.is_outdated(group));
         let mut outdated: BTreeSet<GroupId> = groups.map(|group| group.id).collect();
         let deadline = self.0.catalog_deadline();
-        if outdated.is_empty() || !self.session().is_oldest(deadline).await? {
+        if outdated.is_empty() {
             return Ok(());
         }
         // While a restore is unfinished, re-encode only the urgent groups. The old blobs are not deleted during that
@@ -58,17 +75,24 @@ impl Objects {
         if self.metadata().has_unfinished_restore(deadline).await? {
             outdated = urgent_groups(map);
         }
+        let mut failure = None;
         for shard in &self.metadata().shard_map(deadline).await?.shards {
             let counts = self.metadata().group_counts(shard.id, self.0.catalog_deadline()).await?;
             if counts.iter().any(|count| count.blobs > 0 && outdated.contains(&count.group)) {
-                self.reencode_shard(shard.id, &outdated).await?;
+                failure = self.reencode_shard(shard.id, &outdated, pass).await?.or(failure);
             }
         }
-        Ok(())
+        failure.map_or(Ok(()), Err)
     }
 
-    /// Re-encodes all of a shard's blobs that are in `outdated` groups.
-    async fn reencode_shard(&self, shard: ShardId, outdated: &BTreeSet<GroupId>) -> Result<(), MetadataError> {
+    /// Re-encodes all of a shard's blobs that are in `outdated` groups. Returns the last failure of a blob.
+    async fn reencode_shard(
+        &self,
+        shard: ShardId,
+        outdated: &BTreeSet<GroupId>,
+        pass: &Pass,
+    ) -> Result<Option<JobError>, MetadataError> {
+        let mut failure = None;
         let mut query = ListRuns { max: RUNS_PER_PAGE, ..ListRuns::default() };
         while self.may_move_data().await {
             let deadline = self.0.catalog_deadline();
@@ -80,14 +104,17 @@ impl Objects {
                 let found = found.into_iter().filter(|blob| outdated.contains(&blob.group));
                 blobs.extend(found.map(|blob| (label.clone(), blob)));
             }
-            let blobs = futures::stream::iter(blobs);
-            blobs.for_each_concurrent(REENCODES_AT_ONCE, |(label, blob)| self.reencode_gently(label, blob)).await;
+            let blobs = futures::stream::iter(blobs).map(|(label, blob)| self.reencode_gently(label, blob, pass));
+            let mut outcomes = blobs.buffer_unordered(REENCODES_AT_ONCE);
+            while let Some(outcome) = outcomes.next().await {
+                failure = outcome.err().or(failure);
+            }
             query.after = page.next;
             if query.after.is_empty() {
                 break;
             }
         }
-        Ok(())
+        Ok(failure)
     }
 
     /// Returns whether enough disks are up to move data.
@@ -116,20 +143,24 @@ impl Objects {
     }
 
     /// Re-encodes a blob, then pauses to leave capacity for clients. The pause is as long as the re-encoding.
-    async fn reencode_gently(&self, label: Label, old: BlobPlace) {
+    async fn reencode_gently(&self, label: Label, old: BlobPlace, pass: &Pass) -> Result<(), JobError> {
         // Check again for each blob. `reencode_shard` checks only once per page of runs, and a single run may have
         // thousands of blobs.
         if !self.may_move_data().await {
-            return;
+            return Ok(());
         }
-        let clock = &self.0.context.clock;
-        let began = clock.now();
-        match self.reencode(&label, &old).await {
-            Ok(_) => metrics::counter!("cairn_reencoded_blobs_total").increment(1),
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => tracing::debug!(blob = %old.blob, %error, "could not re-encode a blob yet"),
-        }
-        clock.sleep(clock.now() - began).await;
+        let began = self.0.context.clock.now();
+        let outcome = match self.reencode(&label, &old).await {
+            Ok(_) => {
+                metrics::counter!("cairn_reencoded_blobs_total").increment(1);
+                pass.count("blobs", 1);
+                Ok(())
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(JobError::new(format!("blob {}: {}", old.blob, JobError::from(error)))),
+        };
+        pass.rest(began).await;
+        outcome
     }
 }
 

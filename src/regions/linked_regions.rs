@@ -8,7 +8,7 @@ use cairn_http_server::entrance::{Client, Traffic};
 use cairn_http_server::http1::{ConnectionState, ResponseBody};
 use cairn_model::Model;
 use cairn_model::other_regions::{Heard, OtherRegions};
-use cairn_replication::replicator::Replicator;
+use cairn_replication::replicator::{Replicator, ReplicatorJobs};
 use cairn_runtime::{Tasks, boxed};
 use cairn_tls::LinkAcceptor;
 use cairn_types::ClusterId;
@@ -38,8 +38,8 @@ impl LinkedRegions {
     /// Runs a replicator until `tasks` is shut down. The replicator also keeps carried accounts and paired buckets up
     /// to date.
     #[boxed]
-    pub async fn run_replicator(&self, tasks: &Tasks) {
-        Replicator::new(self.model().replication().clone(), Some(Arc::new(self.clone()))).run(tasks).await;
+    pub async fn run_replicator(&self, tasks: &Tasks, jobs: ReplicatorJobs) {
+        Replicator::new(self.model().replication().clone(), Some(Arc::new(self.clone())), jobs).run(tasks).await;
     }
 
     pub(crate) fn model(&self) -> &Model {

@@ -1,30 +1,22 @@
-//! The entry point of garbage collection. It runs either once on request (one "round"), or as two loops in the
-//! background.
-//!
-//! One loop deletes the data on the garbage tables, and checks whether the missing fragments of degraded blobs have
-//! arrived late. One gateway runs this loop for the whole cluster. The other loop runs on every storage node and sweeps
-//! the node's disks: it searches them for fragments that nothing references.
-//!
-//! # Cancel safety
-//! Shutdown may cancel either loop at any point. That is safe, because every step may be repeated.
+//! The entry point of garbage collection. It runs either once on request (one "round"), or as two jobs in the
+//! background (`jobs.rs`).
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_metadata::{MetadataClient, WriterSession};
-use cairn_runtime::select::{Either, select};
+use cairn_metadata::MetadataClient;
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_storage::FragmentServices;
-use cairn_types::{NodeId, ShardId};
+use cairn_types::ShardId;
 use parking_lot::Mutex;
 
 use crate::error::CollectError;
 use crate::garbage::{self, GarbageSnapshot, Progress};
 use crate::limits::{
     DEGRADED_PAGES_PER_TURN, FRAGMENTS_PER_SECOND_DEFAULT, GARBAGE_INTERVAL_DEFAULT, GARBAGE_TURN_MAX,
-    READER_GRACE_DEFAULT, SHARD_CALL_MAX, SWEEP_INTERVAL_DEFAULT, SWEEP_TURN_MAX,
+    READER_GRACE_DEFAULT, SWEEP_INTERVAL_DEFAULT, SWEEP_TURN_MAX,
 };
 use crate::report::CollectionReport;
 use crate::round::{Pace, Round};
@@ -34,7 +26,7 @@ use crate::{degraded, sweep};
 /// Settings of garbage collection that an operator may change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CollectorSettings {
-    /// Average pause between two checks of the garbage tables. Also the pause between two checks whether a sweep is
+    /// Longest pause between two checks of the garbage tables. Also the pause between two checks whether a sweep is
     /// due.
     pub interval: Duration,
     /// Pause between two complete sweeps of a disk.
@@ -89,8 +81,8 @@ impl Core {
 
 impl Collector {
     /// Creates a collector. It calls shards through `client` and disks through `services`. Whenever it fetches the
-    /// cluster map, it passes the map on to `services`. The collector does nothing until you call [`Collector::run`],
-    /// [`Collector::sweep_own_disks`] or [`Collector::collect_once`].
+    /// cluster map, it passes the map on to `services`. The collector does nothing until you start one of its jobs
+    /// or call [`Collector::collect_once`].
     pub fn new(
         context: Context,
         client: MetadataClient,
@@ -121,40 +113,10 @@ impl Collector {
         collected
     }
 
-    /// Collects garbage until shutdown. Of all sessions that were opened with the same `purpose`, only the oldest does
-    /// the work. Every process that opens such a session should call this function, so that it can take over when its
-    /// session becomes the oldest.
-    #[boxed]
-    pub async fn run(self, session: WriterSession) {
-        let mut snapshot = None;
-        while self.pause(self.0.settings.interval).await {
-            if !self.is_chosen(&session).await {
-                snapshot = None;
-                continue;
-            }
-            match select(self.0.context.tasks.shutdown_requested(), self.garbage_turn(&mut snapshot)).await {
-                Either::Left(()) => return,
-                Either::Right(collected) => report("garbage", &collected),
-            }
-        }
-    }
-
-    /// Sweeps the disks of `node` until shutdown. Every storage node should call this.
-    #[boxed]
-    pub async fn sweep_own_disks(self, node: NodeId) {
-        let mut disks = OwnDisks::new(node);
-        while self.pause(self.0.settings.interval).await {
-            match select(self.0.context.tasks.shutdown_requested(), self.sweep_turn(&mut disks)).await {
-                Either::Left(()) => return,
-                Either::Right(collected) => report("sweep", &collected),
-            }
-        }
-    }
-
-    /// Runs one pass of the garbage loop. The snapshot `earlier` says which garbage existed at a previous pass. Once
+    /// Runs one pass of the garbage job. The snapshot `earlier` says which garbage existed at a previous pass. Once
     /// the snapshot is older than `reader_grace`, the pass deletes that garbage and stores a new snapshot in `earlier`.
     /// The delay gives sessions time to report open reads that might still need the garbage.
-    async fn garbage_turn(&self, earlier: &mut Option<GarbageSnapshot>) -> CollectionReport {
+    pub(crate) async fn garbage_turn(&self, earlier: &mut Option<GarbageSnapshot>) -> CollectionReport {
         let round = match self.begin(GARBAGE_TURN_MAX).await {
             Ok(round) => round,
             Err(collected) => return collected,
@@ -181,7 +143,7 @@ impl Collector {
         collected
     }
 
-    async fn sweep_turn(&self, disks: &mut OwnDisks) -> CollectionReport {
+    pub(crate) async fn sweep_turn(&self, disks: &mut OwnDisks) -> CollectionReport {
         match self.begin(SWEEP_TURN_MAX).await {
             Ok(round) if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) => {
                 CollectionReport::default()
@@ -195,25 +157,6 @@ impl Collector {
         let pace = Pace::PerSecond(self.0.settings.fragments_per_second);
         let deadline = self.0.context.clock.now() + longest;
         Round::begin(Arc::clone(&self.0), pace, deadline).await.map_err(CollectionReport::failed)
-    }
-
-    /// Waits between half and one and a half times `mean`, so that processes do not act in lockstep. Returns `false` at
-    /// shutdown.
-    async fn pause(&self, mean: Duration) -> bool {
-        let context = &self.0.context;
-        let micros = u64::try_from(mean.as_micros()).unwrap_or(u64::MAX).max(1);
-        let pause = Duration::from_micros(micros / 2 + context.entropy.below(micros));
-        matches!(select(context.tasks.shutdown_requested(), context.clock.sleep(pause)).await, Either::Right(()))
-    }
-
-    /// Returns whether this process has to collect the garbage, because its session is the oldest of all sessions with
-    /// the same purpose.
-    async fn is_chosen(&self, session: &WriterSession) -> bool {
-        let deadline = self.0.context.clock.now() + SHARD_CALL_MAX;
-        session.is_oldest(deadline).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "could not find out whether this process has to collect garbage");
-            false
-        })
     }
 }
 
@@ -232,32 +175,8 @@ async fn whole_round(round: &Round) -> CollectionReport {
     collected
 }
 
-fn report(what: &'static str, collected: &CollectionReport) {
-    count(collected);
-    if collected.did_something() {
-        tracing::info!(
-            what,
-            runs = collected.runs,
-            run_bytes = collected.run_bytes,
-            orphans = collected.orphans_deleted,
-            orphan_bytes = collected.orphan_bytes,
-            cleared = collected.cleared,
-            "collected garbage"
-        );
-    }
-    if let Some(error) = collected.failed.first() {
-        let error: &dyn std::error::Error = error;
-        tracing::warn!(
-            what,
-            error,
-            failures = collected.failures,
-            "garbage collection is incomplete and will be tried again"
-        );
-    }
-}
-
 /// Adds the result of a round to the metrics.
-fn count(collected: &CollectionReport) {
+pub(crate) fn count(collected: &CollectionReport) {
     let fragments = |how: &'static str| metrics::counter!("cairn_collect_fragments_total", "how" => how);
     metrics::counter!("cairn_collect_runs_total").increment(collected.runs);
     metrics::counter!("cairn_collect_run_bytes_total").increment(collected.run_bytes);

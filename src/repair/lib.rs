@@ -41,6 +41,7 @@ mod error;
 mod fill;
 mod garbage;
 mod heal;
+mod jobs;
 pub mod limits;
 mod map;
 mod marks;

@@ -72,6 +72,9 @@ pub const GARBAGE_TURN_MAX: Duration = Duration::from_secs(3_600);
 /// Time limit for one background sweep of the disks.
 pub const SWEEP_TURN_MAX: Duration = Duration::from_secs(24 * 3_600);
 
+/// The collector's jobs are overdue after this many of their longest passes and pauses without a success.
+pub const OVERDUE_TURNS: u32 = 2;
+
 /// Places that a node fills at the same time. Each reads from other disks of its group.
 pub const FILLS_AT_ONCE: usize = 4;
 

@@ -10,6 +10,7 @@ mod disk;
 mod endpoint;
 mod failover;
 mod heal;
+mod job;
 mod key;
 mod kms;
 mod metadata;
@@ -57,6 +58,7 @@ pub(crate) fn command() -> Command {
         )
         .subcommand(api_command("collect", "Frees the space of deleted objects now, and shows how much was done"))
         .subcommand(heal::command())
+        .subcommand(job::command())
         .subcommand(account::command())
         .subcommand(user::command())
         .subcommand(key::command())
@@ -149,6 +151,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             signed(matches, |client, output| match noun {
                 "account" => account::run(client, output, verb, matches),
                 "user" => user::run(client, output, verb, matches),
+                "job" => job::run(client, output, verb, matches),
                 "key" => key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),

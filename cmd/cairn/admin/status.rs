@@ -150,6 +150,7 @@ mod tests {
             degraded_blobs: Some(5),
             obstacles: Vec::new(),
             garbage_rows: None,
+            jobs: Vec::new(),
             diverged_shards: Vec::new(),
             upgrade: None,
         };

@@ -64,7 +64,7 @@ gateway:
   config: {}
   resources: {requests: {cpu: 250m}, limits: {memory: 1Gi}}
 
-# Replicators copy new versions to other buckets and regions. Without replication rules they are idle.
+# Replicators do the work of replication, lifecycle rules, inventories and tiers. With none, nothing expires or moves.
 replicator:
   replicas: 1  # a second one takes over within seconds, and shares the work
   config: {}

@@ -13,14 +13,15 @@ use crate::api::{AdminAnswer, to_json};
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct ProcedureError {
-    kind: ErrorKind,
+    /// `None` if the request needs a format that the cluster has not reached.
+    kind: Option<ErrorKind>,
     /// The whole chain of causes.
     message: String,
 }
 
 impl ProcedureError {
     pub fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind, message: format!("{message:#}") }
+        Self { kind: Some(kind), message: format!("{message:#}") }
     }
 
     /// Returns the error for a request that is wrong in any state of the cluster.
@@ -33,21 +34,27 @@ impl ProcedureError {
         Self::new(ErrorKind::Conflict, message)
     }
 
+    /// Returns the error for a request that has to wait until an upgrade is finished.
+    pub fn unfinished_upgrade(message: impl Display) -> Self {
+        Self { kind: None, message: message.to_string() }
+    }
+
     /// Puts the description of the failed step in front of the message.
     pub fn context(self, step: impl Display) -> Self {
-        Self::new(self.kind, format!("{step}: {self}"))
+        Self { kind: self.kind, message: format!("{step}: {self}") }
     }
 
     pub(crate) fn answer(&self) -> AdminAnswer {
         let (status, code) = match self.kind {
-            ErrorKind::Invalid => (StatusCode::BAD_REQUEST, "MalformedRequest"),
-            ErrorKind::NotFound => (StatusCode::NOT_FOUND, "NoSuchEntity"),
+            None => (StatusCode::NOT_IMPLEMENTED, "NotImplemented"),
+            Some(ErrorKind::Invalid) => (StatusCode::BAD_REQUEST, "MalformedRequest"),
+            Some(ErrorKind::NotFound) => (StatusCode::NOT_FOUND, "NoSuchEntity"),
             // `Denied` comes from another node. A 403 would wrongly blame the administrator's credentials.
-            ErrorKind::Conflict | ErrorKind::Denied => (StatusCode::CONFLICT, "Refused"),
-            ErrorKind::Busy | ErrorKind::Unavailable | ErrorKind::Unknown => {
+            Some(ErrorKind::Conflict | ErrorKind::Denied) => (StatusCode::CONFLICT, "Refused"),
+            Some(ErrorKind::Busy | ErrorKind::Unavailable | ErrorKind::Unknown) => {
                 (StatusCode::SERVICE_UNAVAILABLE, "Unavailable")
             }
-            ErrorKind::Corrupt | ErrorKind::Bug => (StatusCode::INTERNAL_SERVER_ERROR, "InternalError"),
+            Some(ErrorKind::Corrupt | ErrorKind::Bug) => (StatusCode::INTERNAL_SERVER_ERROR, "InternalError"),
         };
         AdminAnswer { status, body: to_json(&AdminFailure { code: code.to_owned(), message: self.message.clone() }) }
     }

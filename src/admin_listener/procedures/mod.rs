@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use cairn_jobs::{Overview, Runner};
 use cairn_metadata::MetadataClient;
+use cairn_model::Model;
 use cairn_objects::Objects;
 use cairn_repair::Collector;
 use cairn_runtime::Context;
@@ -15,12 +17,14 @@ use crate::backup_file::BackupEncoder;
 mod backup;
 mod collect;
 mod error;
+mod job;
 mod metadata_nodes;
 mod verify;
 
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 pub use collect::CollectNow;
 pub use error::ProcedureError;
+pub use job::{JobLine, JobList, ListJobs, PauseJob, ResumeJob, RunJob};
 pub use metadata_nodes::{AddMetadataNode, MetadataNodes, RemoveMetadataNode};
 pub use verify::Verify;
 
@@ -45,6 +49,9 @@ pub struct ProcessParts {
     pub objects: Objects,
     pub encoder: BackupEncoder,
     pub metadata: MetadataPlace,
+    pub model: Model,
+    pub runner: Runner,
+    pub overview: Arc<Overview>,
 }
 
 /// The place where the cluster keeps its metadata.

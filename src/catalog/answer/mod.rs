@@ -12,6 +12,7 @@ mod entry;
 mod feed;
 mod garbage;
 mod identity;
+mod job;
 mod list;
 mod lookup;
 mod members;
@@ -99,6 +100,10 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::Maps => members::maps(state).map(GetMaps::pack),
         Query::Members => members::members(state).map(GetMembers::pack),
         Query::Roster => members::roster(state).map(GetRoster::pack),
+        Query::JobOrders => job::orders(state).map(Answer::JobOrders),
+        Query::ListJobReports(query) => job::reports(state, query).map(Answer::JobReports),
+        Query::FindJobPlace(query) => job::place(state, query).map(Answer::JobPlace),
+        Query::ListRuledBuckets(query) => job::ruled_buckets(state, *query).map(Answer::RuledBuckets),
         Query::OpenSessions => members::sessions(state, shard).map(GetOpenSessions::pack),
         Query::Replicators => region::replicators(state).map(GetReplicators::pack),
         Query::Tiers => tier_list::tiers(state).map(GetTiers::pack),

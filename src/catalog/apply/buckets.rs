@@ -5,6 +5,7 @@ use cairn_types::{BucketId, ConfigVersion};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::identity::check_account;
+use super::job::{forget_bucket, index_rules};
 use crate::command::{BucketScope, CreateBucket, FinishDeleteBucket, SetBucketDocument, SetBucketState};
 use crate::keys::{
     bucket_document_key, bucket_key, bucket_name_key, deleted_bucket_key, owned_bucket_key, prefix_range,
@@ -53,6 +54,7 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
         let row = BucketDocumentRow { document: document.clone(), version, ..BucketDocumentRow::default() };
         draft.put(bucket_document_key(command.bucket, sub_resource), &row);
     }
+    index_rules(draft, command.bucket, documents.iter().map(|(name, _)| (name.as_str(), true)))?;
     Ok(changed(draft, command.bucket, version))
 }
 
@@ -89,6 +91,7 @@ pub(super) fn set_document<S: CatalogRead>(
         row.settings = settings.clone();
     }
     if !command.sub_resource.is_empty() {
+        index_rules(draft, command.bucket, [(command.sub_resource.as_str(), command.document.is_some())])?;
         let document_key = bucket_document_key(command.bucket, &command.sub_resource);
         match &command.document {
             None => draft.delete(document_key),
@@ -140,7 +143,7 @@ pub(super) fn finish_delete<S: CatalogRead>(
     draft.delete_range(prefix_range(bucket_document_key(command.bucket, "").to_vec()));
     draft.delete(key);
     draft.put(deleted_bucket_key(command.bucket), &DeletedBucketRow { deleted: Some(draft.index) });
-    Ok(())
+    forget_bucket(draft, command.bucket)
 }
 
 fn changed<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, config_version: ConfigVersion) -> BucketChanged {

@@ -14,6 +14,7 @@ use super::garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 use super::identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
 };
+use super::job::{OrderJob, PutJobPlace, ReportJob};
 use super::lifecycle::{ChangeClasses, ExpireUploads, ExpireVersions};
 use super::members::{
     HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetDiskState,
@@ -447,6 +448,24 @@ commands! {
             shard: Root, session: Required, format: FIRST_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: account::delete;
+
+        /// Pauses or resumes a background job, or asks for a pass.
+        97 => OrderJob(OrderJob),
+            shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: u64, handler: job::order;
+
+        /// Stores the state of a background job in one process.
+        98 => ReportJob(Box<ReportJob>),
+            shard: Root, session: Optional, format: LIFECYCLE_FORMAT, roles: [Storage, Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: job::report;
+
+        /// Stores where a background job goes on in a bucket.
+        99 => PutJobPlace(Box<PutJobPlace>),
+            shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: u64, handler: job::put_place;
 
         /// Adds or changes a tier.
         121 => PutTier(Box<PutTier>),

@@ -13,6 +13,7 @@ mod declaration;
 mod feed;
 mod garbage;
 mod identity;
+mod job;
 mod lifecycle;
 mod members;
 mod multipart;
@@ -46,6 +47,7 @@ pub use garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 pub use identity::{
     DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser, VersionCheck,
 };
+pub use job::{JobOrder, OrderJob, PutJobPlace, ReportJob, SWEEP_JOB};
 pub use lifecycle::{
     ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, HeadPosition,
 };

@@ -21,9 +21,9 @@ pub(crate) use position::object_range;
 pub use position::{KeyPosition, KeyRange, ShardContext, shard_ranges, successor};
 pub use root::{
     access_key_key, account_alias_key, account_key, bucket_document_key, bucket_key, bucket_name_key, cluster_key,
-    deleted_bucket_key, disk_key, identity_document_key, identity_documents_prefix, lease_key, map_key, node_key,
-    owned_bucket_key, owned_buckets_prefix, owner_prefix, region_document_key, replicators_key, root_prefix, tiers_key,
-    user_key, user_key_key,
+    deleted_bucket_key, disk_key, identity_document_key, identity_documents_prefix, job_key, job_place_key,
+    job_report_key, lease_key, map_key, node_key, owned_bucket_key, owned_buckets_prefix, owner_prefix,
+    region_document_key, replicators_key, root_prefix, ruled_bucket_key, tiers_key, user_key, user_key_key,
 };
 pub use shard::{
     bucket_of_reader_key, degraded_key, digest_key, feed_key, feed_prefix, forgotten_key, format_key, garbage_key,

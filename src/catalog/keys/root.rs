@@ -120,6 +120,23 @@ pub fn owner_prefix(owner: &CanonicalId) -> Vec<u8> {
     root_key(Table::OwnedBucket, &[owner.digits.as_bytes(), &[0]]).to_vec()
 }
 
+pub fn job_key(job: &str) -> Bytes {
+    root_key(Table::Job, &[job.as_bytes()])
+}
+
+pub fn job_place_key(bucket: BucketId, job: &str) -> Bytes {
+    root_key(Table::JobPlace, &[&bucket.to_be_bytes(), job.as_bytes()])
+}
+
+/// Key of a worker's report. The name of a job never contains a NUL.
+pub fn job_report_key(job: &str, worker: u64) -> Bytes {
+    root_key(Table::JobReport, &[job.as_bytes(), &[0], &worker.to_be_bytes()])
+}
+
+pub fn ruled_bucket_key(bucket: BucketId) -> Bytes {
+    root_key(Table::RuledBucket, &[&bucket.to_be_bytes()])
+}
+
 pub fn tiers_key() -> Bytes {
     root_key(Table::Tiers, &[])
 }

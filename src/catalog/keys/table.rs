@@ -94,8 +94,16 @@ pub enum Table {
     Replicators = 80,
     /// Documents about linked regions, by name.
     RegionDocument = 81,
+    /// The operator's orders for each background job.
+    Job = 82,
+    /// For each bucket and job, where the job goes on.
+    JobPlace = 83,
     /// The list of tiers.
     Tiers = 84,
+    /// The last report of each process that runs a job.
+    JobReport = 85,
+    /// The buckets that have lifecycle or inventory rules.
+    RuledBucket = 86,
 }
 
 impl Table {
@@ -138,7 +146,7 @@ impl Table {
     ];
 
     /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.
-    pub const OF_ROOT: [Self; 19] = [
+    pub const OF_ROOT: [Self; 23] = [
         Self::Cluster,
         Self::Node,
         Self::Disk,
@@ -157,7 +165,11 @@ impl Table {
         Self::OwnedBucket,
         Self::Replicators,
         Self::RegionDocument,
+        Self::Job,
+        Self::JobPlace,
         Self::Tiers,
+        Self::JobReport,
+        Self::RuledBucket,
     ];
 
     pub const fn byte(self) -> u8 {

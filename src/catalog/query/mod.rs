@@ -10,6 +10,7 @@ mod buckets;
 mod comparison;
 mod feed;
 mod identity;
+mod job;
 mod list;
 mod lookup;
 mod members;
@@ -40,6 +41,7 @@ pub use identity::{
     AccessKeyFound, AccessKeyPage, AccountPage, FindAccessKey, FindAccount, FindIdentityDocument, FindUser,
     IdentityDocumentPage, ListAccessKeys, ListAccounts, ListIdentityDocuments, NamedAccount, NamedUser, UserPage,
 };
+pub use job::{FindJobPlace, GetJobOrders, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets};
 pub use list::{
     ListObjects, ListPosition, ListUploads, ListVersions, ListedObject, ListedUpload, ListedVersion, ObjectPage,
     PagedList, UploadPage, UploadPosition, VersionPage, VersionPosition,
@@ -56,7 +58,9 @@ pub use typed::{
 
 use crate::command::BucketScope;
 use crate::reply::Refusal;
-use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow};
+use crate::rows::{
+    FormatRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow,
+};
 
 record_choice! {
     /// A query. Queries 1–39 go to data shards (those with object keys). All higher queries go to the root shard. As
@@ -141,6 +145,12 @@ record_choice! {
         65 => ListIdentityDocuments(ListIdentityDocuments),
         66 => ListAccounts(ListAccounts),
         67 => ListAccessKeys(ListAccessKeys),
+        /// The operator's orders for all background jobs.
+        101 => JobOrders,
+        102 => ListJobReports(ListJobReports),
+        103 => FindJobPlace(FindJobPlace),
+        /// The buckets that have lifecycle or inventory rules.
+        104 => ListRuledBuckets(ListRuledBuckets),
         /// The list of tiers.
         125 => Tiers,
     }
@@ -198,6 +208,10 @@ record_choice! {
         66 => Accounts(AccountPage),
         67 => AccessKeys(AccessKeyPage),
         100 => Refused(Refusal),
+        101 => JobOrders(JobOrders),
+        102 => JobReports(JobReportPage),
+        103 => JobPlace(JobPlaceRow),
+        104 => RuledBuckets(RuledBuckets),
         125 => Tiers(TierList),
     }
 }

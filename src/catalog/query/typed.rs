@@ -1,5 +1,8 @@
 //! Gives each query the type of its answer, so that callers need not look into [`Answer`].
 
+use super::job::{
+    FindJobPlace, GetJobOrders, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets,
+};
 use super::{
     AccessKeyFound, AccessKeyPage, AccountPage, Answer, ArrivingUploadPage, BucketFound, BucketPage, BucketUsage,
     CheckBlobs, CheckedBlobs, ClusterState, CursorRange, DegradedPage, DeletedBuckets, DigestPage, DigestVersions,
@@ -12,7 +15,9 @@ use super::{
     RunsPage, SessionStanding, SessionState, SetAsidePage, ShareFound, SharePage, UploadPage, UserPage, VersionFound,
     VersionPage,
 };
-use crate::rows::{FormatRow, IdentityDocumentRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow};
+use crate::rows::{
+    FormatRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow,
+};
 
 /// A query that knows the type of its answer.
 pub trait TypedQuery {
@@ -137,6 +142,10 @@ typed_queries! {
     GetMembers as Members => Members(Members),
     GetOpenSessions as OpenSessions => OpenSessions(OpenSessions),
     GetRoster as Roster => Roster(Roster),
+    GetJobOrders as JobOrders => JobOrders(JobOrders),
+    ListJobReports as ListJobReports(query) => JobReports(JobReportPage),
+    FindJobPlace as FindJobPlace(query) => JobPlace(JobPlaceRow),
+    ListRuledBuckets as ListRuledBuckets(query) => RuledBuckets(RuledBuckets),
     GetReplicators as Replicators => Replicators(ReplicatorRoster),
     GetTiers as Tiers => Tiers(TierList),
     FindRegionDocument as FindRegionDocument(query.0) => RegionDocument(RegionDocumentPage),

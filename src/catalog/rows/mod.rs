@@ -12,6 +12,7 @@ mod feed;
 mod garbage;
 mod head;
 mod identity;
+mod job;
 mod number_set;
 mod part_index;
 mod reader;
@@ -45,6 +46,7 @@ pub use identity::{
     AccessKeyRow, AccessKeyState, AccountAliasRow, AccountRow, AccountState, AliasKind, IdentityDocumentRow,
     POLICY_KIND, UserRow,
 };
+pub use job::{JobFailure, JobPlaceRow, JobReportRow, JobRow, RuledBucketRow};
 pub use number_set::NumberSet;
 pub use part_index::{PartIndex, PartPlace};
 pub use reader::{Cursor, Findings, Gap, GapCause, ReaderId, ReaderRow, RecoveryMarks, SetAsideReason, SetAsideRow};

@@ -593,6 +593,30 @@ fn feeds(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("tiers", tiers_key(), TierList { version: 3, tiers: vec![tier], ..TierList::default() });
 }
 
+fn jobs(golden: &mut Golden, bucket: BucketId) {
+    golden.row("job", job_key("walk"), JobRow { paused: true, requested: 2, served: 1, ..Default::default() });
+    let place = JobPlaceRow { place: "key".into(), version: 1, ..Default::default() };
+    golden.row("job place", job_place_key(bucket, "walk"), place);
+    let report = JobReportRow {
+        workers: 2,
+        first_reported: UnixMillis(1),
+        reported: UnixMillis(6),
+        running_since: Some(UnixMillis(4)),
+        advanced: Some(UnixMillis(5)),
+        counts: vec![("versions".into(), 7)],
+        last_success: Some(UnixMillis(2)),
+        last_failure: Some(JobFailure { at: UnixMillis(3), message: "text".into() }),
+        failing: true,
+        failed_buckets: vec![("abc".into(), "text".into())],
+        served: 8,
+        overdue_millis: 9,
+        ..Default::default()
+    };
+    golden.row("job report", job_report_key("walk", 1), report);
+    let ruled = RuledBucketRow { documents: vec!["lifecycle".into()], ..Default::default() };
+    golden.row("ruled bucket", ruled_bucket_key(bucket), ruled);
+}
+
 fn readers(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     let row = ReaderRow {
         destination: other_bucket(),
@@ -708,6 +732,7 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     readers(&mut golden, bucket, &key);
     arrivals(&mut golden, bucket, &key, upload);
     format_2(&mut golden, bucket, &key);
+    jobs(&mut golden, bucket);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();
     // The path is relative to the package, where cargo runs tests. Do not use `CARGO_MANIFEST_DIR`: a cached test

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cairn_catalog::command::{Command, CommandBody, RegisterDisk, RegisterNode};
+use cairn_catalog::command::{Command, CommandBody, RegisterDisk, RegisterNode, SWEEP_JOB};
 use cairn_catalog::query::{Members, Query, Roster};
 use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_rpc::{Caller, Failure};
@@ -38,6 +38,8 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListVersions(_)
         | Query::LookupVersion(_) => &[Storage, Gateway],
         Query::FindBucket(_) => &[Metadata, Storage, Gateway],
+        Query::JobOrders => &[Storage, Gateway],
+        Query::ListJobReports(_) | Query::FindJobPlace(_) | Query::ListRuledBuckets(_) => &[Gateway],
         Query::DeletedBuckets(_) => &[Metadata],
         Query::ListNews(_) => &[Metadata, Gateway],
         Query::FindAccessKey(_) | Query::ListAccessKeys(_) => &[Gateway, Operator],
@@ -83,6 +85,10 @@ pub(super) fn check_command(caller: &Caller, command: &Command) -> Result<(), Fa
     match body {
         CommandBody::OpenSession(open) if is_node => caller.require_node(open.node),
         CommandBody::RecordGeneration(start) => caller.require_node(start.node),
+        CommandBody::ReportJob(sent) if caller.identity().is_some_and(|identity| identity.role() == Storage) => {
+            caller.require(sent.job == SWEEP_JOB && sent.report.workers == 0, "report this job")?;
+            caller.require_node(NodeId(sent.worker))
+        }
         CommandBody::RegisterNode(register) => {
             caller.require(!is_node || register.node == NodeId(0), "choose the id of a node")?;
             check_registration_size(caller, register.as_ref())

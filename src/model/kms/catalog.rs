@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{FindAccount, FindIdentityDocument, ListIdentityDocuments, TypedQuery};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AliasKind, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row};
 use cairn_encryption::{UnwrapError, WrappingKey};
+use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_metadata::{MetadataError, Route, WriterSession};
-use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_types::{AccountId, CanonicalId, UnixMillis};
 use tokio::sync::OnceCell;
@@ -18,7 +19,9 @@ use zeroize::Zeroizing;
 
 use super::{KeyError, KeyId, KeySettings};
 use crate::cluster_key::ClusterKey;
-use crate::limits::{CATALOG_WAIT_MAX, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED};
+use crate::limits::{
+    CATALOG_WAIT_MAX, KEY_DELETION_OVERDUE_AFTER, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED,
+};
 
 /// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
 pub const ROOT_ACCOUNT: &str = "root";
@@ -347,30 +350,40 @@ fn named(error: KeyError, id: &KeyId) -> KeyError {
     }
 }
 
-/// Periodically removes keys that are due for deletion, until the process stops. Several gateways may do so at once.
-pub(crate) async fn delete_due_keys(context: Context, catalog: Arc<KeyCatalog>) {
-    let rounds = async {
-        loop {
-            context.clock.sleep(KEY_DELETION_PAUSE).await;
-            if let Err(error) = delete_once(&catalog).await {
-                tracing::warn!(
-                    %error,
-                    "KMS keys that are due for deletion could not be removed; the next round tries again"
-                );
-            }
+/// Removes the keys that are due for deletion. Several gateways may do so at once.
+pub(crate) struct KeyDeletionJob(pub(crate) Arc<KeyCatalog>);
+
+#[async_trait]
+impl Job for KeyDeletionJob {
+    fn plan(&self) -> Plan {
+        Plan {
+            name: "kms-deletion",
+            runs_on: RunsOn::OldestGateway,
+            first_pause: KEY_DELETION_PAUSE,
+            pause: KEY_DELETION_PAUSE,
+            retry_pause: KEY_DELETION_PAUSE,
+            overdue_after: KEY_DELETION_OVERDUE_AFTER,
+            busy_percent: 100,
         }
-    };
-    // `delete_once` can safely be cancelled at any point: a later call removes the remaining keys.
-    select(context.tasks.shutdown_requested(), rounds).await;
+    }
+
+    async fn has_work(&self) -> Result<bool, JobError> {
+        Ok(true)
+    }
+
+    async fn run(&self, pass: &Pass) -> Result<(), JobError> {
+        Ok(delete_once(&self.0, pass).await?)
+    }
 }
 
-async fn delete_once(catalog: &KeyCatalog) -> Result<(), KeyError> {
+async fn delete_once(catalog: &KeyCatalog, pass: &Pass) -> Result<(), KeyError> {
     let mut after = String::new();
     loop {
         let page = catalog.list_all(&after, KEYS_LISTED).await?;
         for found in page.keys.iter().filter(|found| catalog.is_due(&found.key)) {
             if catalog.delete_due(found).await? {
                 tracing::info!(key = %found.id, "a KMS key was deleted as scheduled");
+                pass.count("keys_deleted", 1);
             }
         }
         match page.keys.last() {

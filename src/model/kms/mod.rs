@@ -19,7 +19,7 @@ mod service;
 mod settings;
 
 pub(crate) use built_in::BuiltInKeys;
-pub(crate) use catalog::delete_due_keys;
+pub(crate) use catalog::KeyDeletionJob;
 pub use catalog::{FoundKey, KeyCatalog, KeyPage, ROOT_ACCOUNT};
 pub use key_name::{KeyId, KeyName};
 pub use service::KeyError;

@@ -133,7 +133,8 @@ fn reencoding_pauses_while_more_than_a_third_of_the_disks_are_missing() {
             change.await;
             cluster.objects.refresh_placement().await.unwrap();
             (7..=disks).for_each(|id| cluster.objects.0.services.note(DiskId(id), false));
-            cluster.objects.reencode_outdated().await.unwrap();
+            let job = cluster.objects.reencode_job();
+            job.run(&cairn_jobs::Pass::alone(job.plan(), cluster.objects.session().clone())).await.unwrap();
             assert_eq!(cluster.open("key").await.blobs()[0].geometry, expected, "6 of {disks} disks are up");
         }
     });

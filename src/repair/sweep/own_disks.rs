@@ -32,6 +32,11 @@ impl OwnDisks {
         Self { node, disks: BTreeMap::new() }
     }
 
+    /// Makes a complete sweep of every disk due.
+    pub(crate) fn reset(&mut self) {
+        self.disks.clear();
+    }
+
     /// Runs the sweeps that are due, on all disks at once, so that a slow disk cannot use up all the time until
     /// `round.deadline`.
     pub(crate) async fn sweep(&mut self, round: &Round) -> CollectionReport {

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_runtime::OnExit;
+use cairn_jobs::{Runner, Seat};
 use cairn_storage::FragmentServices;
 use cairn_test_cluster::set_map;
 use cairn_types::{Epoch, NodeId};
 
-use super::support::{cluster_map, on_cluster};
+use super::support::{cluster_map, on_cluster, start_sweep};
 use crate::{Collector, CollectorSettings};
 
 #[test]
 fn only_the_oldest_session_collects_and_the_next_one_takes_over() {
     on_cluster(22, |cluster| async move {
         let younger = cluster.another_session().await;
-        let collector = cluster.collector.clone();
-        cluster.context.tasks.spawn("collector", OnExit::Report, collector.run(younger));
+        let job = cluster.collector.garbage_job();
+        Runner::new(cluster.client.clone()).start(&cluster.context.tasks, Seat::Gateway(younger), job);
         cluster.put("gone", 1).await;
         cluster.delete("gone").await;
         cluster.sleep(600).await;
@@ -36,7 +36,7 @@ fn a_node_sweeps_all_of_its_disks_in_every_round_and_no_others() {
         let settings = CollectorSettings { sweep_interval: Duration::from_secs(60), ..CollectorSettings::default() };
         let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;
         let collector = Collector::new(cluster.context.clone(), cluster.client.clone(), services, settings);
-        cluster.context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(NodeId(1)));
+        start_sweep(&collector, NodeId(1));
         for round in 1..=2 {
             let writer = cluster.another_session().await;
             drop(cluster.stage(&writer, "never published", 1).await);

@@ -10,12 +10,11 @@ use std::time::Duration;
 use cairn_catalog::command::{CommandBody, SetDiskState};
 use cairn_catalog::rows::{DiskState, FragmentSet, StagedRun};
 use cairn_metadata::{EndangeredBlobs, Route};
-use cairn_runtime::OnExit;
 use cairn_storage::{FragmentService, FragmentServices, ReadCells, StorageError, Traffic};
 use cairn_types::{BlobId, DiskId, FragmentId, FragmentIndex, RunId};
 
 use super::healing::{MINUTE, node_of};
-use super::support::{Cluster, blob_place, body_of, on_cluster, three_copies};
+use super::support::{Cluster, blob_place, body_of, on_cluster, start_sweep, three_copies};
 use crate::limits::RESTORES_AT_ONCE;
 use crate::{Collector, CollectorSettings};
 
@@ -167,7 +166,7 @@ fn a_node_deletes_its_moved_copies_soon_after_the_place_is_whole() {
     on_cluster(36, |cluster| async move {
         cluster.put("a", 5).await;
         cluster.heal().await;
-        cluster.context.tasks.spawn("sweep", OnExit::Report, cluster.collector.clone().sweep_own_disks(node_of(2)));
+        start_sweep(&cluster.collector, node_of(2));
         cluster.sleep(MINUTE).await;
         cluster.empty_disk_2().await;
         cluster.sleep(MINUTE).await;
@@ -185,7 +184,7 @@ fn a_disk_that_gets_another_place_before_its_sweep_loses_only_the_old_copies() {
         let settings = CollectorSettings { interval, sweep_interval, ..CollectorSettings::default() };
         let services = Arc::clone(&cluster.disks) as Arc<dyn FragmentServices>;
         let collector = Collector::new(cluster.context.clone(), cluster.client.clone(), services, settings);
-        cluster.context.tasks.spawn("sweep", OnExit::Report, collector.sweep_own_disks(node_of(2)));
+        start_sweep(&collector, node_of(2));
         // When this orphan is deleted, the test knows that the sweep's first turn has run.
         drop(cluster.stage(&cluster.session, "orphan", 1).await);
         cluster.put("b", 1).await;

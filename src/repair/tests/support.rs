@@ -12,6 +12,7 @@ use cairn_catalog::command::{Body, BucketScope, CommandBody, DeleteObject, KeySc
 use cairn_catalog::query::{GroupCounts, ListGarbage, LookupVersion};
 use cairn_catalog::rows::{BlobPlace, BodyFacts, FragmentSet, GarbageId, ObjectMeta, StagedRun, VersioningMode};
 use cairn_erasure::{BlobLayout, StripeNumber, cell_digest};
+use cairn_jobs::{Runner, Seat};
 use cairn_metadata::{BlobTicket, Route, WriterSession};
 use cairn_placement::{
     ClusterMap, FailureDomain, MappedDisk, MappedDiskState, MappedNode, PlacementGroup, PlacementTarget,
@@ -326,4 +327,9 @@ pub(super) fn cluster_map() -> ClusterMap {
         ..PlacementGroup::default()
     });
     map
+}
+
+pub(super) fn start_sweep(collector: &Collector, node: NodeId) {
+    let runner = Runner::new(collector.0.client.clone());
+    runner.start(&collector.0.context.tasks, Seat::StorageNode(node), collector.sweep_job(node));
 }

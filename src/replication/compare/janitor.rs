@@ -9,19 +9,55 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
 use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
+use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_runtime::boxed;
 use cairn_types::{ShardId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::deadline;
 use crate::Replication;
-use crate::limits::{ARRIVING_UPLOAD_AGE_MAX, REMOVALS_FORGOTTEN_AT_ONCE, UNLINKED_REMOVAL_KEPT};
+use crate::limits::{
+    ARRIVING_UPLOAD_AGE_MAX, DUE_SEARCH_PAUSE, JANITOR_PERIOD, REMOVALS_FORGOTTEN_AT_ONCE, UNLINKED_REMOVAL_KEPT,
+};
 use crate::link::LinkError;
+use crate::replicator::is_in_use;
 use crate::rules::Rules;
 use crate::site::{LocalBucket, SiteError, reason};
+
+/// Runs the janitor once in each period.
+pub struct JanitorJob(pub Replication);
+
+#[async_trait]
+impl Job for JanitorJob {
+    /// The first pass runs soon after the start, because a replicator may be restarted more often than once a day.
+    fn plan(&self) -> Plan {
+        Plan {
+            name: "replication-janitor",
+            runs_on: RunsOn::Coordinator,
+            first_pause: DUE_SEARCH_PAUSE,
+            pause: JANITOR_PERIOD,
+            retry_pause: DUE_SEARCH_PAUSE,
+            overdue_after: 3 * JANITOR_PERIOD,
+            busy_percent: 100,
+        }
+    }
+
+    async fn has_work(&self) -> Result<bool, JobError> {
+        Ok(is_in_use(&self.0).await?)
+    }
+
+    async fn run(&self, _: &Pass) -> Result<(), JobError> {
+        // The replicator may be on the roster only for another job.
+        if self.has_work().await? {
+            run_janitor(&self.0).await?;
+        }
+        Ok(())
+    }
+}
 
 /// Cleans up every bucket once. A removal row is deleted when two consecutive passes find that it is not needed. If the
 /// cleanup of one bucket fails, the other buckets are still cleaned up. The last error is returned.

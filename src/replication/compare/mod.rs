@@ -44,7 +44,7 @@ use cairn_types::{BucketId, ShardId, UnixMillis};
 use serde::{Deserialize, Serialize};
 
 pub use self::background::{is_due, mend_route};
-pub use self::janitor::run_janitor;
+pub use self::janitor::{JanitorJob, run_janitor};
 pub use self::originals::{LostOriginals, count_lost_originals};
 pub use self::removals::compare_replicas;
 use self::scan::{Candidate, Stretch};

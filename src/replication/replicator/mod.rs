@@ -1,7 +1,7 @@
 //! The replicator: ships the changes of every replicated bucket to the bucket's destinations.
 //!
 //! Any number of replicators may run. The root shard lists them in the *roster*, and they are called its *members*.
-//! Each member reports regularly, and computes its part of the work from its position in the roster (`assignment`).
+//! Each member reports regularly, and computes its part of the work from its position in the roster (`Assignment`).
 //! Whenever the roster changes, every member drops its work and begins again. A member (`member`) asks the shards which
 //! readers have work to do, and wakes up to three jobs for each of them:
 //!
@@ -9,12 +9,13 @@
 //! - `aside` ships the changes that were set aside.
 //! - `upkeep` starts a comparison of the two buckets when one is due, for example because the feed lacks changes.
 //!
+//! The roster also divides the background jobs that run in replicators, such as the walk of lifecycle.
+//!
 //! # Crash
 //! A replicator stores nothing of its own. All progress is in the readers' rows, and every delivery may be repeated. So
 //! every future here is safe to cancel. If one member still has an old roster, two members can work on the same lane
 //! for a moment. The only harm is that some changes are delivered twice.
 
-mod assignment;
 mod jobs;
 mod lost_readers;
 mod member;
@@ -30,12 +31,12 @@ use bytes::Bytes;
 use cairn_catalog::command::{ReportReplicator, SetAsideChange};
 use cairn_catalog::query::{GetReplicators, ListReaders};
 use cairn_catalog::rows::FeedEvent;
+use cairn_jobs::{Assignment, Job, JobError, Runner, Seat};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::select::select;
 use cairn_runtime::{Instant, Tasks, boxed};
 use cairn_types::LogIndex;
 
-use self::assignment::Assignment;
 #[cfg(test)]
 pub(crate) use self::lost_readers::add_lost_readers;
 use self::member::Member;
@@ -54,6 +55,13 @@ pub struct Replicator {
     /// This replicator's name in the roster.
     id: u64,
     backlogs: Arc<Backlogs>,
+    jobs: ReplicatorJobs,
+}
+
+/// The background jobs that a replicator runs while it is on the roster.
+pub struct ReplicatorJobs {
+    pub runner: Runner,
+    pub jobs: Vec<Arc<dyn Job>>,
 }
 
 /// The work of one epoch, with the tasks that do it.
@@ -64,9 +72,9 @@ struct Shift {
 
 impl Replicator {
     /// Creates a replicator. With `homes`, it also copies the accounts that are shared with linked regions.
-    pub fn new(replication: Replication, homes: Option<Arc<dyn FollowHomes>>) -> Self {
+    pub fn new(replication: Replication, homes: Option<Arc<dyn FollowHomes>>, jobs: ReplicatorJobs) -> Self {
         let id = replication.context.entropy.u64();
-        Self { replication, homes, id, backlogs: Backlogs::shown_in_metrics() }
+        Self { replication, homes, id, jobs, backlogs: Backlogs::shown_in_metrics() }
     }
 
     /// Replicates until `tasks` is shut down, then leaves the roster. The jobs run in children of `tasks`.
@@ -87,7 +95,7 @@ impl Replicator {
         }
     }
 
-    /// Returns when the cluster has a reader or a linked region.
+    /// Returns when the cluster has a reader or a linked region, or a background job has work.
     ///
     /// A new rule and a new region both change the root shard. So this function polls the root shard, and asks the data
     /// shards only after a change there. A cluster without replication pays almost nothing.
@@ -128,19 +136,16 @@ impl Replicator {
         Ok(self.replication.metadata().query_at(Route::ROOT, GetReplicators, deadline).await?.at)
     }
 
-    async fn has_work(&self) -> Result<bool, MetadataError> {
-        let (client, deadline) = (self.replication.metadata(), self.after(REPLICATOR_WAIT_MAX));
-        if !self.replication.regions.all().await?.is_empty() {
-            return Ok(true);
-        }
-        for shard in client.data_shards(deadline).await? {
-            let query = ListReaders { bucket: None, after: Bytes::new() };
-            let page = client.query(Route::Shard(shard), query, deadline).await?;
-            if !page.readers.is_empty() || page.next.is_some() {
-                return Ok(true);
+    /// Fails only if nothing is known to have work. So a shard that is down does not keep the jobs from starting.
+    async fn has_work(&self) -> Result<bool, JobError> {
+        let mut found = is_in_use(&self.replication).await.map_err(JobError::from);
+        for job in &self.jobs.jobs {
+            if found == Ok(true) {
+                break;
             }
+            found = job.has_work().await.and_then(|has_work| if has_work { Ok(true) } else { found });
         }
-        Ok(false)
+        found
     }
 
     /// Reports to the roster, and begins a new shift whenever the roster has changed. Never returns.
@@ -172,6 +177,10 @@ impl Replicator {
         );
         Member::new(self.replication.clone(), assignment, tasks.clone())
             .start(self.homes.clone(), Arc::clone(&self.backlogs));
+        for job in &self.jobs.jobs {
+            let seat = Seat::Replicator(self.replication.session().clone(), assignment);
+            self.jobs.runner.start(&tasks, seat, Arc::clone(job));
+        }
         Shift { assignment, tasks }
     }
 
@@ -185,6 +194,22 @@ impl Replicator {
     fn after(&self, duration: Duration) -> Instant {
         self.replication.context.clock.now() + duration
     }
+}
+
+/// Returns whether the cluster has a reader or a linked region.
+pub(crate) async fn is_in_use(replication: &Replication) -> Result<bool, MetadataError> {
+    let (client, deadline) = (replication.metadata(), replication.context.clock.now() + REPLICATOR_WAIT_MAX);
+    if !replication.regions.all().await?.is_empty() {
+        return Ok(true);
+    }
+    for shard in client.data_shards(deadline).await? {
+        let query = ListReaders { bucket: None, after: Bytes::new() };
+        let page = client.query(Route::Shard(shard), query, deadline).await?;
+        if !page.readers.is_empty() || page.next.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the pause after the given number of failures. It doubles with each failure, within `pauses`.

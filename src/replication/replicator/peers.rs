@@ -4,12 +4,12 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use cairn_jobs::Assignment;
 use cairn_runtime::Clock;
 use cairn_runtime::permits::ByteBudget;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use super::assignment::Assignment;
 use crate::announcement::Announcement;
 use crate::limits::{ASIDE_TRANSFERS_PER_REGION_MAX, BATCH_MEMORY_BYTES, FEEDS_PER_REGION_MAX, MENDS_PER_REGION_MAX};
 use crate::regions::Region;

@@ -8,9 +8,9 @@ use cairn_runtime::{OnExit, Tasks};
 use cairn_types::{ConfigVersion, MIB};
 use futures::future::join_all;
 
-use super::support::{Bucket, Cluster, World, body, in_two_regions, rule_to};
+use super::support::{Bucket, Cluster, World, body, in_two_regions, new_replicator, rule_to};
 use crate::regions::Region;
-use crate::replicator::{Replicator, add_lost_readers};
+use crate::replicator::add_lost_readers;
 use crate::rules::{self, NewRule};
 use crate::site::{VersionName, announced};
 use crate::status::{RouteState, RouteStatus, route_status};
@@ -19,8 +19,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// Starts a replicator. Shutting the returned tasks down stops it.
 pub(super) fn start_replicator(cluster: &Cluster) -> Tasks {
-    let (replicator, tasks) =
-        (Replicator::new(cluster.replication.clone(), None), cluster.replication.context.tasks.child());
+    let (replicator, tasks) = (new_replicator(cluster.replication.clone()), cluster.replication.context.tasks.child());
     let own = tasks.clone();
     tasks.spawn("replicator", OnExit::Report, async move { replicator.run(&own).await });
     tasks

@@ -30,7 +30,9 @@ use cairn_types::{AccountId, BucketName, CanonicalId, DiskId, Epoch, MIB, NodeId
 use futures::{TryStreamExt, stream};
 
 use super::fakes::{MemoryNetwork, SimpleHost};
+use crate::compare::JanitorJob;
 use crate::regions::{Region, Regions};
+use crate::replicator::{Replicator, ReplicatorJobs};
 use crate::rules::{self, NewRule};
 use crate::ship::{Change, ChangeKind, Shipper};
 use crate::site::{self, Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
@@ -344,4 +346,11 @@ pub(super) async fn start_only_disk(
     let node = start_storage(context, DiskId(1), device, sizes).await;
     set_map(client, Epoch(0), map_of_nodes(1)).await;
     node
+}
+
+/// Returns a replicator whose only background job is the janitor.
+pub(crate) fn new_replicator(replication: Replication) -> Replicator {
+    let runner = cairn_jobs::Runner::new(replication.metadata().clone());
+    let jobs = ReplicatorJobs { runner, jobs: vec![Arc::new(JanitorJob(replication.clone()))] };
+    Replicator::new(replication, None, jobs)
 }

@@ -116,6 +116,9 @@ pub(super) const SECTIONS: &[Section] = &[
             gauge("cairn_degraded_blobs", &[], "Blobs below full redundancy, including those on missing disks."),
             gauge("cairn_impaired_groups", &[], "Placement groups with a missing disk."),
             gauge("cairn_garbage_rows", &[], "Deleted objects and parts whose space is still taken."),
+            gauge("cairn_job_overdue", &["name"], "1 if the background job is overdue, or lacks a replicator."),
+            gauge("cairn_job_paused", &["name"], "1 if the job is paused."),
+            gauge("cairn_job_failed_buckets", &["name"], "Buckets that the job cannot handle, up to 20."),
         ],
     },
     Section {
@@ -171,6 +174,7 @@ pub(super) const SECTIONS: &[Section] = &[
             counter("cairn_collect_swept_total", &[], "Fragments that were examined in the search for orphans."),
             counter("cairn_collect_cleared_total", &[], "Fragments that were noted as missing and then found."),
             counter("cairn_collect_failures_total", &[], "Failed steps of garbage collection."),
+            counter("cairn_job_passes_total", &["name", "result"], "Passes of background jobs: `ok` or `failed`."),
         ],
     },
     Section {

@@ -30,6 +30,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-text", 2),
     ("cairn-http-server", 3),
     ("cairn-metadata", 3),
+    ("cairn-jobs", 3),
     ("cairn-storage", 3),
     ("cairn-test-cluster", 3),
     ("cairn-http-client", 3),
@@ -60,9 +61,12 @@ const LAYERS: &[(&str, u8)] = &[
 ];
 
 /// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. `cairn-rpc` makes its
-/// connections with TLS. The test cluster starts metadata and storage nodes.
+/// connections with TLS. The test cluster starts metadata and storage nodes. Jobs keep their rows in the metadata,
+/// and are tested on the test cluster.
 const SIDEWAYS: &[(&str, &str)] = &[
     ("cairn-fragments", "cairn-journal"),
+    ("cairn-jobs", "cairn-metadata"),
+    ("cairn-jobs", "cairn-test-cluster"),
     ("cairn-rpc", "cairn-tls"),
     ("cairn-test-cluster", "cairn-metadata"),
     ("cairn-test-cluster", "cairn-storage"),

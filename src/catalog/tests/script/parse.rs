@@ -231,6 +231,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "expire" | "expire-upload" | "change-class" => lifecycle::command(words),
         "require" => CommandBody::RequireRelease(words.release()),
         "raise" => CommandBody::RaiseFormat(words.release().format),
+        verb if verb.starts_with("job-") => super::jobs::command(words),
         _ => of_shards(words),
     }
 }
@@ -407,6 +408,7 @@ fn of_shards(words: &Words<'_>) -> CommandBody {
 pub(crate) fn query(words: &Words<'_>) -> Query {
     let scope = words.scope();
     match words.verb {
+        verb if verb.starts_with("?job-") => super::jobs::query(words),
         "?lookup" => Query::LookupVersion(LookupVersion {
             scope,
             target: match (words.text("id"), words.order("order")) {

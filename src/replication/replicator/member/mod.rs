@@ -14,6 +14,7 @@ use std::sync::Arc;
 use cairn_catalog::command::{AdvanceReader, RemoveReader, SetBucketDocument};
 use cairn_catalog::query::{BucketNews, ListedReader};
 use cairn_catalog::rows::VersionName;
+use cairn_jobs::Assignment;
 use cairn_metadata::{MetadataClient, MetadataError, set_bucket_document};
 use cairn_runtime::{Clock, Context, Instant, Tasks};
 use cairn_types::{BucketId, ClusterId, ShardId};
@@ -21,7 +22,6 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
-use super::assignment::Assignment;
 use super::jobs::{Jobs, Next};
 use super::meter::{Backlogs, Meter, RouteName};
 use super::peers::{PeerCluster, THIS_CLUSTER};
@@ -97,11 +97,8 @@ impl Member {
     pub(super) fn start(self: Arc<Self>, homes: Option<Arc<dyn FollowHomes>>, backlogs: Arc<Backlogs>) {
         self.jobs.spawn("replication rounds", rounds::run_rounds(Arc::clone(&self), backlogs));
         self.wake(Job::DueSearch);
-        if self.assignment.is_coordinator() {
-            self.jobs.spawn("replication janitor", upkeep::run_janitor_daily(Arc::clone(&self)));
-            if let Some(homes) = homes {
-                self.jobs.spawn("follow homes", Arc::clone(&self).follow_homes(homes));
-            }
+        if let Some(homes) = homes.filter(|_| self.assignment.is_coordinator()) {
+            self.jobs.spawn("follow homes", Arc::clone(&self).follow_homes(homes));
         }
     }
 

@@ -1,5 +1,4 @@
-//! Starts two background jobs when they are due: comparing and repairing a destination, and deleting old removal rows
-//! (the janitor). Both are in the module `compare`.
+//! Compares and repairs a destination when that is due. The work is in the module `compare`.
 //!
 //! A cluster's *recovery mark* is a number that changes whenever its metadata is recovered or restored. Each reader
 //! stores the marks of both clusters from its last comparison. If a mark has changed since then, versions may have been
@@ -13,8 +12,8 @@ use cairn_catalog::rows::{Findings, GapCause, ReaderRow, RecoveryMarks};
 use cairn_types::{BucketId, ConfigVersion, ShardId};
 
 use super::{Job, Member};
-use crate::compare::{is_due, mend_route, run_janitor};
-use crate::limits::{DUE_SEARCH_PAUSE, JANITOR_PERIOD, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE};
+use crate::compare::{is_due, mend_route};
+use crate::limits::{DUE_SEARCH_PAUSE, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE};
 use crate::replicator::jobs::Next;
 use crate::replicator::lost_readers::after_recovery;
 use crate::replicator::meter::RouteName;
@@ -95,20 +94,4 @@ fn present_marks(member: &Member, reader: &ReaderRow, own_mark: u64) -> Recovery
         None => reader.marks.destination,
     };
     RecoveryMarks { source: own_mark, destination }
-}
-
-/// Runs the janitor once in each period. The first pass runs soon after the start, because a member may be restarted
-/// more often than once a day.
-pub(super) async fn run_janitor_daily(member: Arc<Member>) {
-    let mut pause = DUE_SEARCH_PAUSE;
-    loop {
-        member.clock().sleep(pause).await;
-        pause = match run_janitor(&member.replication).await {
-            Ok(()) => JANITOR_PERIOD,
-            Err(error) => {
-                tracing::info!(%error, "cannot clean up old records of deleted versions; trying again later");
-                DUE_SEARCH_PAUSE
-            }
-        };
-    }
 }

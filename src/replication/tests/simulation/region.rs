@@ -24,9 +24,8 @@ use cairn_types::{ClusterId, MIB, NodeId};
 
 use super::link::Wan;
 use crate::regions::Regions;
-use crate::replicator::Replicator;
 use crate::tests::fakes::SimpleHost;
-use crate::tests::support::{Cluster, INLINE, add_shared_account, shared_account, start_only_disk};
+use crate::tests::support::{Cluster, INLINE, add_shared_account, new_replicator, shared_account, start_only_disk};
 use crate::{Replication, ReplicationParts};
 
 const METADATA_PORT: u16 = 7001;
@@ -85,7 +84,7 @@ impl SimRegion {
         node.restart();
         node.spawn("replicator", async move {
             let replication = wiring.join(NodeId(101 + place as u64)).await;
-            Replicator::new(replication, None).run(&Context::current().tasks).await;
+            new_replicator(replication).run(&Context::current().tasks).await;
         });
     }
 

@@ -7,35 +7,35 @@ use cairn_types::{BucketId, Digest128};
 
 /// One member's part of the work during one epoch of the roster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Assignment {
-    pub(super) epoch: u64,
+pub struct Assignment {
+    pub epoch: u64,
     /// The member's index in the roster.
-    pub(super) place: usize,
-    pub(super) members: usize,
+    pub place: usize,
+    pub members: usize,
 }
 
 impl Assignment {
     /// Returns the assignment of the replicator `id`; `None` if the replicator is not a member.
-    pub(super) fn of(roster: &ReplicatorRoster, id: u64) -> Option<Self> {
+    pub fn of(roster: &ReplicatorRoster, id: u64) -> Option<Self> {
         Some(Self { epoch: roster.epoch, place: roster.place_of(id)?, members: roster.members.len() })
     }
 
     /// Returns whether this member is the coordinator. The coordinator does the work that is not divided among the
     /// members, such as the daily clean-up.
-    pub(super) fn is_coordinator(self) -> bool {
+    pub fn is_coordinator(self) -> bool {
         self.place == 0
     }
 
     /// Returns the lanes of a bucket that belong to this member, in ascending order. A hash of the bucket id picks the
     /// owner of lane 0, and the following lanes go to the following members in turn. The owner of lane 0 also compares
     /// the bucket with its destinations, so the comparisons are spread over the members.
-    pub(super) fn lanes(self, bucket: BucketId) -> Vec<u8> {
+    pub fn lanes(self, bucket: BucketId) -> Vec<u8> {
         let first = (Digest128::of(0, &bucket.0.to_be_bytes()).0 % self.members as u128) as usize;
         (0..LANES).filter(|lane| (first + usize::from(*lane)) % self.members == self.place).collect()
     }
 
-    /// Returns whether this member is responsible for the bucket's comparisons and for removing its unused readers.
-    pub(super) fn looks_after(self, bucket: BucketId) -> bool {
+    /// Returns whether this member is responsible for the bucket's jobs, comparisons and unused readers.
+    pub fn looks_after(self, bucket: BucketId) -> bool {
         self.lanes(bucket).first() == Some(&0)
     }
 }

@@ -1,0 +1,49 @@
+//! Answers queries about background jobs, in the root shard.
+
+use cairn_types::BucketId;
+
+use super::entry::{page, rest_of, trailing_id, trailing_text};
+use crate::apply::Halt;
+use crate::command::BucketScope;
+use crate::keys::{
+    Table, bucket_key, job_key, job_place_key, job_report_key, prefix_range, root_prefix, ruled_bucket_key,
+};
+use crate::limits::{ENTRIES_PER_QUERY_MAX, JOB_REPORTS_PER_QUERY_MAX, JOBS_MAX};
+use crate::query::{FindJobPlace, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets};
+use crate::rows::{BucketRow, JobPlaceRow, JobReportRow, JobRow, RuledBucketRow};
+use crate::state::{CatalogRead, contradiction, read_row, required_row};
+
+pub(super) fn orders<S: CatalogRead>(state: &S) -> Result<JobOrders, Halt> {
+    let (prefix, mut orders) = (job_key(""), JobOrders::default());
+    for (key, row) in page::<JobRow, _>(state, &prefix_range(prefix.to_vec()), JOBS_MAX)?.0 {
+        orders.jobs.push((trailing_text(&key, prefix.len())?, row));
+    }
+    Ok(orders)
+}
+
+pub(super) fn reports<S: CatalogRead>(state: &S, query: &ListJobReports) -> Result<JobReportPage, Halt> {
+    let range = job_report_key(&query.job, query.from)..job_report_key(&query.job, u64::MAX);
+    let (rows, more) = page::<JobReportRow, _>(state, &range, JOB_REPORTS_PER_QUERY_MAX)?;
+    let mut found = JobReportPage { more, ..JobReportPage::default() };
+    for (key, row) in rows {
+        let worker = key.last_chunk().ok_or_else(|| contradiction(&key, "the key does not end with a worker"))?;
+        found.reports.push((u64::from_be_bytes(*worker), row));
+    }
+    Ok(found)
+}
+
+pub(super) fn place<S: CatalogRead>(state: &S, query: &FindJobPlace) -> Result<JobPlaceRow, Halt> {
+    Ok(read_row(state, &job_place_key(query.bucket, &query.job))?.unwrap_or_default())
+}
+
+pub(super) fn ruled_buckets<S: CatalogRead>(state: &S, query: ListRuledBuckets) -> Result<RuledBuckets, Halt> {
+    let range = rest_of(prefix_range(root_prefix(Table::RuledBucket)), &ruled_bucket_key(query.after));
+    let (rows, more) = page::<RuledBucketRow, _>(state, &range, (query.max as usize).min(ENTRIES_PER_QUERY_MAX))?;
+    let mut found = RuledBuckets { more, ..RuledBuckets::default() };
+    for (key, _) in rows {
+        let bucket = BucketId(trailing_id(&key)?);
+        let row: BucketRow = required_row(state, &bucket_key(bucket))?;
+        found.buckets.push(BucketScope { bucket, config_version: row.config_version });
+    }
+    Ok(found)
+}

@@ -1,0 +1,72 @@
+//! Queries about background jobs, for the root shard. They belong to format 2.
+
+use cairn_types::BucketId;
+use cairn_types::record::record;
+
+use crate::command::BucketScope;
+use crate::rows::{JobReportRow, JobRow};
+
+/// Asks for the orders of all jobs.
+#[derive(Clone, Copy, Debug)]
+pub struct GetJobOrders;
+
+record! {
+    #[derive(Eq)]
+    pub struct JobOrders {
+        /// The jobs that have a row, by name.
+        1 => pub jobs: Vec<(String, JobRow)>,
+    }
+}
+
+impl JobOrders {
+    pub fn of(&self, job: &str) -> JobRow {
+        self.jobs.iter().find(|(name, _)| name == job).map(|(_, row)| row.clone()).unwrap_or_default()
+    }
+}
+
+record! {
+    /// Asks for the reports of a job, in the order of their workers.
+    #[derive(Eq)]
+    pub struct ListJobReports without unknown {
+        1 => pub job: String,
+        /// The first worker of the page.
+        2 => pub from: u64,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct JobReportPage {
+        /// The reports, by worker.
+        1 => pub reports: Vec<(u64, JobReportRow)>,
+        2 => pub more: bool,
+    }
+}
+
+record! {
+    /// Asks for a job's place in a bucket. If there is none, the answer is an empty place with version 0.
+    #[derive(Eq)]
+    pub struct FindJobPlace without unknown {
+        1 => pub job: String,
+        2 => pub bucket: BucketId,
+    }
+}
+
+record! {
+    /// Asks for the buckets that have lifecycle or inventory rules.
+    #[derive(Copy, Eq)]
+    pub struct ListRuledBuckets without unknown {
+        /// Returns buckets with higher ids.
+        1 => pub after: BucketId,
+        2 => pub max: u32,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct RuledBuckets {
+        /// Buckets with their configuration versions, sorted by id.
+        1 => pub buckets: Vec<BucketScope>,
+        2 => pub more: bool,
+    }
+}

@@ -1,0 +1,87 @@
+//! The trait that every background job implements.
+
+use std::error::Error;
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use crate::Pass;
+
+/// Background work. Creating a job must start nothing: gateways create every job in order to list it.
+#[async_trait]
+pub trait Job: Send + Sync + 'static {
+    fn plan(&self) -> Plan;
+
+    /// Returns whether the cluster needs the job. Only then can the job be overdue, and only then does a replicator
+    /// join the roster for it. A replicator asks again whenever the root shard has changed, so the call must be cheap.
+    async fn has_work(&self) -> Result<bool, JobError>;
+
+    /// Runs one pass.
+    ///
+    /// # Cancel safety
+    /// Must be cancel-safe. The future is dropped at a pause, at a change of the roster, and at shutdown.
+    async fn run(&self, pass: &Pass) -> Result<(), JobError>;
+}
+
+/// Says where, when and how fast a job runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Plan {
+    /// The name in commands, metrics and rows. It never changes.
+    pub name: &'static str,
+    pub runs_on: RunsOn,
+    /// Time from the start of a worker to its first pass.
+    pub first_pause: Duration,
+    /// Time from the end of a successful pass to the next pass.
+    pub pause: Duration,
+    /// Time from the end of a failed pass to the next pass.
+    pub retry_pause: Duration,
+    /// Time without success or progress after which the job is overdue.
+    pub overdue_after: Duration,
+    /// The share of the time in which the job works if it calls [`Pass::rest`], from 1 to 100.
+    pub busy_percent: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RunsOn {
+    /// The gateway with the oldest session.
+    OldestGateway,
+    EachStorageNode,
+    /// The first replicator of the roster.
+    Coordinator,
+    /// All replicators, each for the buckets that it [owns](Pass::owns).
+    EachReplicator,
+}
+
+impl RunsOn {
+    pub fn is_replicator(self) -> bool {
+        matches!(self, Self::Coordinator | Self::EachReplicator)
+    }
+}
+
+/// The reason why a pass failed, as the operator reads it. `?` converts any error, with its chain of causes.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct JobError(String);
+
+impl JobError {
+    pub fn new(message: impl Display) -> Self {
+        Self(message.to_string())
+    }
+
+    fn with_causes(error: &dyn Error) -> Self {
+        let chain = std::iter::successors(Some(error), |&error| error.source());
+        Self(chain.map(ToString::to_string).collect::<Vec<_>>().join(": "))
+    }
+}
+
+impl<E: Error> From<E> for JobError {
+    fn from(error: E) -> Self {
+        Self::with_causes(&error)
+    }
+}
+
+impl Display for JobError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}

@@ -1,0 +1,22 @@
+//! The lists of background jobs.
+
+use std::sync::Arc;
+
+use cairn_jobs::Job;
+use cairn_model::Model;
+use cairn_repair::Collector;
+use cairn_replication::compare::JanitorJob;
+
+use super::process::Process;
+
+/// Returns the jobs that run in the oldest gateway.
+pub(super) fn gateway_jobs(process: &Process, model: &Model, collector: &Collector) -> Vec<Arc<dyn Job>> {
+    let mut jobs = vec![collector.garbage_job(), model.key_deletion_job()];
+    jobs.extend(process.platform.rebuilds().then(|| model.objects().reencode_job()));
+    jobs
+}
+
+/// Returns the jobs that run in replicators. Gateways create them too, but only to list them.
+pub(super) fn replicator_jobs(model: &Model) -> Vec<Arc<dyn Job>> {
+    vec![Arc::new(JanitorJob(model.replication().clone()))]
+}
