@@ -9,6 +9,9 @@ use super::read::ROOT;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::xml::{escape_into, invalid_value, unexpected};
 
+/// The fields that may be an empty list.
+const LISTS: [&str; 4] = ["Rules", "Tags", "Transitions", "NoncurrentVersionTransitions"];
+
 impl LifecycleConfiguration {
     /// Reads and checks a document such as `{"Rules": [{"Status": "Enabled", "Expiration": {"Days": 7}}]}`.
     pub fn parse_json(body: &[u8]) -> Result<Self, S3Error> {
@@ -23,7 +26,9 @@ impl LifecycleConfiguration {
 
 /// Appends the elements for one field. `serde_json` limits the depth of the recursion.
 fn translate(xml: &mut String, field: &str, value: &Value) -> Result<(), S3Error> {
-    if let Value::Array(items) = value {
+    if let Value::Array(items) = value
+        && (LISTS.contains(&field) || !items.is_empty())
+    {
         // The items of `Rules`, `Tags` and `Transitions` are elements with the singular name.
         let name = field.strip_suffix('s').unwrap_or(field);
         return items.iter().try_for_each(|item| translate(xml, name, item));
@@ -33,6 +38,7 @@ fn translate(xml: &mut String, field: &str, value: &Value) -> Result<(), S3Error
     }
     xml.extend(["<", field, ">"]);
     match value {
+        Value::Object(_) if field.eq_ignore_ascii_case("Prefix") => return Err(invalid_value(field)),
         Value::Object(fields) => fields.iter().try_for_each(|(name, value)| translate(xml, name, value))?,
         Value::String(text) => escape_into(xml, text),
         Value::Bool(_) | Value::Number(_) => xml.push_str(&value.to_string()),

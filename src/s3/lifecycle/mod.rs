@@ -35,3 +35,6 @@ pub use rule::{
 
 /// The name of the bucket document that holds the rules.
 pub const DOCUMENT: &str = "lifecycle";
+
+#[cfg(test)]
+mod tests;
