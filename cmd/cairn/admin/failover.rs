@@ -139,6 +139,10 @@ fn unreplicated(buckets: &[String], place: &str) -> String {
     buckets.iter().map(warn).collect()
 }
 
+fn regional(configurations: &[String]) -> String {
+    configurations.iter().map(|name| format!("Applies only in this region: {name}\n")).collect()
+}
+
 fn names(names: &[String]) -> String {
     if names.is_empty() { "-".to_owned() } else { names.join(", ") }
 }
@@ -161,6 +165,7 @@ fn handed_over(done: &HandedOver) -> String {
         ("writes refused for", &format!("{:.1} s", done.frozen_seconds)),
     ]) + &staying(&done.stays)
         + &unreplicated(&done.without_rule, region)
+        + &regional(&done.regional_configurations)
         + &done
             .accepted_versions
             .iter()
@@ -185,6 +190,8 @@ fn took_over(done: &TookOver) -> String {
         true => format!("{region} holds nothing that could move to this region.\n"),
         false => {
             fields(&[("accounts", &names(&done.accounts)), ("buckets", &names(&done.buckets))])
+                + &format!("Lifecycle and inventory configurations that were set in {region} do not apply here.\n")
+                + &regional(&done.regional_configurations)
                 + "This region takes the writes now. Send the clients here.\n"
         }
     };

@@ -3,7 +3,7 @@
 //! A *carried* account exists in both of two linked regions, and can be changed only in one of them, its *home*.
 //!
 //! The configuration is copied from the account's home to the bucket of the same name and owner in the other region.
-//! Versioning and the rules of replication are set in each region separately, and are not copied.
+//! Versioning, replication, lifecycle and inventory are set in each region separately, and are not copied.
 
 use std::collections::BTreeMap;
 

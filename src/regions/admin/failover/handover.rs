@@ -63,6 +63,9 @@ pub struct HandedOver {
     /// Whether some data stays behind, or could not be counted. If false, the kinds in `stays` have no versions.
     #[serde(default)]
     pub leaves_data: bool,
+    /// The lifecycle and inventory configurations of the moved buckets in this region. Each region keeps its own.
+    #[serde(default)]
+    pub regional_configurations: Vec<String>,
 }
 
 #[async_trait]
@@ -140,6 +143,7 @@ impl Failover<'_> {
         self.note_undelivered(&unpaired, &mut evidence).await;
         Ok(HandedOver {
             region,
+            regional_configurations: holdings.regional_configurations(),
             accounts: holdings.account_names,
             buckets,
             versions: evidence.versions,

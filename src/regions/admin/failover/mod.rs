@@ -15,6 +15,7 @@ use cairn_replication::homes::{Homes, Move};
 use cairn_replication::regions::Region;
 use cairn_replication::site::announced;
 use cairn_runtime::Instant;
+use cairn_s3::operation::BucketConfiguration;
 use cairn_types::{CanonicalId, ClusterId};
 use serde::{Deserialize, Serialize};
 
@@ -104,6 +105,18 @@ impl Holdings {
 
     fn bucket_names(&self) -> Vec<String> {
         self.pairs.iter().map(bucket_name).collect()
+    }
+
+    /// Names the configurations of these buckets in this region that are never copied to the other one.
+    fn regional_configurations(&self) -> Vec<String> {
+        let kinds =
+            [BucketConfiguration::Lifecycle, BucketConfiguration::Inventory].map(BucketConfiguration::parameter);
+        let mut named = Vec::new();
+        for pair in &self.pairs {
+            let set = kinds.into_iter().filter(|kind| pair.bucket.document(kind).is_some());
+            named.extend(set.map(|kind| format!("the {kind} configuration of bucket {}", bucket_name(pair))));
+        }
+        named
     }
 }
 

@@ -32,6 +32,9 @@ pub struct TookOver {
     pub region_knows: bool,
     /// The paired buckets that accept writes in this region, but have no rule that sends the writes to the other one.
     pub without_rule: Vec<String>,
+    /// The lifecycle and inventory configurations of the moved buckets in this region. Each region keeps its own.
+    #[serde(default)]
+    pub regional_configurations: Vec<String>,
 }
 
 #[async_trait]
@@ -67,7 +70,15 @@ impl Failover<'_> {
         let without_rule = without_rule.map(bucket_name).collect();
         let region_knows = has_answered && self.open_other_region().await.is_ok();
         let (region, buckets) = (self.region.name.clone(), holdings.bucket_names());
-        Ok(TookOver { region, accounts: holdings.account_names, buckets, undelivered, region_knows, without_rule })
+        Ok(TookOver {
+            region,
+            regional_configurations: holdings.regional_configurations(),
+            accounts: holdings.account_names,
+            buckets,
+            undelivered,
+            region_knows,
+            without_rule,
+        })
     }
 }
 
