@@ -4,6 +4,7 @@
 mod aliases;
 mod buckets;
 mod flags;
+mod ilm;
 mod location;
 mod objects;
 mod report;
@@ -26,6 +27,7 @@ use serde_json::{Map, Value, json};
 use self::aliases::{Alias, Aliases};
 use self::buckets::{Anonymous, Mb, Rb, Versioning};
 use self::flags::GlobalFlags;
+use self::ilm::Ilm;
 use self::objects::{Cp, Ls, Mirror, Rm, stat};
 use self::transfer::Source;
 use super::go_flags::respell;
@@ -61,6 +63,9 @@ enum Command {
     Anonymous(Anonymous),
     /// Turns the versioning of a bucket on or off
     Version { versioning: Versioning, target: String },
+    /// Manages the lifecycle rules of a bucket
+    #[command(subcommand)]
+    Ilm(Ilm),
     /// Lists buckets and objects
     Ls(Ls),
     /// Prints the headers of a bucket or an object; fails if it is missing
@@ -142,6 +147,7 @@ impl Command {
                 versioning.set(&aliases.in_bucket(&target)?).await?;
                 report::silent_success(json!({"url": target, "versioning": {"status": versioning.status()}}))
             }
+            Self::Ilm(command) => command.run(&aliases).await,
             Self::Ls(command) => command.run(&aliases).await,
             Self::Stat { target } => stat(aliases.in_bucket(&target)?).await,
             Self::Cat { source } => Source::open(&aliases.locate(&source)?).await?.write_to(&mut io::stdout()).await,

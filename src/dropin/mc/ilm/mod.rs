@@ -1,0 +1,206 @@
+//! `mc ilm`: the lifecycle rules of a bucket.
+
+mod flags;
+mod shown;
+
+use anyhow::{Context as _, Result, anyhow, bail};
+use cairn_s3::S3Error;
+use cairn_s3::lifecycle::{LifecycleConfiguration, LifecycleRule, MINIMUM_SIZE_HEADER, MinimumSize};
+use cairn_s3::limits::LIFECYCLE_BODY_BYTES_MAX;
+use cairn_s3_client::{Call, Refusal};
+use cairn_text::text_file;
+use clap::{Args, Subcommand};
+use http::{HeaderMap, HeaderValue, Method};
+use serde_json::json;
+
+use self::flags::RuleFlags;
+use super::aliases::Aliases;
+use super::location::Remote;
+use super::report;
+
+#[derive(Subcommand)]
+pub(super) enum Ilm {
+    /// Manages lifecycle rules. Older scripts leave this word out
+    #[command(subcommand)]
+    Rule(RuleCommand),
+    #[command(flatten)]
+    Old(RuleCommand),
+}
+
+#[derive(Subcommand)]
+pub(super) enum RuleCommand {
+    /// Adds a rule, unless the bucket has an equal one
+    Add(Box<Add>),
+    /// Prints the rules; fails if there are none
+    #[command(visible_alias = "ls")]
+    List(List),
+    /// Removes one rule, or all
+    #[command(visible_alias = "rm")]
+    Remove(Remove),
+    /// Replaces all rules with the JSON on standard input
+    Import { target: String },
+    /// Prints the rules as JSON
+    Export { target: String },
+}
+
+impl Ilm {
+    pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
+        let (Self::Rule(command) | Self::Old(command)) = self;
+        match command {
+            RuleCommand::Add(add) => add.run(aliases).await,
+            RuleCommand::List(list) => list.run(aliases).await,
+            RuleCommand::Remove(remove) => remove.run(aliases).await,
+            RuleCommand::Import { target } => {
+                let remote = whole_bucket(aliases, &target)?;
+                let rules = LifecycleConfiguration::parse_json(text_file::read_standard_input()?.as_bytes());
+                store(&remote, &rules.map_err(|error| invalid(&error))?).await?;
+                report::success(format_args!("Imported the lifecycle rules of `{target}`."), json!({"target": target}))
+            }
+            RuleCommand::Export { target } => {
+                let config = shown::json(&existing(&whole_bucket(aliases, &target)?).await?);
+                if report::is_json() {
+                    return report::silent_success(json!({"target": target, "config": config}));
+                }
+                report::document(&config.to_string())
+            }
+        }
+    }
+}
+
+#[derive(Args)]
+pub(super) struct Add {
+    /// ALIAS/BUCKET or ALIAS/BUCKET/PREFIX
+    target: String,
+    /// Replace the rule with this id, if there is one
+    #[arg(long, default_value = "", hide_default_value = true)]
+    id: String,
+    #[command(flatten)]
+    flags: RuleFlags,
+}
+
+impl Add {
+    async fn run(&self, aliases: &Aliases) -> Result<()> {
+        let (target, remote) = (&self.target, aliases.in_bucket(&self.target)?);
+        let new = self.flags.rule(remote.key())?;
+        let with_id = |id: &String| LifecycleRule { id: id.clone(), ..new.clone() };
+        let mut all = load(&remote).await?;
+        // A set-up script runs at every start, and must not pile up copies of its rule.
+        let is_same =
+            |old: &LifecycleRule| if self.id.is_empty() { *old == with_id(&old.id) } else { old.id == self.id };
+        let place = all.rules.iter().position(is_same).unwrap_or(all.rules.len());
+        match all.rules.get_mut(place) {
+            Some(old) => *old = with_id(&old.id),
+            None => all.rules.push(with_id(&self.id)),
+        }
+        all.generate_ids();
+        store(&remote, &all).await?;
+        let id = &all.rules[place].id;
+        report::success(format_args!("`{target}` has the lifecycle rule `{id}`."), json!({"target": target, "id": id}))
+    }
+}
+
+#[derive(Args)]
+pub(super) struct List {
+    target: String,
+    /// Only the rules that expire versions
+    #[arg(long, conflicts_with = "transition")]
+    expiry: bool,
+    /// Only the rules that move versions
+    #[arg(long)]
+    transition: bool,
+}
+
+impl List {
+    async fn run(self, aliases: &Aliases) -> Result<()> {
+        let mut all = existing(&aliases.in_bucket(&self.target)?).await?;
+        if self.expiry {
+            all.rules.retain(|rule| rule.expiration.is_some() || rule.noncurrent_expiration.is_some());
+        }
+        if self.transition {
+            all.rules.retain(|rule| !(rule.transitions.is_empty() && rule.noncurrent_transitions.is_empty()));
+        }
+        if report::is_json() {
+            return report::silent_success(json!({"target": self.target, "config": shown::json(&all)}));
+        }
+        shown::text(&all).lines().try_for_each(report::line)
+    }
+}
+
+#[derive(Args)]
+pub(super) struct Remove {
+    target: String,
+    #[arg(long, required_unless_present = "all", conflicts_with = "all")]
+    id: Option<String>,
+    /// Remove all rules. Needs --force
+    #[arg(long, requires = "force")]
+    all: bool,
+    #[arg(long = "force", id = "force")]
+    _force: bool,
+}
+
+impl Remove {
+    async fn run(self, aliases: &Aliases) -> Result<()> {
+        let Self { target, id, all, .. } = self;
+        let remote = whole_bucket(aliases, &target)?;
+        let mut kept = LifecycleConfiguration::default();
+        if let Some(id) = &id {
+            kept = existing(&remote).await?;
+            let place = kept.rules.iter().position(|rule| rule.id == *id);
+            kept.rules.remove(place.with_context(|| format!("`{target}` has no lifecycle rule `{id}`"))?);
+        }
+        store(&remote, &kept).await?;
+        let removed = id.as_ref().map_or_else(|| "all lifecycle rules".to_owned(), |id| format!("the rule `{id}`"));
+        let fields = json!({"target": target, "id": id.unwrap_or_default(), "all": all});
+        report::success(format_args!("Removed {removed} of `{target}`."), fields)
+    }
+}
+
+/// Refuses a prefix, because the command would act on all rules and keys of the bucket.
+fn whole_bucket(aliases: &Aliases, target: &str) -> Result<Remote> {
+    let remote = aliases.in_bucket(target)?;
+    if !remote.key().is_empty() {
+        bail!("`{target}` is not a bucket");
+    }
+    Ok(remote)
+}
+
+fn call(remote: &Remote, method: Method) -> Call {
+    Call::new(method, remote.bucket()).query("lifecycle", "")
+}
+
+/// Returns the rules of a bucket, which may have none.
+async fn load(remote: &Remote) -> Result<LifecycleConfiguration> {
+    let is_unset = |refusal: &Refusal| refusal.code == "NoSuchLifecycleConfiguration";
+    let mut answer = match remote.client.send(call(remote, Method::GET)).await {
+        Err(error) if error.downcast_ref().is_some_and(is_unset) => return Ok(LifecycleConfiguration::default()),
+        answer => answer?,
+    };
+    let minimum_size = answer.headers().get(MINIMUM_SIZE_HEADER).and_then(|name| name.to_str().ok());
+    let minimum_size = minimum_size.and_then(MinimumSize::from_name).unwrap_or_default();
+    let rules = LifecycleConfiguration::parse(&answer.body_mut().read_to_end(LIFECYCLE_BODY_BYTES_MAX).await?);
+    let rules = rules.map_err(|error| invalid(&error)).context("this mc cannot read the present rules")?;
+    Ok(LifecycleConfiguration { minimum_size, ..rules })
+}
+
+async fn existing(remote: &Remote) -> Result<LifecycleConfiguration> {
+    let all = load(remote).await?;
+    if all.rules.is_empty() {
+        bail!("the bucket `{}` has no lifecycle rules", remote.bucket());
+    }
+    Ok(all)
+}
+
+async fn store(remote: &Remote, all: &LifecycleConfiguration) -> Result<()> {
+    if all.rules.is_empty() {
+        return remote.client.send(call(remote, Method::DELETE)).await.map(drop);
+    }
+    let mut headers = HeaderMap::new();
+    headers.insert(MINIMUM_SIZE_HEADER, HeaderValue::from_static(all.minimum_size.as_str()));
+    remote.client.send(call(remote, Method::PUT).headers(headers).body(all.to_xml())).await.map(drop)
+}
+
+/// Returns the fault of a rule, without S3's sentence about XML that the user has not written.
+fn invalid(error: &S3Error) -> anyhow::Error {
+    let fault = error.message.strip_prefix(error.code.message()).and_then(|rest| rest.strip_prefix(": "));
+    anyhow!("invalid lifecycle rule: {}", fault.unwrap_or(&error.message))
+}

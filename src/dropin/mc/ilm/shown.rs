@@ -1,0 +1,116 @@
+//! Shows lifecycle rules as a table, and as the JSON of the real `mc`.
+
+use cairn_s3::lifecycle::{
+    Conditions, Expiration, LifecycleConfiguration, LifecycleRule, MinimumSize, NoncurrentAge, Scope, When,
+};
+use cairn_text::output::{printable, table};
+use cairn_types::s3::StorageClass;
+use serde_json::{Value, json};
+
+/// Returns a table with one line for each action.
+pub(super) fn text(all: &LifecycleConfiguration) -> String {
+    let mut rows = Vec::new();
+    for rule in &all.rules {
+        let objects = printable(&conditions_text(&rule.scope.conditions().unwrap_or_default()));
+        let row = |action| [printable(&rule.id), rule.status.as_str().to_owned(), objects.clone(), action];
+        rows.extend(actions_text(rule).into_iter().map(row));
+    }
+    table(["ID", "STATUS", "OBJECTS", "ACTION"], &rows)
+}
+
+fn conditions_text(conditions: &Conditions) -> String {
+    let mut parts = vec![format!("{}*", conditions.prefix())];
+    parts.extend(conditions.tags.iter().map(|(key, value)| format!("{key}={value}")));
+    parts.extend(conditions.larger_than.map(|size| format!("over {size} bytes")));
+    parts.extend(conditions.smaller_than.map(|size| format!("under {size} bytes")));
+    parts.join(", ")
+}
+
+fn actions_text(rule: &LifecycleRule) -> Vec<String> {
+    let time = |when| match when {
+        When::Days(1) => "after 1 day".to_owned(),
+        When::Days(days) => format!("after {days} days"),
+        When::Date(date) => format!("from {date}"),
+    };
+    let age = |age: NoncurrentAge| {
+        time(When::Days(age.days)) + &age.kept.map(|kept| format!(", except the newest {kept}")).unwrap_or_default()
+    };
+    let mut actions = Vec::new();
+    for step in &rule.transitions {
+        actions.push(format!("move to {} {}", step.class.as_str(), time(step.when)));
+    }
+    actions.extend(rule.expiration.map(|expiration| match expiration {
+        Expiration::At(when) => format!("expire {}", time(when)),
+        Expiration::LoneMarkers(true) => "remove lone delete markers".to_owned(),
+        Expiration::LoneMarkers(false) => "none for lone delete markers".to_owned(),
+    }));
+    for step in &rule.noncurrent_transitions {
+        actions.push(format!("move noncurrent versions to {} {}", step.class.as_str(), age(step.age)));
+    }
+    actions.extend(rule.noncurrent_expiration.map(|limit| format!("remove noncurrent versions {}", age(limit))));
+    actions.extend(rule.abort_days.map(|days| format!("abort uploads {}", time(When::Days(days)))));
+    actions
+}
+
+pub(super) fn json(all: &LifecycleConfiguration) -> Value {
+    let mut shown = json!({"Rules": all.rules.iter().map(rule_json).collect::<Value>()});
+    if all.minimum_size != MinimumSize::default() {
+        shown["TransitionDefaultMinimumObjectSize"] = all.minimum_size.as_str().into();
+    }
+    shown
+}
+
+fn rule_json(rule: &LifecycleRule) -> Value {
+    let time = |when| match when {
+        When::Days(days) => json!({"Days": days}),
+        When::Date(date) => json!({"Date": date.to_string()}),
+    };
+    let age = |age: NoncurrentAge| json!({"NoncurrentDays": age.days, "NewerNoncurrentVersions": age.kept});
+    let to = |class: StorageClass, mut step: Value| {
+        step["StorageClass"] = class.as_str().into();
+        without_absent(step)
+    };
+    let noncurrent = rule.noncurrent_transitions.iter().map(|step| to(step.class, age(step.age)));
+    let mut shown = json!({
+        "ID": rule.id,
+        "Status": rule.status.as_str(),
+        "Expiration": rule.expiration.map(|expiration| match expiration {
+            Expiration::At(when) => time(when),
+            Expiration::LoneMarkers(is_on) => json!({"ExpiredObjectDeleteMarker": is_on}),
+        }),
+        "Transition": one_or_list(rule.transitions.iter().map(|step| to(step.class, time(step.when))).collect()),
+        "NoncurrentVersionExpiration": rule.noncurrent_expiration.map(age),
+        "NoncurrentVersionTransition": one_or_list(noncurrent.collect()),
+        "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": rule.abort_days},
+    });
+    match &rule.scope {
+        Scope::Prefix(prefix) => shown["Prefix"] = json!(prefix),
+        Scope::Filter { direct, and } => {
+            shown["Filter"] = conditions_json(direct, "Tag", one_or_list);
+            shown["Filter"]["And"] = json!(and.as_ref().map(|and| conditions_json(and, "Tags", Value::Array)));
+        }
+    }
+    without_absent(shown)
+}
+
+fn conditions_json(conditions: &Conditions, tags_field: &str, list: fn(Vec<Value>) -> Value) -> Value {
+    json!({
+        "Prefix": conditions.prefix,
+        tags_field: list(conditions.tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect()),
+        "ObjectSizeGreaterThan": conditions.larger_than,
+        "ObjectSizeLessThan": conditions.smaller_than,
+    })
+}
+
+/// The real `mc` has room for one transition in a rule. Several are shown as a list, which `import` reads again.
+fn one_or_list(mut values: Vec<Value>) -> Value {
+    if values.len() == 1 { values.remove(0) } else { Value::Array(values) }
+}
+
+/// Removes the fields that are null or an empty list, and the objects that have no field left.
+pub(super) fn without_absent(value: Value) -> Value {
+    let Value::Object(fields) = value else { return value };
+    let absent = [Value::Null, json!([]), json!({})];
+    let fields = fields.into_iter().map(|(name, value)| (name, without_absent(value)));
+    Value::Object(fields.filter(|(_, value)| !absent.contains(value)).collect())
+}
