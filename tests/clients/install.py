@@ -80,6 +80,8 @@ def main(parts):
         return 2
     commands = {command: package for part in parts for command, package in COMMANDS_OF_PARTS[part].items()}
     failed = install_debian_packages(commands)
+    # Compiling mc would take too long for `core`.
+    failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
     failed += install_kubernetes() if "kubernetes" in parts else []
     for failure in failed:

@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 
 from harness import manual
 from harness.accounts import Keys, Refused, admin_cli, create_fixed_key
+from harness.default_class import default_class_of, put_default_class
 from harness.errors import refused
 from harness.processes import cairn_binary
 from harness.regions import admin_environment, administer, versions_of, wait_for_object
@@ -191,6 +192,31 @@ def test_the_other_region_serves_reads_with_the_configuration_of_the_home(own_re
 
     administer(own_regions.east, "replication", "disable", "photos")
     assert status_of(west.put_object, **cat, Body=b"free") == 200
+
+
+def test_lifecycle_and_inventory_stay_in_their_region_and_a_move_names_them(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    rules = [{"ID": "old", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": days}} for days in (30, 90)]
+    destination = {"S3BucketDestination": {"Bucket": "arn:aws:s3:::photos", "Format": "CSV"}}
+    report = {"Id": "all", "IsEnabled": False, "IncludedObjectVersions": "All", "Schedule": {"Frequency": "Daily"}}
+    for s3, rule in zip((west, east), rules, strict=True):
+        s3.put_bucket_lifecycle_configuration(**PHOTOS, LifecycleConfiguration={"Rules": [rule]})
+    report["Destination"] = destination
+    east.put_bucket_inventory_configuration(**PHOTOS, Id="all", InventoryConfiguration=report)
+    keys = {"access_key": shop.access_key, "secret_key": shop.secret_key}
+    at_home, abroad = own_regions.east.signer(**keys), own_regions.west.signer(**keys)
+    assert put_default_class(own_regions.east, "photos", "STANDARD_IA", at_home).status == 200
+    wait_until(lambda: default_class_of(own_regions.west, "photos", abroad) == "STANDARD_IA", "the class is copied")
+    assert put_default_class(own_regions.west, "photos", "STANDARD", abroad).status == 403
+
+    for move in ("handover", "takeover"):
+        said = admin_cli(own_regions.east).text("region", move, "west")
+        for kind in ("lifecycle", "inventory"):
+            assert f"Applies only in this region: the {kind} configuration of bucket photos" in said, said
+    assert "configurations that were set in west do not apply here" in said
+    assert [s3.get_bucket_lifecycle_configuration(**PHOTOS)["Rules"][0] for s3 in (west, east)] == rules
+    assert status_of(west.get_bucket_inventory_configuration, **PHOTOS, Id="all") == 404
 
 
 def test_a_bucket_keeps_its_policy_when_it_is_replicated_to_the_home_of_its_owner(own_regions):

@@ -1,11 +1,12 @@
 """Sets up the arenas: buckets with known contents, to which the bad requests are sent.
 
-There are four kinds of arena: for ordinary requests, for object locks, for policies, and for replication rules.
+There are arenas for ordinary requests, object locks, policies, replication rules and lifecycle rules.
 """
 
 import json
 
 from harness.accounts import new_account
+from harness.default_class import put_default_class
 
 FAR_AWAY = "2099-01-01T00:00:00Z"
 
@@ -105,4 +106,14 @@ def fill_replicated(s3, arena):
     s3.put_bucket_replication(Bucket=arena.bucket, ReplicationConfiguration={"Role": "kept", "Rules": [rule]})
 
 
-FILL = {"plain": fill_plain, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated}
+def fill_lifecycle(s3, arena):
+    """Makes a bucket with a lifecycle rule and a default storage class, and a second one with neither."""
+    for bucket in (arena.bucket, arena.other):
+        s3.create_bucket(Bucket=bucket)
+    s3.put_object(Bucket=arena.bucket, Key="object", Body=b"o" * 100)
+    rule = {"ID": "kept", "Filter": {}, "Status": "Enabled", "Expiration": {"Date": FAR_AWAY}}
+    s3.put_bucket_lifecycle_configuration(Bucket=arena.bucket, LifecycleConfiguration={"Rules": [rule]})
+    assert put_default_class(arena.store, arena.bucket, "STANDARD_IA").status == 200
+
+
+FILL = {"plain": fill_plain, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated, "lifecycle": fill_lifecycle}

@@ -165,7 +165,7 @@ def unknown_method(arena, method):
 
 
 CONFIGURATIONS = [
-    "lifecycle", "website", "notification", "logging", "accelerate",
+    "website", "notification", "logging", "accelerate",
 ]  # fmt: skip
 
 

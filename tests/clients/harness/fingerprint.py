@@ -8,6 +8,7 @@ from botocore.exceptions import ClientError
 BUCKET_SETTINGS = (
     "bucket_policy",
     "bucket_acl",
+    "bucket_lifecycle_configuration",
     "bucket_replication",
     "bucket_tagging",
     "bucket_versioning",

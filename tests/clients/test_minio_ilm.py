@@ -1,0 +1,117 @@
+"""`mc ilm`, with MinIO's real `mc` and with Cairn's own. Both must set the same rules."""
+
+import json
+import shlex
+
+import pytest
+
+from harness.errors import refused
+from harness.processes import clean_environment, run
+from harness.waiting import wait_until
+from test_lifecycle_rules import ALL_ACTIONS, FUTURE, MINIMUM, TAG, expiry, rule, rules_of, set_rules
+from test_minio_tools import MC
+
+needs_real_mc = pytest.mark.skipif(not MC.exists(), reason="needs MinIO's mc: run `tests/clients/install.py sdks`")
+
+
+def ilm_of(program, store, home):
+    """Returns a function that runs `mc ilm` with the alias `c`, and returns the output."""
+    alias = store.endpoint.replace("//", f"//{store.access_key}:{store.secret_key}@")
+    environment = clean_environment(HOME=str(home), MC_HOST_c=alias)
+
+    def ilm(line, stdin="", fails=False):
+        done = run([program, "--quiet", "ilm", *shlex.split(line)], environment, check=False, input=stdin.encode())
+        assert bool(done.returncode) == fails, done
+        return (done.stderr if fails else done.stdout).decode()
+
+    return ilm
+
+
+@pytest.fixture(params=[pytest.param("real", marks=needs_real_mc), "own"])
+def ilm(request, store, links, tmp_path):
+    return ilm_of(MC if request.param == "real" else links / "mc", store, tmp_path)
+
+
+@pytest.fixture
+def own_ilm(store, links, tmp_path):
+    return ilm_of(links / "mc", store, tmp_path)
+
+
+def test_mc_adds_lists_exports_imports_and_removes_rules(ilm, s3, bucket):
+    target = f"c/{bucket}"
+    lines = [
+        f"rule add --expire-days 7 --prefix logs/ --tags kind=scratch --size-gt 1.5KiB --size-lt 2MB {target}",
+        f"rule add {target} --expire-delete-marker --noncurrent-expire-days 3 --noncurrent-expire-newer 2",
+        f"rule add {target} --prefix cold/ --transition-days 30 --transition-tier glacier",
+        f"add --expiry-days 1 {target}/tmp/",
+    ]
+    ids = [json.loads(ilm(f"{line} --json"))["id"] for line in lines]
+    sizes = {"ObjectSizeGreaterThan": 1536, "ObjectSizeLessThan": 2_000_000}
+    noncurrent = {"NoncurrentVersionExpiration": {"NoncurrentDays": 3, "NewerNoncurrentVersions": 2}}
+    expected = [
+        expiry(ids[0], 7, And={"Prefix": "logs/", "Tags": [TAG], **sizes}),
+        rule(ids[1], Filter={"Prefix": ""}, Expiration={"ExpiredObjectDeleteMarker": True}, **noncurrent),
+        rule(ids[2], Filter={"Prefix": "cold/"}, Transitions=[{"Days": 30, "StorageClass": "GLACIER"}]),
+        expiry(ids[3], 1, Prefix="tmp/"),
+    ]
+    assert rules_of(s3, bucket) == expected
+    table = ilm(f"rule ls {target}")
+    assert all(word in table for word in [*ids, "logs/", "GLACIER"]), table
+    listed = json.loads(ilm(f"rule ls --json {target}"))["config"]["Rules"]
+    assert (listed[0], listed[2]["Transition"]) == (expected[0], expected[2]["Transitions"][0])
+    exported = ilm(f"rule export {target}")
+
+    ilm(f"rule rm --id {ids[0]} {target}")
+    ilm(f"rule rm --id {ids[0]} {target}", fails=True)
+    ilm(f"rule rm --all {target}", fails=True)
+    assert "extension of MinIO" in ilm(f"rule add --expire-days 1 --expire-all-object-versions {target}", fails=True)
+    assert rules_of(s3, bucket) == expected[1:]
+    for command in ("rule import", "import"):
+        ilm(f"rule rm --all --force {target}")
+        ilm(f"rule ls {target}", fails=True)
+        ilm(f"{command} {target}", exported)
+        assert rules_of(s3, bucket) == expected
+
+
+def test_cairns_mc_keeps_other_rules_and_adds_an_equal_rule_once(own_ilm, s3, bucket):
+    kept = [rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS), rule("date", Prefix="a", Expiration={"Date": FUTURE})]
+    set_rules(s3, bucket, *kept, **{MINIMUM: "varies_by_storage_class"})
+    for flags in ("--expire-days 1", "--expire-days 1", "--id mine --expire-days 2", "--id mine --expire-days 3"):
+        own_ilm(f"rule add c/{bucket}/tmp/ {flags}")
+    own_ilm(f"import c/{bucket}", own_ilm(f"export c/{bucket}"))
+    assert rules_of(s3, bucket) == [*kept, expiry("rule-1", 1, Prefix="tmp/"), expiry("mine", 3, Prefix="tmp/")]
+    assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)[MINIMUM] == "varies_by_storage_class"
+    assert "a\\nb" in own_ilm(f"ls c/{bucket}")
+
+
+def test_cairns_mc_sets_no_rule_after_a_mistake(own_ilm, s3, bucket):
+    for flags, reason in {
+        "": "at least one action",
+        "--expire-days 0": "'Days' must be",
+        "--expire-days 1 --tags ''": "TagKey",
+        "--expire-days 1 --size-gt 1XB": "write a size",
+        "--expire-days 1 --prefix other/": "lies outside",
+        "--transition-days 1 --transition-tier WARM": "must be one of STANDARD_IA",
+        "--noncurrent-expire-newer 3": "--noncurrent-expire-days",
+    }.items():
+        assert reason in own_ilm(f"rule add c/{bucket}/tmp/ {flags}", fails=True)
+    assert "Prefx" in own_ilm(f"import c/{bucket}", json.dumps({"Rules": [expiry("a", 1, Prefx="a")]}), fails=True)
+    assert "not a bucket" in own_ilm(f"import c/{bucket}/tmp/", json.dumps({"Rules": [expiry("a", 1)]}), fails=True)
+    with refused(404, "NoSuchLifecycleConfiguration"):
+        rules_of(s3, bucket)
+
+
+@needs_real_mc
+def test_a_rule_of_the_real_mc_expires_exactly_the_objects_that_it_names(own_server, tmp_path):
+    own_server.extra = ["--lifecycle-day", "1s"]
+    s3 = own_server.start().s3()
+    s3.create_bucket(Bucket="files")
+    for key, tags in {"kept/tagged": "kind=scratch", "tmp/other": "kind=other", "tmp/tagged": "kind=scratch"}.items():
+        s3.put_object(Bucket="files", Key=key, Tagging=tags)
+    ilm_of(MC, own_server, tmp_path)("rule add c/files --prefix tmp/ --tags kind=scratch --expire-days 1")
+
+    def keys():
+        return [found["Key"] for found in s3.list_objects_v2(Bucket="files")["Contents"]]
+
+    wait_until(lambda: "tmp/tagged" not in keys(), "the object expires")
+    assert keys() == ["kept/tagged", "tmp/other"]
