@@ -176,6 +176,12 @@ pub const ROWS_PER_QUERY_MAX: usize = 10_000;
 /// Maximum number of entries that one query returns, even if the caller asks for more.
 pub const ENTRIES_PER_QUERY_MAX: usize = 1_000;
 
+/// A page of the walk ends when its rows have this many bytes. A replicator holds one page for each running walk.
+pub const WALK_PAGE_BYTES_MAX: usize = MIB as usize / 2;
+
+/// The walk counts at most this many newer noncurrent versions: the highest `NewerNoncurrentVersions` of a rule.
+pub const NEWER_NONCURRENT_COUNTED_MAX: u32 = 100;
+
 /// Limit on the number of counts in one answer to [`GroupCounts`](crate::query::GroupCounts), about 200 KiB. The counts
 /// of most clusters fit in one answer.
 pub const COUNTS_PER_ANSWER_MAX: usize = 16_384;

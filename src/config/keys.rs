@@ -220,6 +220,16 @@ const KEYS: &[Key] = &[
         ),
     ),
     with_default(
+        "24h",
+        one(
+            "lifecycle-day",
+            DATA_PATH,
+            "duration, 1s to 24h",
+            "only for tests: the length of a day for lifecycle rules, restores and inventories; a shorter day deletes \
+             objects early",
+        ),
+    ),
+    with_default(
         "loopback",
         one(
             "insecure-sse-c",

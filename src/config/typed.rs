@@ -77,6 +77,7 @@ pub struct S3Settings {
 #[derive(Clone, Debug)]
 pub struct DataPathSettings {
     pub encrypt_all: EncryptAll,
+    pub lifecycle_day: Duration,
     /// File of the cluster key. Mutually exclusive with `cluster_key`.
     pub cluster_key_file: Option<PathBuf>,
     pub cluster_key: Option<Secret>,
@@ -423,7 +424,9 @@ impl<'a> Reader<'a> {
     fn data_path(&mut self) -> Option<DataPathSettings> {
         let encrypt_all = self.required("encrypt-all", value::boolean);
         let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
+        let lifecycle_day = self.required("lifecycle-day", value::day);
         Some(DataPathSettings {
+            lifecycle_day: lifecycle_day?,
             encrypt_all: if encrypt_all? { EncryptAll::On } else { EncryptAll::Off },
             cluster_key_file: self.path("cluster-key-file"),
             cluster_key: self.resolved.one("cluster-key").map(|key| Secret(key.to_owned())),

@@ -56,6 +56,16 @@ pub fn duration(text: &str, least: Duration) -> Result<Duration, String> {
     if duration < least { Err(format!("{text} is too short: the minimum is {least:?}")) } else { Ok(duration) }
 }
 
+/// Parses the length of a day, which tests may shorten.
+pub(crate) fn day(text: &str) -> Result<Duration, String> {
+    let day = duration(text, Duration::from_secs(1))?;
+    if day > cairn_model::ModelSettings::REAL_DAY {
+        Err(format!("{text} is too long: the maximum is 24h"))
+    } else {
+        Ok(day)
+    }
+}
+
 pub(crate) fn number(text: &str, least: u64) -> Result<u64, String> {
     let number: u64 = text.parse().map_err(|_| format!("{text:?} is not a whole number"))?;
     if number < least { Err(format!("{text} is too small: the minimum is {least}")) } else { Ok(number) }

@@ -12,9 +12,14 @@ pub struct ModelSettings {
     pub own_addresses: Vec<SocketAddr>,
     /// The setting `finish-upgrade-after` of `cairn server`. `None` in a cluster of many processes.
     pub finish_upgrade_after: Option<Duration>,
+    /// The length of a day for lifecycle rules, restored copies and inventories. Only tests shorten it.
+    pub lifecycle_day: Duration,
 }
 
 impl ModelSettings {
+    /// The default of `lifecycle_day`.
+    pub const REAL_DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
     /// Returns the default settings for a region.
     pub fn new(region: &str) -> Self {
         Self {
@@ -22,6 +27,7 @@ impl ModelSettings {
             encrypt_all: EncryptAll::default(),
             own_addresses: Vec::new(),
             finish_upgrade_after: None,
+            lifecycle_day: Self::REAL_DAY,
         }
     }
 }

@@ -45,7 +45,11 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let services = fragment_services(&process, None, config.disk_calls_max);
     let objects = open_data_path(&process, client.clone(), owner, services, &config.data_path).await?;
     let session = objects.session().clone();
-    let settings = ModelSettings { encrypt_all: config.data_path.encrypt_all, ..ModelSettings::new(&region) };
+    let settings = ModelSettings {
+        encrypt_all: config.data_path.encrypt_all,
+        lifecycle_day: config.data_path.lifecycle_day,
+        ..ModelSettings::new(&region)
+    };
     let model = Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, http_link);
     let jobs = ReplicatorJobs { runner: Runner::new(client.clone()), jobs: replicator_jobs(&model) };
     let stop_replicator = start_replicator(&context, LinkedRegions::new(model), jobs);

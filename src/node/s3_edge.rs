@@ -87,6 +87,12 @@ pub(super) async fn open_data_path(
     services: Arc<dyn FragmentServices>,
     settings: &DataPathSettings,
 ) -> Result<Objects> {
+    if settings.lifecycle_day != ModelSettings::REAL_DAY {
+        tracing::warn!(
+            "lifecycle-day is {:?}, so lifecycle rules delete objects early: use this setting only in tests",
+            settings.lifecycle_day
+        );
+    }
     let DataPathSettings { inline_bytes_max, upload_bytes, download_bytes, .. } = *settings;
     let settings = Settings::new(inline_bytes_max, BLOB_BYTES_DEFAULT, upload_bytes, download_bytes)
         .context("upload-memory or inline-limit is not valid")?;
@@ -155,6 +161,7 @@ pub(super) async fn start_edge(
     let model_settings = ModelSettings {
         region: edge.region.clone(),
         encrypt_all: edge.settings.data_path.encrypt_all,
+        lifecycle_day: edge.settings.data_path.lifecycle_day,
         own_addresses: own_addresses(listeners.s3.local_address()?),
         finish_upgrade_after: edge.finish_upgrade_after,
     };

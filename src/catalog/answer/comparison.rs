@@ -194,24 +194,24 @@ impl<S: CatalogRead> Export<'_, S> {
 
 /// Reads a bounded number of rows from a table that has one row per version. Its row keys end with a `VersionOrder`,
 /// the version's position among the versions of its object key.
-struct Scan<'a> {
+pub(super) struct Scan<'a> {
     rows: Rows<'a>,
     /// The end of the range, or the end of the shard if that comes first.
     end: VersionCursor,
     rows_left: usize,
-    bytes_left: usize,
+    pub(super) bytes_left: usize,
 }
 
-struct Scanned<R> {
+pub(super) struct Scanned<R> {
     /// The position just before the row. A scan that begins at this position reads this row first.
     place: VersionCursor,
-    name: VersionName,
-    row: R,
+    pub(super) name: VersionName,
+    pub(super) row: R,
 }
 
 impl<'a> Scan<'a> {
     /// Begins a scan of `range`. Refuses if the range begins in another shard.
-    fn begin<S: CatalogRead>(
+    pub(super) fn begin<S: CatalogRead>(
         state: &'a S,
         shard: &ShardContext,
         table: Table,
@@ -231,7 +231,7 @@ impl<'a> Scan<'a> {
         Ok(Self { rows: state.scan(&start[..]..&stop[..]), end, rows_left: ROWS_PER_QUERY_MAX, bytes_left: usize::MAX })
     }
 
-    fn next<R: Row>(&mut self) -> Result<Option<Scanned<R>>, ReadError> {
+    pub(super) fn next<R: Row>(&mut self) -> Result<Option<Scanned<R>>, ReadError> {
         if self.rows_left == 0 || self.bytes_left == 0 {
             return Ok(None);
         }
@@ -258,7 +258,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Returns the position at which the next scan must continue. All rows before this position were read.
-    fn reached(mut self) -> Result<VersionCursor, ReadError> {
+    pub(super) fn reached(mut self) -> Result<VersionCursor, ReadError> {
         let unread = self.rows.next().transpose()?;
         Ok(unread.map_or(self.end, |(raw, _)| VersionCursor { raw: raw.slice(KEY_AT..) }))
     }

@@ -21,6 +21,7 @@ mod region;
 mod shard;
 mod tier_list;
 mod walk;
+mod walked;
 
 pub(crate) use self::feed::deliveries;
 use crate::apply::{Halt, refuse, shard_row};
@@ -32,8 +33,8 @@ use crate::query::{
     GetOpenSessions, GetReplicators, GetRoster, GetShard, GetTiers, GetUpload, GroupCounts, ListAccessKeys,
     ListAccountUsers, ListAccounts, ListArrivingUploads, ListBuckets, ListDegraded, ListDeletedBuckets,
     ListFingerprints, ListGarbage, ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders,
-    ListRegionDocuments, ListRemovals, ListRuns, ListSetAside, ListUntidyShares, ListUploads, ListVersions,
-    LookupVersion, PartRows, Query, RunBlobs, SessionState, TypedQuery,
+    ListRegionDocuments, ListRemovals, ListRuns, ListSetAside, ListSharesWithClasses, ListUntidyShares, ListUploads,
+    ListVersions, LookupVersion, PartRows, Query, RunBlobs, SessionState, TypedQuery, WalkVersions,
 };
 use crate::reply::Refusal;
 use crate::state::{CatalogRead, ReadError};
@@ -66,6 +67,8 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::ListObjects(query) => list::objects(state, shard, &query.list).map(ListObjects::pack),
         Query::ListVersions(query) => list::versions(state, shard, &query.list).map(ListVersions::pack),
         Query::ListUploads(query) => list::uploads(state, shard, &query.list).map(ListUploads::pack),
+        Query::WalkVersions(query) => walked::versions(state, shard, query).map(WalkVersions::pack),
+        Query::ListSharesWithClasses(query) => walked::shares(state, shard, query).map(ListSharesWithClasses::pack),
         Query::ExportVersions(query) => comparison::export(state, shard, query).map(ExportVersions::pack),
         Query::DigestVersions(query) => comparison::digests(state, shard, query).map(DigestVersions::pack),
         Query::ListFingerprints(query) => comparison::fingerprints(state, shard, query).map(ListFingerprints::pack),

@@ -18,6 +18,7 @@ mod multipart;
 mod region;
 mod shard;
 mod typed;
+mod walk;
 
 use cairn_types::record::record_choice;
 
@@ -55,6 +56,7 @@ pub use typed::{
     FindRegionDocument, GetCluster, GetFormat, GetMaps, GetMembers, GetOpenSessions, GetReplicators, GetRoster,
     GetShard, GetTiers, ListAccountUsers, ListArrivingUploads, ListRemovals, TypedQuery,
 };
+pub use walk::{ListSharesWithClasses, WalkPage, WalkVersions, WalkedVersion};
 
 use crate::command::BucketScope;
 use crate::reply::Refusal;
@@ -145,6 +147,10 @@ record_choice! {
         65 => ListIdentityDocuments(ListIdentityDocuments),
         66 => ListAccounts(ListAccounts),
         67 => ListAccessKeys(ListAccessKeys),
+        /// For a data shard: versions with the facts that lifecycle and inventory need.
+        110 => WalkVersions(WalkVersions),
+        /// For a data shard: the buckets that use certain storage classes.
+        111 => ListSharesWithClasses(ListSharesWithClasses),
         /// The operator's orders for all background jobs.
         101 => JobOrders,
         102 => ListJobReports(ListJobReports),
@@ -208,6 +214,8 @@ record_choice! {
         66 => Accounts(AccountPage),
         67 => AccessKeys(AccessKeyPage),
         100 => Refused(Refusal),
+        110 => Walked(WalkPage),
+        111 => SharesWithClasses(SharePage),
         101 => JobOrders(JobOrders),
         102 => JobReports(JobReportPage),
         103 => JobPlace(JobPlaceRow),
@@ -231,6 +239,7 @@ impl Query {
             Self::ListVersions(query) => Some(query.list.scope),
             Self::ListUploads(query) => Some(query.list.scope),
             Self::ExportVersions(query) => Some(query.scope),
+            Self::WalkVersions(query) => Some(query.scope),
             Self::DigestVersions(query) => Some(query.scope),
             Self::ListFingerprints(query) => Some(query.range.scope),
             Self::ListRemovals(range) | Self::ListArrivingUploads(range) => Some(range.scope),

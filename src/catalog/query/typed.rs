@@ -3,6 +3,7 @@
 use super::job::{
     FindJobPlace, GetJobOrders, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets,
 };
+use super::walk::{ListSharesWithClasses, WalkPage, WalkVersions};
 use super::{
     AccessKeyFound, AccessKeyPage, AccountPage, Answer, ArrivingUploadPage, BucketFound, BucketPage, BucketUsage,
     CheckBlobs, CheckedBlobs, ClusterState, CursorRange, DegradedPage, DeletedBuckets, DigestPage, DigestVersions,
@@ -117,6 +118,8 @@ typed_queries! {
     ListObjects as ListObjects(query) => Objects(ObjectPage),
     ListVersions as ListVersions(query) => Versions(VersionPage),
     ListUploads as ListUploads(query) => Uploads(UploadPage),
+    WalkVersions as WalkVersions(query) => Walked(WalkPage),
+    ListSharesWithClasses as ListSharesWithClasses(query) => SharesWithClasses(SharePage),
     ExportVersions as ExportVersions(query) => Exported(ExportPage),
     DigestVersions as DigestVersions(query) => Digests(DigestPage),
     ListFingerprints as ListFingerprints(query) => Fingerprints(FingerprintPage),

@@ -37,3 +37,4 @@ mod script {
 }
 mod scripts;
 mod support;
+mod walks;

@@ -49,6 +49,8 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListParts(_)
         | Query::ListObjects(_)
         | Query::ListUploads(_)
+        | Query::WalkVersions(_)
+        | Query::ListSharesWithClasses(_)
         | Query::ExportVersions(_)
         | Query::DigestVersions(_)
         | Query::ListFingerprints(_)
