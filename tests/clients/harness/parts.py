@@ -66,6 +66,7 @@ NEED_PROMETHEUS = {
 }
 ABOUT_REGIONS = {
     "test_failover.py",
+    "test_lifecycle_replication.py",
     "test_region_link.py",
     "test_regions.py",
     "test_removals.py",
