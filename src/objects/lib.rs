@@ -39,6 +39,7 @@ mod reencode;
 mod rename;
 mod settings;
 mod stage;
+mod transition;
 mod update;
 mod upload;
 
@@ -56,6 +57,7 @@ pub use reencode::ReencodeError;
 pub use rename::RenameRequest;
 pub use settings::{Settings, SettingsError};
 pub use stage::{BodySeal, Measured, SealedETag, StageTarget, Staged, VerifiedChecksum};
+pub use transition::TransitionError;
 pub use update::UpdateRequest;
 pub use upload::{CompleteParts, ListedUploadPart, NewUpload, PutPart, UploadPartPage, UploadParts};
 

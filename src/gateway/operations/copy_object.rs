@@ -101,11 +101,12 @@ async fn try_copy(
     let encryption_output =
         shown_encryption(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
     let attempt = Attempt { copy, found: &found, protection };
-    let copied = if can_keep_bytes(bucket, source, copy, &found, encryption.as_ref()) {
-        attempt.replace_metadata(bucket).await
-    } else {
-        attempt.copy_bytes(bucket, encryption).await
-    };
+    let copied =
+        if can_keep_bytes(bucket, source, copy, &found, encryption.as_ref()) && attempt.is_in_pool(bucket).await? {
+            attempt.replace_metadata(bucket).await
+        } else {
+            attempt.copy_bytes(bucket, encryption).await
+        };
     let copied = copied.map_err(|error| with_condition(error, &copy.precondition))?;
 
     let last_modified = UnixMillis(copied.published.order.time);
@@ -183,6 +184,12 @@ struct Copied {
 }
 
 impl Attempt<'_> {
+    /// Returns whether the bytes of an object that is copied onto itself are in the pool of the copy's class.
+    async fn is_in_pool(&self, bucket: &AuthorisedBucket) -> Result<bool, CallFailure> {
+        let (order, class) = (self.found.version().order, self.meta(bucket).class);
+        Ok(bucket.objects().is_in_pool(&bucket.view(), &self.copy.key, order, class).await?)
+    }
+
     /// Gives the source new metadata, and leaves its bytes in place.
     async fn replace_metadata(&self, bucket: &mut AuthorisedBucket) -> Result<Copied, S3Error> {
         let version = self.found.version();

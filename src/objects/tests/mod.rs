@@ -20,5 +20,6 @@ mod renames;
 mod sizes;
 mod slow_disks;
 mod support;
+mod transitions;
 mod updates;
 mod uploads;

@@ -6,6 +6,7 @@ mod encodings;
 mod geometries;
 mod groups;
 mod moves;
+mod pools;
 mod shards;
 
 use std::sync::Arc;
