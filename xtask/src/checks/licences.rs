@@ -21,17 +21,13 @@ struct Policy {
     banned: Vec<(String, String)>,
 }
 
-/// Checks every package of the dependency graph, for the targets that deny.toml names.
+/// Checks every package of the dependency graph.
 pub(crate) fn check(places: &Places) -> Result<()> {
     let path = places.checkout.join("deny.toml");
     let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
     let policy = Policy::parse(&text)?;
-    // Cargo.lock also lists packages that only other targets use, such as those of `parquet` for WebAssembly.
-    let targets = strings(&text.parse::<toml::Table>()?.into(), "graph", "targets")?;
-    let mut options = vec!["--locked".to_owned()];
-    options.extend(targets.iter().map(|target| format!("--filter-platform={target}")));
     let mut command = MetadataCommand::new();
-    command.current_dir(&places.checkout).other_options(options);
+    command.current_dir(&places.checkout).other_options(["--locked".to_owned()]);
     let metadata = command.exec()?;
     let faults: Vec<String> = metadata.packages.iter().flat_map(|package| policy.faults(package)).collect();
     println!("{} packages", metadata.packages.len());
