@@ -163,7 +163,7 @@ impl Acl {
         let reached = self.grants.iter().filter_map(|grant| {
             let is_covered = grant.permission == permission || grant.permission == Permission::FullControl;
             match &grant.grantee {
-                _ if !is_covered => None,
+                _ if !is_covered || matches!(principal, Principal::Service(_)) => None,
                 Grantee::Account(named) => (Some(named) == account).then_some(PrincipalMatch::Account),
                 Grantee::Group(group) if group.is_public() && public == PublicAcls::Ignored => None,
                 Grantee::Group(Group::AllUsers) => Some(PrincipalMatch::Directly),

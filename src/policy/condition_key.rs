@@ -80,6 +80,7 @@ pub enum Fact {
     OperationHeader(KeyGroup, &'static str),
     /// Information that requests to Cairn never have. Examples are multi-factor authentication, a VPC and an AWS
     /// organisation. The condition key is always absent, as on AWS for a request without that information.
+    /// A service makes no request, and has a few of these keys, such as `aws:SourceArn`.
     AlwaysAbsent,
 }
 

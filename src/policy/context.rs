@@ -7,8 +7,8 @@ use std::net::IpAddr;
 
 use cairn_types::UnixMillis;
 
-use crate::Principal;
 use crate::condition_key::{ConditionKey, Fact};
+use crate::{Principal, ServiceCaller};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Value<'a> {
@@ -137,10 +137,15 @@ impl<'a> Keys<'a> {
     }
 
     pub(crate) fn values(&self, key: &ConditionKey) -> Values<'a> {
+        if let Principal::Service(service) = self.principal
+            && let Some(value) = value_of_service(service, key)
+        {
+            return Values::One(value);
+        }
         let known = match key.fact() {
             Fact::UserName => match self.principal {
                 Principal::User { name, .. } => Some(name.clone()),
-                Principal::Anonymous | Principal::Account { .. } => None,
+                Principal::Anonymous | Principal::Account { .. } | Principal::Service(_) => None,
             },
             Fact::UserId => self.principal.unique_id(),
             Fact::PrincipalArn => self.principal.arn(),
@@ -150,4 +155,16 @@ impl<'a> Keys<'a> {
         };
         Values::of(known)
     }
+}
+
+/// Returns the value of a condition key that describes a service. For a client, these keys are absent or false.
+fn value_of_service<'a>(service: &'a ServiceCaller, key: &ConditionKey) -> Option<Value<'a>> {
+    Some(match key.name() {
+        "aws:principalisawsservice" => Value::Bool(true),
+        "aws:viaawsservice" => Value::Bool(false),
+        "aws:principalservicename" | "aws:principalservicenameslist" => service.name.into(),
+        "aws:sourcearn" => service.source_arn.as_str().into(),
+        "aws:sourceaccount" => service.source_account.to_string().into(),
+        _ => return None,
+    })
 }

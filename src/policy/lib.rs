@@ -39,4 +39,4 @@ pub use document::{
     require_format_1,
 };
 pub use ownership::NewAcl;
-pub use principal::Principal;
+pub use principal::{Principal, ServiceCaller};

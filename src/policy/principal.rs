@@ -23,20 +23,34 @@ pub enum Principal {
         /// The user's unique id. A user who is created again under the same name gets a new id.
         user_id: String,
     },
+    /// The cluster itself, when it writes objects about a bucket. No client can authenticate as a service.
+    Service(Box<ServiceCaller>),
+}
+
+/// A service, and the bucket for which it acts.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ServiceCaller {
+    /// The name in policies, such as `s3.amazonaws.com`.
+    pub name: &'static str,
+    /// The ARN of the bucket: `aws:SourceArn`.
+    pub source_arn: String,
+    /// The number of the bucket's owner: `aws:SourceAccount`.
+    pub source_account: AccountId,
+    pub source_owner: CanonicalId,
 }
 
 impl Principal {
     /// Returns the caller's account, which owns the objects that the caller writes.
     pub fn account(&self) -> Option<(&CanonicalId, AccountId)> {
         match self {
-            Self::Anonymous => None,
+            Self::Anonymous | Self::Service(_) => None,
             Self::Account { id, account } | Self::User { id, account, .. } => Some((id, *account)),
         }
     }
 
     pub fn arn(&self) -> Option<String> {
         match self {
-            Self::Anonymous => None,
+            Self::Anonymous | Self::Service(_) => None,
             Self::Account { account, .. } => Some(format!("arn:aws:iam::{account}:root")),
             Self::User { account, path, name, .. } => Some(format!("arn:aws:iam::{account}:user{path}{name}")),
         }
@@ -48,13 +62,14 @@ impl Principal {
             Self::Anonymous => "Anonymous",
             Self::Account { .. } => "Account",
             Self::User { .. } => "User",
+            Self::Service(_) => "Service",
         }
     }
 
     /// Returns the id that STS reports for the caller.
     pub fn unique_id(&self) -> Option<String> {
         match self {
-            Self::Anonymous => None,
+            Self::Anonymous | Self::Service(_) => None,
             Self::Account { account, .. } => Some(account.to_string()),
             Self::User { user_id, .. } => Some(user_id.clone()),
         }

@@ -275,7 +275,7 @@ fn ask(exchange: &Exchange, resource: AccessedResource<'_>, values: &ConditionVa
 fn is_repair(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
     let is_owner = match exchange.caller.principal() {
         Principal::Account { id, .. } => *id == bucket.access.owner,
-        Principal::Anonymous | Principal::User { .. } => false,
+        Principal::Anonymous | Principal::User { .. } | Principal::Service(_) => false,
     };
     let replaces_configuration = matches!(
         action,

@@ -33,6 +33,10 @@
 //!
 //! Everything else is refused.
 //!
+//! # Services
+//! A service, such as `s3.amazonaws.com`, belongs to no account. Only the bucket's policy can allow it an action. For
+//! the public access block, it counts as a caller of the account for which it acts.
+//!
 //! # KMS keys
 //! The use of a KMS key is decided after step 2: it needs no `Allow`. The key service itself checks that the caller's
 //! account may use the key.
@@ -57,7 +61,7 @@ use sides::{Evaluation, IdentitySide, ResourceSide};
 pub fn decide(question: &Question<'_>) -> Decision {
     if question.action == Action::GetCallerIdentity {
         return match question.principal {
-            Principal::Anonymous => Decision::Deny(Denied::NoGrant),
+            Principal::Anonymous | Principal::Service(_) => Decision::Deny(Denied::NoGrant),
             Principal::Account { .. } | Principal::User { .. } => Decision::Allow(Allowed::Anyone),
         };
     }
@@ -166,7 +170,7 @@ fn both_sides(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
     }
 }
 
-/// Decides for an anonymous caller. Only the resource's side can allow the action.
+/// Decides for an anonymous caller or a service. Only the resource's side can allow the action.
 fn resource_side_only(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
     let resource = evaluation.resource_side(governor);
     match resource.directly {

@@ -113,7 +113,7 @@ impl<'a> Evaluation<'a> {
 
     pub(super) fn identity_side(&self) -> IdentitySide {
         match self.question.principal {
-            Principal::Anonymous => IdentitySide::Silent,
+            Principal::Anonymous | Principal::Service(_) => IdentitySide::Silent,
             Principal::Account { .. } => IdentitySide::Allows(Allowed::Owner),
             Principal::User { .. } => match self.find_in_identity_policies(Effect::Allow) {
                 (policy, MatchingStatements { directly: Some(statement), .. }) => {
@@ -139,7 +139,10 @@ impl<'a> Evaluation<'a> {
     fn ask_bucket_policy(&self, side: &mut ResourceSide) {
         let Some(bucket) = self.question.resource.bucket() else { return };
         let found = self.find_in_bucket_policy(Effect::Allow);
-        let is_outsider = self.question.account() != Some(&bucket.owner);
+        let is_outsider = match self.question.principal {
+            Principal::Service(service) => service.source_owner != bucket.owner,
+            _ => self.question.account() != Some(&bucket.owner),
+        };
         let is_public = bucket.policy.as_ref().is_some_and(|policy| policy.is_public());
         if bucket.public_access_block.restrict_public_buckets && is_outsider && is_public {
             side.is_restricted = found.directly.or(found.by_account).is_some();

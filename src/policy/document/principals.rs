@@ -24,7 +24,9 @@ pub enum NamedPrincipal {
         /// entry matches no caller.
         user_id: Option<String>,
     },
-    /// A role, a service or an identity provider. Cairn has no such callers, so this never matches.
+    /// A service, such as `s3.amazonaws.com`.
+    Service(String),
+    /// A role or an identity provider. Cairn has no such callers, so this never matches.
     Nobody,
 }
 
@@ -95,15 +97,19 @@ impl NamedPrincipal {
     fn principal_match(&self, principal: &Principal) -> Option<PrincipalMatch> {
         let of_account = match principal {
             Principal::Anonymous | Principal::User { .. } => PrincipalMatch::Account,
-            Principal::Account { .. } => PrincipalMatch::Directly,
+            Principal::Account { .. } | Principal::Service(_) => PrincipalMatch::Directly,
         };
         let (canonical, number) = match (self, principal.account()) {
             (Self::Everyone, _) => return Some(PrincipalMatch::Directly),
+            (Self::Service(name), _) => {
+                let is_named = matches!(principal, Principal::Service(service) if service.name == name);
+                return is_named.then_some(PrincipalMatch::Directly);
+            }
             (_, None) => return None,
             (_, Some(account)) => account,
         };
         let is_named = match self {
-            Self::Everyone | Self::Nobody => false,
+            Self::Everyone | Self::Service(_) | Self::Nobody => false,
             Self::Account(named) => *named == number,
             Self::Canonical(named) => named == canonical,
             Self::User { account, user_id, .. } => {
@@ -118,7 +124,7 @@ impl NamedPrincipal {
     pub fn user_arn(&self) -> Option<String> {
         match self {
             Self::User { account, path_and_name, .. } => Some(format!("arn:aws:iam::{account}:user{path_and_name}")),
-            Self::Everyone | Self::Account(_) | Self::Canonical(_) | Self::Nobody => None,
+            Self::Everyone | Self::Account(_) | Self::Canonical(_) | Self::Service(_) | Self::Nobody => None,
         }
     }
 
@@ -147,7 +153,7 @@ impl NamedPrincipal {
 fn id_of_user(principal: &Principal) -> Option<&str> {
     match principal {
         Principal::User { user_id, .. } => Some(user_id),
-        Principal::Anonymous | Principal::Account { .. } => None,
+        Principal::Anonymous | Principal::Account { .. } | Principal::Service(_) => None,
     }
 }
 
@@ -163,7 +169,8 @@ fn parse_kinds(json: Json) -> Result<Vec<NamedPrincipal>, PolicyError> {
         let parse: fn(&str) -> Option<NamedPrincipal> = match kind.as_str() {
             "AWS" => NamedPrincipal::parse_aws,
             "CanonicalUser" => parse_canonical,
-            "Service" | "Federated" => |_| Some(NamedPrincipal::Nobody),
+            "Service" => |name| Some(NamedPrincipal::Service(name.to_owned())),
+            "Federated" => |_| Some(NamedPrincipal::Nobody),
             _ => return Err(PolicyError::Principal { text: kind }),
         };
         for text in texts("Principal", json, Scalars::TextOnly)? {

@@ -265,8 +265,9 @@ fn principals_are_accounts_users_canonical_ids_or_everybody() {
     assert_eq!(named(json!({"AWS": "arn:aws:iam::222222222222:user/a/b/Bob"})), [user("/a/b/Bob")]);
     let id = canonical(OTHER);
     assert_eq!(named(json!({"CanonicalUser": id.digits.to_uppercase()})), [NamedPrincipal::Canonical(id)]);
+    let logging = "logging.s3.amazonaws.com";
+    assert_eq!(named(json!({"Service": logging})), [NamedPrincipal::Service(logging.to_owned())]);
     for nobody in [
-        json!({"Service": "logging.s3.amazonaws.com"}),
         json!({"Federated": "cognito-identity.amazonaws.com"}),
         json!({"AWS": "arn:aws:iam::222222222222:role/Reader"}),
         json!({"AWS": "arn:aws:sts::222222222222:assumed-role/Reader/session"}),

@@ -8,4 +8,5 @@ mod examples;
 mod naive;
 mod properties;
 mod public_access;
+mod services;
 mod support;

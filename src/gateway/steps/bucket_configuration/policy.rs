@@ -98,7 +98,7 @@ enum Found {
 
 async fn find_principal(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, S3Error> {
     match principal {
-        NamedPrincipal::Everyone | NamedPrincipal::Nobody => Ok(Found::NeedsNoId),
+        NamedPrincipal::Everyone | NamedPrincipal::Service(_) | NamedPrincipal::Nobody => Ok(Found::NeedsNoId),
         NamedPrincipal::Account(number) => {
             let exists = account_exists(exchange, AccountIdentifier::Number(*number)).await?;
             Ok(if exists { Found::NeedsNoId } else { Found::Missing(format!("arn:aws:iam::{number}:root")) })
