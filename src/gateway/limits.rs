@@ -88,8 +88,4 @@ pub const ANSWER_SEARCH_PAUSE: Duration = Duration::from_millis(100);
 /// them rarely share a queue.
 pub const ANSWER_QUEUES: usize = 61;
 
-/// The value of `Retry-After` when a write is refused because another region takes the bucket's writes. A *handover* (a
-/// planned failover) of small buckets is over by then.
-pub const WRITER_RETRY_AFTER_SECONDS: u32 = 5;
-
 const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);

@@ -67,3 +67,7 @@ pub const KEY_DELETION_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 3_600);
 pub const KEY_VERSIONS_MAX: usize = 1_000;
 
 const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_millis() < 5_000, "X6");
+
+/// The value of `Retry-After` when a write is refused because another region takes the bucket's writes. A *handover* (a
+/// planned failover) of small buckets is over by then.
+pub const WRITER_RETRY_AFTER_SECONDS: u32 = 5;

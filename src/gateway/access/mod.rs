@@ -35,6 +35,6 @@ pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount
 pub(crate) use missing_object::name_missing_key;
 pub(crate) use operation_keys::condition_keys_of;
 pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
-pub(crate) use other_region::{require_configurable, require_writable};
+pub(crate) use other_region::require_configurable;
 pub(crate) use right::{READ, READ_TAGS, Right, ServedIn, VersionActions};
 pub(crate) use ruling::require_key_use;

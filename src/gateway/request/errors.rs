@@ -3,7 +3,7 @@
 
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::MetadataError;
-use cairn_model::buckets::Unreadable;
+pub(crate) use cairn_model::buckets::unreadable_default;
 use cairn_model::log_and_convert;
 use cairn_objects::{BucketRefusal, ObjectError, StageError, StreamError};
 use cairn_s3::condition::DeletePreconditions;
@@ -163,13 +163,6 @@ pub(crate) fn bucket_has_versioning() -> S3Error {
         S3ErrorCode::InvalidRequest,
         "Objects can be appended to only in buckets on which versioning was never set.",
     )
-}
-
-/// Returns the error for a write to a bucket whose default encryption or retention cannot be read. The write must fail,
-/// or the object could be stored unencrypted or unlocked.
-pub(crate) fn unreadable_default(rule: &Unreadable) -> S3Error {
-    let message = format!("Nothing can be written to the bucket, because {rule}. Set that configuration again.");
-    S3Error::with_message(S3ErrorCode::InternalError, message)
 }
 
 pub(crate) fn object_lock_off() -> S3Error {

@@ -6,35 +6,22 @@
 //! it is published. `tests/clients/test_guards.py` tries this for each such operation.
 
 use cairn_catalog::format::GUARDS_FORMAT;
-use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectLock, ObjectMeta};
+use cairn_catalog::rows::{Encryption, ObjectLock, ObjectMeta};
+use cairn_model::buckets::admit_version;
 use cairn_model::encryption::NewEncryption;
 use cairn_objects::{OpenVersion, StageTarget, Staged};
-use cairn_policy::Acl;
-use cairn_s3::encryption::{BlockedEncryption, RequestedEncryption};
+use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::limits::COPY_BYTES_MAX;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::record::Record;
 use cairn_types::{ObjectKey, ShardId};
 
 use super::encryption::{choose_encryption, create_key, seal_for_object};
 use crate::access::AuthorisedBucket;
-use crate::request::{CallFailure, Exchange, catalog_failed, unreadable_default};
+use crate::request::{CallFailure, Exchange, catalog_failed};
 
-/// Checks that the bucket accepts a new version with `meta`, and adds the default retention unless `meta` has an active
-/// retention.
-///
-/// # Errors
-/// `AccessDenied` for a public ACL or for SSE-C, if the bucket blocks them; `InternalError` if a rule cannot be read.
+/// Applies [`admit_version`] under the configuration that was last looked up.
 pub(crate) fn admit(bucket: &AuthorisedBucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
-    refuse_public_acl(bucket, meta)?;
-    refuse_customer_key(bucket, meta)?;
-    let Some(rule) = bucket.configuration().retention.as_ref().map_err(unreadable_default)? else { return Ok(()) };
-    let now = bucket.now();
-    let lock = meta.lock.get_or_insert_default();
-    if lock.retention.is_none_or(|retention| retention.until <= now) {
-        lock.retention = Some(rule.starting_at(now));
-    }
-    Ok(())
+    admit_version(bucket.configuration(), bucket.now(), meta)
 }
 
 /// Works like [`admit`] for a version that inherits its metadata from an upload or from another version. Returns the
@@ -46,29 +33,6 @@ pub(crate) fn admit_inherited(
 ) -> Result<Option<ObjectLock>, S3Error> {
     admit(bucket, &mut meta)?;
     Ok((meta.lock.as_ref() != stored).then(|| meta.lock.unwrap_or_default()))
-}
-
-fn refuse_public_acl(bucket: &AuthorisedBucket, meta: &ObjectMeta) -> Result<(), S3Error> {
-    let access = bucket.access();
-    // While ACLs are switched off, an inherited ACL has no effect, and nobody could remove it.
-    let Some(acl) = meta.acl.clone().filter(|_| access.ownership.has_acls()) else { return Ok(()) };
-    if Acl::decode(acl).is_ok_and(|acl| !acl.is_blocked_by(access.public_access_block)) {
-        return Ok(());
-    }
-    Err(denied("The object has a public ACL, and the bucket's setting BlockPublicAcls refuses such new objects."))
-}
-
-fn refuse_customer_key(bucket: &AuthorisedBucket, meta: &ObjectMeta) -> Result<(), S3Error> {
-    let rule = bucket.configuration().encryption.as_ref().map_err(unreadable_default)?;
-    let has_customer_key = meta.encryption.as_ref().is_some_and(|row| row.mode == EncryptionMode::Customer);
-    if has_customer_key && rule.blocked == Some(BlockedEncryption::CustomerKeys) {
-        return Err(denied("The bucket blocks new objects with customer-provided keys (SSE-C)."));
-    }
-    Ok(())
-}
-
-fn denied(message: &'static str) -> S3Error {
-    S3Error::with_message(S3ErrorCode::AccessDenied, message)
 }
 
 /// Returns a new data key if bytes that are stored with `stored` must be encrypted again to get the bucket's default

@@ -2,11 +2,11 @@
 //!
 //! A *seal* (`BodySeal`) holds the keys that encrypt one body and its checksums.
 
-use cairn_catalog::rows::{Encryption, EncryptionMode};
+use cairn_catalog::rows::Encryption;
 use cairn_encryption::{PartSalt, SealingKey};
-use cairn_model::encryption::{ChosenEncryption, KeyOwners, NewEncryption, check_part_key, choose};
+use cairn_model::encryption::{ChosenEncryption, KeyOwners, NewEncryption, check_part_key, choose, seal};
 use cairn_model::kms::KeyId;
-use cairn_objects::{BodySeal, SealedETag};
+use cairn_objects::BodySeal;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::encryption::{CustomerKey, DefaultEncryption, RequestedEncryption};
@@ -136,12 +136,4 @@ pub(crate) fn require_use_of_stored_key(
 ) -> Result<(), S3Error> {
     let key = encryption.and_then(|row| KeyId::of_arn(&row.key_id));
     key.map_or(Ok(()), |key| require_key_use(exchange, action, &key))
-}
-
-fn seal(key: &SealingKey, mode: EncryptionMode, salt: PartSalt) -> BodySeal {
-    let etag = match mode {
-        EncryptionMode::Managed => SealedETag::Md5,
-        EncryptionMode::Kms | EncryptionMode::KmsDual | EncryptionMode::Customer => SealedETag::Opaque,
-    };
-    BodySeal { cipher: key.body(salt), etag, checksums: key.checksums(salt) }
 }

@@ -9,7 +9,9 @@
 mod access;
 mod bucket;
 mod directory;
+mod write_rules;
 
 pub use access::Unreadable;
 pub use bucket::Bucket;
 pub use directory::{Buckets, Freshness, Moment, QualifiedName};
+pub use write_rules::{admit_version, require_writable, retry_later, unreadable_default};

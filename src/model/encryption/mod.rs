@@ -16,4 +16,4 @@ mod vault;
 
 pub use checks::{check_customer_key, check_part_key, check_same_encryption, refuse_insecure};
 pub use choice::{ChosenEncryption, KeyOwners, choose};
-pub use vault::{NewEncryption, Vault, shown_encryption};
+pub use vault::{NewEncryption, Vault, seal, shown_encryption};

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::rows::{Encryption, EncryptionMode};
-use cairn_encryption::{DerivedCustomerKey, EncryptionId, SealingKey, UnwrapError, WrappingKey};
-use cairn_objects::layers_of;
+use cairn_encryption::{DerivedCustomerKey, EncryptionId, PartSalt, SealingKey, UnwrapError, WrappingKey};
+use cairn_objects::{BodySeal, SealedETag, layers_of};
 use cairn_runtime::Context;
 use cairn_s3::encryption::{CustomerKey, KmsLayers, ShownEncryption};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -28,6 +28,15 @@ pub struct NewEncryption {
     pub row: Encryption,
     /// The data key for the body.
     pub key: SealingKey,
+}
+
+/// Derives the keys that encrypt one body and its checksums from the data key.
+pub fn seal(key: &SealingKey, mode: EncryptionMode, salt: PartSalt) -> BodySeal {
+    let etag = match mode {
+        EncryptionMode::Managed => SealedETag::Md5,
+        EncryptionMode::Kms | EncryptionMode::KmsDual | EncryptionMode::Customer => SealedETag::Opaque,
+    };
+    BodySeal { cipher: key.body(salt), etag, checksums: key.checksums(salt) }
 }
 
 /// Creates, wraps and unwraps data keys.

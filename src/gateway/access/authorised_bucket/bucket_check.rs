@@ -1,10 +1,10 @@
 //! The first stage of the access check: the checks that need only the bucket's configuration.
 
+use cairn_model::buckets::require_writable;
 use cairn_policy::{Action, Decision, Denied, Principal};
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::{AuthorisedBucket, ObjectCheck};
-use crate::access::require_writable;
 use crate::access::right::{Right, ServedIn};
 use crate::access::ruling::{TargetState, decide_right, require_allowed};
 
@@ -26,7 +26,8 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         self.check_payer()?;
         let undecided = self.check_bucket_rights()?;
         if self.served_in == ServedIn::WritingRegion {
-            require_writable(&self.exchange.gateway, &self.bucket).await?;
+            let gateway = &self.exchange.gateway;
+            require_writable(gateway.model(), gateway.other_regions(), &self.bucket).await?;
         }
         Ok(undecided)
     }
