@@ -23,6 +23,7 @@ mod account_names;
 pub mod admin;
 pub mod buckets;
 mod cluster_key;
+pub mod delivery;
 pub mod encryption;
 pub mod failover;
 #[cfg(any(test, feature = "testing"))]

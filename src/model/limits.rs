@@ -71,3 +71,10 @@ const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_mill
 /// The value of `Retry-After` when a write is refused because another region takes the bucket's writes. A *handover* (a
 /// planned failover) of small buckets is over by then.
 pub const WRITER_RETRY_AFTER_SECONDS: u32 = 5;
+
+/// Longest time for one delivery (an object that a service writes), with all attempts. It outlasts an election.
+pub const DELIVERY_WAIT_MAX: Duration = Duration::from_secs(60);
+/// Attempts of one delivery while its destination is unavailable or keeps changing.
+pub const DELIVERY_ATTEMPTS_MAX: u32 = 8;
+/// Pause after the first failed attempt of a delivery. It doubles each time, so all pauses take 13 s.
+pub const DELIVERY_PAUSE: Duration = Duration::from_millis(100);
