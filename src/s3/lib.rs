@@ -29,6 +29,7 @@ pub mod error;
 pub mod form;
 mod head;
 pub mod header;
+pub mod inventory;
 pub mod lifecycle;
 pub mod limits;
 pub mod lock;

@@ -95,6 +95,17 @@ pub const POST_CONDITIONS_MAX: usize = 1_000;
 pub const CLIENT_TOKEN_BYTES_MAX: usize = 64;
 /// Length of the name or ARN of an encryption key (limit of AWS's key service).
 pub const KEY_ID_BYTES_MAX: usize = 2_048;
+
+/// Inventory configurations of one bucket (limit of AWS).
+pub const INVENTORIES_MAX: usize = 1_000;
+/// Size of all inventory configurations of one bucket as XML. Every lookup of the bucket carries them.
+pub const INVENTORIES_BYTES_MAX: usize = 1_024 * KIB as usize;
+/// Inventory configurations in one page of their list (as on AWS).
+pub const INVENTORY_PAGE_ENTRIES: usize = 100;
+/// Length of an inventory's id.
+pub const INVENTORY_ID_BYTES_MAX: usize = 64;
+/// Length of the prefix of an inventory's files. It leaves room in the key for the bucket, the id and the file's name.
+pub const INVENTORY_PREFIX_BYTES_MAX: usize = 800;
 /// Size of a KMS encryption context after base64 decoding. It comes in a header, so it cannot be long.
 pub const KEY_CONTEXT_BYTES_MAX: usize = 4_096;
 

@@ -148,6 +148,7 @@ error_codes! {
     SignatureDoesNotMatch 403 "The request signature we calculated does not match the signature you provided. Check your key and signing method.";
     SlowDown 503 "Please reduce your request rate.";
     TooManyBuckets 400 "You have attempted to create more buckets than allowed";
+    TooManyConfigurations 400 "The bucket has reached its limit of 1,000 configurations.";
     TooManyParts 400 "The number of parts exceeds the maximum of 10000.";
     UnexpectedContent 400 "This request does not support content";
     UnresolvableGrantByEmailAddress 400 "The e-mail address you provided does not match any account on record.";

@@ -21,6 +21,8 @@ pub struct GetBucketConfiguration {
     pub kind: BucketConfiguration,
     /// Selects one configuration if a bucket can have several of this kind, as with inventories. `None` lists them all.
     pub id: Option<String>,
+    /// Where a list of such configurations goes on.
+    pub continuation_token: Option<String>,
 }
 
 impl S3Operation for GetBucketConfiguration {
@@ -34,7 +36,8 @@ impl S3Operation for GetBucketConfiguration {
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let kind = request.configuration()?;
-        Ok(Self { bucket, kind, id: request.query.nonempty("id").map(str::to_owned) })
+        let parameter = |name| request.query.nonempty(name).map(str::to_owned);
+        Ok(Self { bucket, kind, id: parameter("id"), continuation_token: parameter("continuation-token") })
     }
 
     fn bucket(&self) -> Option<&BucketName> {
@@ -109,7 +112,9 @@ mod tests {
     fn answer_when_unset(parameter: &str, id: Option<&str>) -> String {
         let kind = BucketConfiguration::from_name(parameter).expect(parameter);
         let bucket = BucketName::parse("bkt").expect("name");
-        match (GetBucketConfiguration { bucket, kind, id: id.map(str::to_owned) }).answer_when_unset() {
+        match (GetBucketConfiguration { bucket, kind, id: id.map(str::to_owned), continuation_token: None })
+            .answer_when_unset()
+        {
             UnsetAnswer::Error(error) => format!("{} {}", error.code.status().as_u16(), error.code.as_str()),
             UnsetAnswer::Document(xml) => {
                 let (_, root) = xml.split_once('\n').expect("a declaration");

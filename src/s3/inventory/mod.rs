@@ -1,0 +1,14 @@
+//! Inventory configurations: which reports a bucket gets about its objects, and where they go.
+//!
+//! # Not here
+//!
+//! The reports themselves (`cairn-inventory`).
+
+mod configuration;
+mod read;
+mod stored;
+
+pub use configuration::{
+    Destination, Frequency, IncludedVersions, InventoryConfiguration, OptionalField, ReportEncryption, ReportFormat,
+};
+pub use stored::{DOCUMENT, Inventories};
