@@ -1,13 +1,13 @@
 //! Reads and checks the XML of an inventory configuration.
 
-use cairn_types::AccountId;
+use cairn_types::{AccountId, KEY_BYTES_MAX};
 
 use super::configuration::{
     Destination, Frequency, IncludedVersions, InventoryConfiguration, OptionalField, ROOT, ReportEncryption,
     ReportFormat,
 };
 use crate::error::{S3Error, S3ErrorCode};
-use crate::limits::{INVENTORY_ID_BYTES_MAX, INVENTORY_PREFIX_BYTES_MAX, KEY_BYTES_MAX, KEY_ID_BYTES_MAX};
+use crate::limits::{INVENTORY_ID_BYTES_MAX, INVENTORY_PREFIX_BYTES_MAX, KEY_ID_BYTES_MAX};
 use crate::replication::BucketArn;
 use crate::xml::{Document, invalid_value, missing, unexpected};
 
