@@ -23,6 +23,8 @@ NPM_DIRECTORY = CACHE / "npm"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
+DUCKDB_DIRECTORY = CACHE / "duckdb"
+OPENTOFU_DIRECTORY = CACHE / "opentofu"
 OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
 MINIO_DIRECTORY = CACHE / "minio"
 # docs/reference/minio-differences.md lists the answers of this release.
@@ -90,11 +92,13 @@ def main(parts):
 
 
 def install_sdks():
-    """Installs the SDKs for JavaScript, Go and Java, an old boto3, and MinIO with its mc. Returns error texts."""
+    """Installs the SDKs, an old boto3, DuckDB, OpenTofu, and MinIO with its mc. Returns error texts."""
     failed = install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
-    return failed + install_old_boto3() + install_mc() + install_minio()
+    failed += install_python_packages("requirements-old.txt", OLD_BOTO3_DIRECTORY)
+    failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
+    return failed + install_opentofu() + install_mc() + install_minio()
 
 
 def install_kubernetes():
@@ -132,17 +136,26 @@ def become_root():
     return None
 
 
-def install_old_boto3():
-    """Installs the packages of requirements-old.txt in a folder of their own. Returns error texts."""
-    wanted, stamp = HERE / "requirements-old.txt", OLD_BOTO3_DIRECTORY / "requirements.installed"
+def install_python_packages(requirements, directory):
+    """Installs the packages of a requirements file in a folder of their own. Returns error texts."""
+    wanted, stamp = HERE / requirements, directory / "requirements.installed"
     if stamp.is_file() and filecmp.cmp(stamp, wanted, shallow=False):
         return []
-    shutil.rmtree(OLD_BOTO3_DIRECTORY, ignore_errors=True)
-    pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", OLD_BOTO3_DIRECTORY]
+    shutil.rmtree(directory, ignore_errors=True)
+    pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", directory]
     if not succeeds([*pip, "-r", wanted], HERE):
-        return ["the old boto3 could not be installed"]
+        return [f"the packages of {requirements} could not be installed"]
     shutil.copy(wanted, stamp)
     return []
+
+
+def install_opentofu():
+    """Installs OpenTofu and its AWS provider from conda-forge. Without micromamba, their test is skipped."""
+    if (OPENTOFU_DIRECTORY / "bin" / "tofu").exists() or not shutil.which("micromamba"):
+        return []
+    create = ["micromamba", "create", "-q", "-y", "-p", OPENTOFU_DIRECTORY, "--override-channels", "-c", "conda-forge"]
+    installed = succeeds([*create, "opentofu=1.11", "terraform-provider-aws=6"], HERE)
+    return [] if installed else ["OpenTofu could not be installed"]
 
 
 def install_mc():

@@ -155,6 +155,11 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Inventory",
+        note: "Each replicator counts its own reports.",
+        metrics: &[counter("cairn_inventory_reports_total", &["outcome"], "Reports that were `written` or `failed`.")],
+    },
+    Section {
         title: "Fragments and garbage",
         note: "Each process counts its own work.",
         metrics: &[

@@ -5,6 +5,7 @@ There are arenas for ordinary requests, object locks, policies, replication rule
 
 import json
 
+from harness.inventory import put_inventory
 from harness.accounts import new_account
 from harness.default_class import put_default_class
 
@@ -60,6 +61,7 @@ def fill_policy(s3, arena):
         s3.create_bucket(Bucket=bucket)
         for key in ("object", "secret", "frozen"):
             s3.put_object(Bucket=bucket, Key=key, Body=b"o" * 100)
+    put_inventory(s3, arena.bucket, "one", arena.other, IsEnabled=False)
     arena.foreigner = new_account(arena.store)
     arena.foreigner.client(arena.store).create_bucket(Bucket=f"{arena.bucket}-foreign")
     s3.put_bucket_policy(Bucket=arena.bucket, Policy=json.dumps(policy_of(arena)))

@@ -67,6 +67,7 @@ NEED_PROMETHEUS = {
 ABOUT_REGIONS = {
     "test_failover.py",
     "test_lifecycle_replication.py",
+    "test_inventory.py::test_reports_are_replicated_and_written_only_in_the_writing_region",
     "test_region_link.py",
     "test_regions.py",
     "test_removals.py",
@@ -79,7 +80,16 @@ ABOUT_REGIONS = {
 
 CONTAINER_FIXTURES = {"podman"}
 # The clients that take long to install, and the fixtures that run such clients.
-COSTLY_CLIENTS = {"aws-sdk-go-v2", "aws-sdk-java", "aws-sdk-js", "aws-sdk-js-v2", "boto3-1.34", "chromium"}
+COSTLY_CLIENTS = {
+    "aws-sdk-go-v2",
+    "aws-sdk-java",
+    "aws-sdk-js",
+    "aws-sdk-js-v2",
+    "boto3-1.34",
+    "chromium",
+    "duckdb",
+    "opentofu",
+}
 COSTLY_FIXTURES = {"mc"}
 NEED_MC = {"test_minio_tools.py::test_mc_admin_info_is_only_for_administrators", "test_minio_comparison.py"}
 

@@ -1,0 +1,40 @@
+"""OpenTofu with the AWS provider manages lifecycle rules and inventories."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from harness.errors import refused
+from harness.inventory import wait_for_report
+from harness.processes import run
+from install import OPENTOFU_DIRECTORY
+
+TOFU = OPENTOFU_DIRECTORY / "bin" / "tofu"
+
+
+@pytest.mark.client("opentofu")
+def test_opentofu_applies_lifecycle_and_inventory_and_its_second_plan_is_empty(own_server, tmp_path):
+    if not TOFU.exists() and not shutil.which("micromamba"):
+        pytest.skip("install.py needs micromamba to install OpenTofu")
+    s3 = own_server.start().s3()
+    shutil.copy(Path(__file__).parent / "opentofu" / "main.tf", tmp_path)
+    environment = own_server.environment(
+        AWS_ENDPOINT_URL=own_server.endpoint, CHECKPOINT_DISABLE="1", HOME=str(tmp_path)
+    )
+
+    def tofu(*words):
+        return run([TOFU, *words, "-no-color", "-input=false"], environment, cwd=tmp_path).stdout.decode()
+
+    tofu("init", f"-plugin-dir={OPENTOFU_DIRECTORY / 'plugins'}")
+    assert "6 added" in tofu("apply", "-auto-approve")
+    assert "No changes" in tofu("plan", "-detailed-exitcode")
+
+    rules = s3.get_bucket_lifecycle_configuration(Bucket="photos")["Rules"]
+    assert [rule["ID"] for rule in rules] == ["tidy", "cold", "dated"]
+    assert wait_for_report(s3, "reports", "photos/daily").manifest["fileFormat"] == "CSV"
+    assert wait_for_report(s3, "reports", "lists/photos/weekly").manifest["fileFormat"] == "Parquet"
+
+    tofu("destroy", "-auto-approve", "-target=aws_s3_bucket_inventory.daily")
+    with refused(404, "NoSuchConfiguration"):
+        s3.get_bucket_inventory_configuration(Bucket="photos", Id="daily")
