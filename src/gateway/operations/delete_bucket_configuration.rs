@@ -1,5 +1,5 @@
 //! `DELETE /bucket?policy`, `DELETE /bucket?cors` and the like: removes one configuration of a bucket. Succeeds even if
-//! the configuration was not set.
+//! the configuration was not set, except for an inventory.
 
 use cairn_model::buckets::{Bucket, Freshness};
 use cairn_s3::S3Error;
@@ -9,7 +9,7 @@ use cairn_s3::response::NoContent;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::bucket_configuration::{Change, actions, ownership, replication};
+use crate::steps::bucket_configuration::{Change, actions, inventory, ownership, replication};
 
 impl Serve for DeleteBucketConfiguration {
     type Access = DecidedBeforeServing;
@@ -30,15 +30,18 @@ impl Serve for DeleteBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        retry_on_change!(bucket, removal(bucket.configuration(), self.kind).apply(exchange, bucket))?;
+        retry_on_change!(bucket, async {
+            removal(exchange, bucket.configuration(), &self).await?.apply(exchange, bucket).await
+        })?;
         Ok(NoContent.into())
     }
 }
 
-fn removal(bucket: &Bucket, kind: BucketConfiguration) -> Change {
-    match kind {
+async fn removal(exchange: &Exchange, bucket: &Bucket, delete: &DeleteBucketConfiguration) -> Result<Change, S3Error> {
+    Ok(match delete.kind {
+        BucketConfiguration::Inventory => inventory::removal(exchange, bucket, delete.id.as_deref()).await?,
         BucketConfiguration::OwnershipControls => ownership::removal(bucket),
         BucketConfiguration::Replication => replication::removal(),
-        _ => Change::remove(kind),
-    }
+        kind => Change::remove(kind),
+    })
 }

@@ -10,7 +10,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    actions, default_class, lifecycle, object_lock, ownership, policy, replication, versioning,
+    actions, default_class, inventory, lifecycle, object_lock, ownership, policy, replication, versioning,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -32,7 +32,7 @@ impl Serve for GetBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        if let Some(response) = response(bucket.configuration(), self.kind)? {
+        if let Some(response) = response(bucket.configuration(), &self)? {
             return Ok(response.into());
         }
         match self.answer_when_unset() {
@@ -43,9 +43,10 @@ impl Serve for GetBucketConfiguration {
 }
 
 /// Returns the configuration for the client, or `None` if it is not set. Most kinds are shown as they are stored.
-fn response(bucket: &Bucket, kind: BucketConfiguration) -> Result<Option<Response>, S3Error> {
-    Ok(match kind {
+fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
+    Ok(match get.kind {
         BucketConfiguration::DefaultStorageClass => Some(default_class::response(bucket)),
+        BucketConfiguration::Inventory => inventory::response(bucket, get)?,
         BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,
         BucketConfiguration::ObjectLock => object_lock::response(bucket),
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
@@ -53,6 +54,6 @@ fn response(bucket: &Bucket, kind: BucketConfiguration) -> Result<Option<Respons
         BucketConfiguration::PolicyStatus => policy::status_response(bucket),
         BucketConfiguration::Replication => replication::response(bucket)?,
         BucketConfiguration::Versioning => Some(versioning::response(bucket)),
-        _ => bucket.document(kind.parameter()).map(|document| Response::xml(StatusCode::OK, document.clone())),
+        kind => bucket.document(kind.parameter()).map(|document| Response::xml(StatusCode::OK, document.clone())),
     })
 }

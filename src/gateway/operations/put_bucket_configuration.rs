@@ -12,7 +12,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    Change, actions, default_class, lifecycle, object_lock, ownership, policy, replication, versioning,
+    Change, actions, default_class, inventory, lifecycle, object_lock, ownership, policy, replication, versioning,
 };
 
 impl Serve for PutBucketConfiguration {
@@ -63,6 +63,7 @@ async fn change_of(
         BucketConfiguration::DefaultStorageClass => {
             default_class::change(exchange, bucket.configuration(), document).await?
         }
+        BucketConfiguration::Inventory => inventory::change(exchange, bucket, put.id.as_deref(), document).await?,
         BucketConfiguration::Lifecycle => lifecycle::change(exchange, document, put.minimum_size).await?,
         BucketConfiguration::ObjectLock => object_lock::change(bucket.configuration(), document)?,
         BucketConfiguration::OwnershipControls => ownership::change(bucket.configuration(), document)?,

@@ -5,6 +5,7 @@
 
 pub(crate) mod actions;
 pub(crate) mod default_class;
+pub(crate) mod inventory;
 pub(crate) mod lifecycle;
 pub(crate) mod object_lock;
 pub(crate) mod ownership;

@@ -311,7 +311,7 @@ const SSE_C: Headers<'static> = &[
 fn parsed_operations_that_are_not_built_are_refused() {
     for (method, target, headers, name) in [
         ("DELETE", "/bkt?website", NONE, "DeleteBucketWebsite"),
-        ("PUT", "/bkt?inventory&id=a", NONE, "PutBucketInventoryConfiguration"),
+        ("PUT", "/bkt?metrics&id=a", NONE, "PutBucketMetricsConfiguration"),
     ] {
         let operation = parse_any_operation(method, target, headers);
         assert_eq!(operation.name(), name, "{method} {target}");
