@@ -107,6 +107,7 @@ impl Deliverer {
         let target = StageTarget {
             bucket: bucket.id,
             key: request.key.clone(),
+            class,
             length: Some(body.len() as u64),
             checksum: None,
             seal: encryption.as_ref().map(|new| seal(&new.key, new.row.mode, PartSalt::Whole)),
