@@ -79,6 +79,9 @@ pub const FLOOR_EXCEPTIONS_MAX: usize = 4_096;
 /// Maximum number of garbage rows that one `GarbageDone` command removes.
 pub const GARBAGE_DONE_MAX: usize = 32;
 
+/// Longest name of a tier in a row key, in bytes. The names that an administrator may choose are shorter.
+pub const TIER_KEY_NAME_BYTES_MAX: usize = 255;
+
 /// Parts or uploads that one step of [`UnrollGarbage`](crate::command::UnrollGarbage) processes.
 pub const UNROLL_STEP: usize = 64;
 

@@ -24,7 +24,7 @@ use crate::checksum::{checksum_value, opened, sealed, stored_checksum};
 use crate::error::ObjectError;
 use crate::limits::APPEND_TRIES_MAX;
 use crate::objects::Objects;
-use crate::read::ReadRequest;
+use crate::read::{ReadRequest, check_readable};
 use crate::stage::{Measured, Staged, VerifiedChecksum};
 
 /// The parameters of an append, except for the bytes.
@@ -74,6 +74,17 @@ impl Objects {
             let order = source.as_ref().map(|source| source.order).unwrap_or_default();
             if append.decided.is_some_and(|decided| decided != order) {
                 return Err(ObjectError::VersionChanged);
+            }
+            // A tier's object cannot grow, so the bytes come back first. With a wrong offset, the shard refuses anyway.
+            if let Some(source) = &source
+                && source.body.tier().is_some()
+                && source.facts.size == append.offset
+            {
+                check_readable(source).map_err(ObjectError::Tiered)?;
+                match self.recall(bucket.id, &append.key, order, source.meta.class).await {
+                    Ok(()) | Err(ObjectError::NoSuchVersion) => {}
+                    Err(error) => return Err(error),
+                }
             }
             match self.append_to(bucket, &append, source.as_ref(), staged).await {
                 Err(ObjectError::VersionChanged) if tries < APPEND_TRIES_MAX => tries += 1,

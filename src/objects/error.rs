@@ -9,7 +9,10 @@ use cairn_catalog::reply::Refusal;
 use cairn_encryption::Damaged;
 use cairn_metadata::MetadataError;
 use cairn_s3::checksum::ObjectChecksum;
+use cairn_types::s3::StorageClass;
 use cairn_types::{BlobId, ConfigVersion, ErrorKind, HasKind};
+
+use crate::read::TierFailure;
 
 /// Why an object or an upload could not be found, listed or changed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -53,6 +56,10 @@ pub enum ObjectError {
     /// The object has reached the maximum number of appends.
     #[error("the object has reached the maximum number of appends")]
     TooManyAppends,
+    #[error("could not read the bytes from their tier")]
+    Tiered(#[source] StreamError),
+    #[error("could not store the bytes that came back from their tier")]
+    NotCopiedBack(#[source] StageError<StreamError>),
 
     /// The key has no such upload.
     #[error("no such upload")]
@@ -167,6 +174,8 @@ impl HasKind for ObjectError {
             | Self::BadDigest(_)
             | Self::ChecksumMissing(_) => ErrorKind::Invalid,
             Self::Sealed(_) => ErrorKind::Corrupt,
+            Self::Tiered(source) => source.kind(),
+            Self::NotCopiedBack(source) => source.kind(),
             Self::Metadata(source) => source.kind(),
             Self::Stopped | Self::Unconfirmed => ErrorKind::Unknown,
         }
@@ -309,6 +318,11 @@ pub enum StreamError {
     /// The version's *manifest* (the description of where its bytes are stored) contradicts itself or the version.
     #[error("the manifest of the version is inconsistent")]
     Manifest,
+    /// Holds the class of the version.
+    #[error("the version is on an archive tier, and has no restored copy")]
+    Archived(StorageClass),
+    #[error(transparent)]
+    Tier(TierFailure),
 }
 
 impl HasKind for StreamError {
@@ -319,6 +333,8 @@ impl HasKind for StreamError {
             Self::Metadata(source) => source.kind(),
             Self::Manifest | Self::Sealed(_) => ErrorKind::Corrupt,
             Self::Locked => ErrorKind::Bug,
+            Self::Archived(_) => ErrorKind::Denied,
+            Self::Tier(failure) => failure.kind,
         }
     }
 }

@@ -13,7 +13,7 @@ use cairn_catalog::query::{
     ListArrivingUploads, ListFingerprints, ListRemovals, LookupTarget, PartRows, RangeDigest, RemovalPage, TypedQuery,
     VersionCursor, VersionFilter,
 };
-use cairn_catalog::rows::{ArrivingUploadRow, BodyPlace, VersionName, VersionRow};
+use cairn_catalog::rows::{ArrivingUploadRow, VersionName, VersionRow};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::boxed;
 use cairn_types::{ObjectKey, UploadId};
@@ -79,7 +79,7 @@ impl Objects {
         key: &ObjectKey,
         version: &VersionRow,
     ) -> Result<Vec<PartState>, ObjectError> {
-        let (BodyPlace::Upload(place), Some(index)) = (&version.body, version.body.parts()) else {
+        let (Some(place), Some(index)) = (version.body.upload(), version.body.parts()) else {
             return Ok(Vec::new());
         };
         let rows = self.all_parts(&bucket.key_scope(key), place.upload, place.home.as_ref()).await?;

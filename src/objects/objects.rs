@@ -2,7 +2,7 @@
 //! "The catalog" in this crate means the metadata in the shards.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cairn_catalog::command::{CommandBody, KeyScope, TypedCommand};
 use cairn_catalog::query::TypedQuery;
@@ -18,7 +18,7 @@ use cairn_types::ShardId;
 use crate::error::ObjectError;
 use crate::limits::{CATALOG_CALL_MAX, SESSION_PAUSE, WAITING_BEGINNINGS_PART};
 use crate::placement_view::PlacementView;
-use crate::read::{Latencies, SuspectQueue, verify_suspects};
+use crate::read::{Latencies, SuspectQueue, TierReader, verify_suspects};
 use crate::settings::Settings;
 use crate::stage::{Hashers, HeldRun};
 
@@ -42,6 +42,7 @@ pub(crate) struct Core {
     pub(crate) latencies: Latencies,
     pub(crate) hashers: Hashers,
     pub(crate) suspect_queue: SuspectQueue,
+    pub(crate) tiers: OnceLock<Arc<dyn TierReader>>,
 }
 
 impl Objects {
@@ -65,6 +66,7 @@ impl Objects {
             latencies: Latencies::default(),
             hashers: Hashers::default(),
             suspect_queue,
+            tiers: OnceLock::new(),
             context,
             session,
             services,

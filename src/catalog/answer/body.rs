@@ -7,7 +7,7 @@ use crate::command::KeyScope;
 use crate::keys::{inline_key, part_inline_key, part_key, run_key, run_page_key};
 use crate::limits::STRETCHES_PER_ANSWER_MAX;
 use crate::query::{BodyRange, BodyStretch};
-use crate::rows::{BodyPlace, PartRow, RunPageRow, RunRow, UploadPlace, VersionRow};
+use crate::rows::{BodyPlace, PartRow, RunPageRow, RunRow, TierPlace, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
 /// Returns the stretches of the body, starting at the first byte of `range`. Also returns the stored length of the
@@ -24,22 +24,22 @@ pub(super) fn stretches<S: CatalogRead>(
     let length = version.body.stored_length();
     let Some(from) = first_byte(&version.body, range, length) else { return Ok((Vec::new(), length)) };
     let home = version.body.home(&scope.key);
-    let mut gather = Gather { state, bucket: scope.bucket, own: &scope.key, home, from, stretches: Vec::new() };
-    match &version.body {
-        BodyPlace::Absent => {}
-        BodyPlace::Inline(place) => {
-            let key = inline_key(scope.bucket, &scope.key, version.order);
-            gather.inline(&key, place.length, &Part::default())?;
+    let tier = version.body.tier().filter(|place| !place.has_copy());
+    let mut gather = Gather { state, tier, bucket: scope.bucket, own: &scope.key, home, from, stretches: Vec::new() };
+    if let BodyPlace::Inline(place) = &version.body {
+        let key = inline_key(scope.bucket, &scope.key, version.order);
+        gather.inline(&key, place.length, &Part::default())?;
+    } else if let Some(place) = version.body.upload() {
+        gather.parts(place)?;
+    } else if let Some(place) = tier {
+        gather.on_tier(place, length, &Part::default());
+    } else {
+        let mut offset = 0;
+        for place in version.body.runs() {
+            let part = Part { offset, ..Part::default() };
+            gather.run(place.run, home, place.length, &part)?;
+            offset += place.length;
         }
-        BodyPlace::Runs(places) => {
-            let mut offset = 0;
-            for place in &places.runs {
-                let part = Part { offset, ..Part::default() };
-                gather.run(place.run, home, place.length, &part)?;
-                offset += place.length;
-            }
-        }
-        BodyPlace::Upload(place) => gather.parts(place)?,
     }
     Ok((gather.stretches, length))
 }
@@ -68,6 +68,8 @@ struct Part {
 /// Collects stretches of a body, starting at offset `from`.
 struct Gather<'a, S> {
     state: &'a S,
+    /// Set if the bytes must be read from a tier.
+    tier: Option<&'a TierPlace>,
     bucket: BucketId,
     /// Object key of the version.
     own: &'a ObjectKey,
@@ -101,6 +103,10 @@ impl<S: CatalogRead> Gather<'_, S> {
                 return Err(contradiction(&key, "the part row and the version row disagree on the part's length"));
             }
             let about = Part { number: Some(part.number), offset: part.offset, salt: row.encryption_salt.clone() };
+            if let Some(tier) = self.tier {
+                self.on_tier(tier, part.length, &about);
+                continue;
+            }
             match row.body.run(self.home) {
                 None => {
                     let key = part_inline_key(self.bucket, self.home, place.upload, part.number);
@@ -110,6 +116,13 @@ impl<S: CatalogRead> Gather<'_, S> {
             }
         }
         Ok(())
+    }
+
+    fn on_tier(&mut self, place: &TierPlace, length: u64, part: &Part) {
+        if self.wants(part.offset + length) {
+            let (tier, tier_offset) = (Some(Box::new(place.object.clone())), place.offset + part.offset);
+            self.stretches.push(BodyStretch { tier, tier_offset, ..stretch(part, part.offset, length) });
+        }
     }
 
     fn inline(&mut self, key: &bytes::Bytes, length: u64, part: &Part) -> Result<(), ReadError> {

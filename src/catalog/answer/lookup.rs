@@ -10,7 +10,7 @@ use crate::command::KeyScope;
 use crate::keys::{ShardContext, part_key, version_key};
 use crate::query::{LookupTarget, LookupVersion, PartFound, PartTarget, VersionFound};
 use crate::reply::{Refusal, WrongPart};
-use crate::rows::{BodyFacts, BodyPlace, HeadRow, PartRow, ShareRow, UploadPlace, VersionKind, VersionRow};
+use crate::rows::{BodyFacts, BodyPlace, HeadRow, PartRow, ShareRow, TierPlace, UploadPlace, VersionKind, VersionRow};
 use crate::state::{CatalogRead, read_row, required_row};
 
 /// Returns a version, and where the requested bytes of its body are stored.
@@ -71,7 +71,7 @@ fn find_part<S: CatalogRead>(
     // parts out. Their rows stay until the garbage collector deletes them.
     let may_exist = is_open || version.body.parts().is_some_and(|parts| parts.contains(target.number));
     // The parts have another upload id than the client knows if they were encrypted when the upload was completed.
-    let upload = if let BodyPlace::Upload(place) = &version.body { place.upload } else { target.upload };
+    let upload = version.body.upload().map_or(target.upload, |place| place.upload);
     let key = part_key(scope.bucket, &scope.key, upload, target.number);
     let row: Option<PartRow> = if may_exist { read_row(state, &key)? } else { None };
     let attempt = row.as_ref().map(|row| row.attempt);
@@ -81,7 +81,8 @@ fn find_part<S: CatalogRead>(
         return refuse(Refusal::PartChanged(WrongPart { number: target.number, size: None }));
     }
     version.facts = row.as_ref().map(|row| facts_of_part(row, algorithm)).unwrap_or_default();
-    version.body = row.as_ref().map_or(BodyPlace::Absent, |row| body_of_part(row, upload, target.number));
+    version.body =
+        row.as_ref().map_or(BodyPlace::Absent, |row| body_of_part(&version.body, row, upload, target.number));
     let latest = !is_open && is_latest(find_head(state, scope.bucket, &scope.key)?, version.order);
     let exact = PartTarget { attempt, ..target.clone() };
     let part = Some(Box::new(PartFound { is_open, row, exact, ..PartFound::default() }));
@@ -118,8 +119,11 @@ fn facts_of_part(row: &PartRow, algorithm: Option<ChecksumAlgorithm>) -> BodyFac
     BodyFacts { size: row.size, etag: row.etag.clone(), checksums, ..BodyFacts::default() }
 }
 
-fn body_of_part(row: &PartRow, upload: UploadId, number: u16) -> BodyPlace {
+fn body_of_part(whole: &BodyPlace, row: &PartRow, upload: UploadId, number: u16) -> BodyPlace {
     let mut place = UploadPlace { upload, ..UploadPlace::default() };
     place.parts.push(number, row.length);
-    BodyPlace::Upload(place)
+    let Some(tier) = whole.tier() else { return BodyPlace::Upload(place) };
+    let part = whole.parts().and_then(|parts| parts.iter().find(|part| part.number == number));
+    let (offset, copied) = (part.map_or(0, |part| part.offset), u32::from(tier.has_copy()));
+    BodyPlace::Tier(Box::new(TierPlace { upload: Some(place), offset, copied, ..tier.clone() }))
 }

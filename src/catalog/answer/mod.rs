@@ -20,6 +20,7 @@ mod parts;
 mod region;
 mod shard;
 mod tier_list;
+mod tiered;
 mod walk;
 mod walked;
 
@@ -33,8 +34,9 @@ use crate::query::{
     GetOpenSessions, GetReplicators, GetRoster, GetShard, GetTiers, GetUpload, GroupCounts, ListAccessKeys,
     ListAccountUsers, ListAccounts, ListArrivingUploads, ListBuckets, ListDegraded, ListDeletedBuckets,
     ListFingerprints, ListGarbage, ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders,
-    ListRegionDocuments, ListRemovals, ListRuns, ListSetAside, ListSharesWithClasses, ListUntidyShares, ListUploads,
-    ListVersions, LookupVersion, PartRows, Query, RunBlobs, SessionState, TypedQuery, WalkVersions,
+    ListRegionDocuments, ListRemovals, ListRuns, ListSetAside, ListSharesWithClasses, ListTierObjects,
+    ListUntidyShares, ListUploads, ListVersions, LookupVersion, PartRows, Query, RunBlobs, SessionState, TypedQuery,
+    WalkVersions,
 };
 use crate::reply::Refusal;
 use crate::state::{CatalogRead, ReadError};
@@ -78,6 +80,7 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         }
         Query::CheckBlobs(query) => blobs::check(state, shard, query).map(CheckBlobs::pack),
         Query::ListGarbage(query) => garbage::list(state, shard, query).map(ListGarbage::pack),
+        Query::ListTierObjects(query) => tiered::list(state, shard, query).map(ListTierObjects::pack),
         Query::GroupCounts(query) => garbage::group_counts(state, shard, query).map(GroupCounts::pack),
         Query::ListDegraded(query) => garbage::degraded(state, shard, query).map(ListDegraded::pack),
         Query::BucketUsage(query) => shard::usage(state, shard, query).map(BucketUsage::pack),

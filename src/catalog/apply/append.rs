@@ -191,6 +191,8 @@ fn first_part<S: CatalogRead>(
             runs::change_holder(draft, &row_key(place.run), &Holder::Version(source.order), holder)?;
             Ok(Some((PartBody::of_run(place.run, home, own), place.length)))
         }
+        // The gateway recalls a tiered version before it appends, so this version has just moved.
+        BodyPlace::Tier(_) => refuse(Refusal::SourceChanged),
         BodyPlace::Absent | BodyPlace::Inline(_) | BodyPlace::Upload(_) => Ok(None),
     }
 }

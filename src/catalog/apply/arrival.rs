@@ -21,7 +21,7 @@ use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody};
 use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
-use super::{arriving_upload, late_arrival, removal, sender};
+use super::{arriving_upload, late_arrival, removal, sender, tier_copy};
 use crate::command::{ArrivalTerms, Arrive, ArriveRemoval, ArrivingBody, NoteRemoval, SenderAccess};
 use crate::format::{REPLICA_DEFAULTS_FORMAT, SECOND_COPY_FORMAT, SHARED_REMOVALS_FORMAT};
 use crate::keys::{removal_key, reserved_id_key, version_key};
@@ -232,7 +232,11 @@ fn replace_body<S: CatalogRead>(
     KeyEdit::read(draft, scope, terms.versioning)?.release_body(draft, &version, OldBody::Discard)?;
     let Some(body) = take_body(draft, share, command)? else { return refuse(Refusal::OutOfBounds) };
     // The parts of the upload that created the version are garbage now, so a lookup by that upload must find nothing.
-    draft.put(version_key(scope.bucket, &scope.key, version.order), &VersionRow { body, upload: None, ..version });
+    let after = VersionRow { body, upload: None, ..version.clone() };
+    match version.body.tier() {
+        Some(_) => tier_copy::store_moved(draft, share, scope, &version, &after)?,
+        None => draft.put(version_key(scope.bucket, &scope.key, version.order), &after),
+    }
     Ok(Arrived::Changed)
 }
 

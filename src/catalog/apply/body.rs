@@ -11,12 +11,12 @@ use cairn_types::{BucketId, ObjectKey, VersionOrder};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use super::runs;
+use super::{runs, tier_objects};
 use crate::command::{Body, KeyScope};
 use crate::keys::{inline_key, run_key};
 use crate::limits::INLINE_BYTES_MAX;
 use crate::reply::Refusal;
-use crate::rows::{BodyPlace, Holder, InlinePlace, RunPlace, RunPlaces, UploadPlace, VersionRow};
+use crate::rows::{BodyPlace, Holder, InlinePlace, RunPlace, RunPlaces, TierPlace, UploadPlace, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Stores `body` as the body of the version that `order` identifies.
@@ -53,6 +53,10 @@ pub(super) fn move_body<S: CatalogRead>(
     // it differs from `to`.
     let home = source.body.home(from);
     let named_home = (home != to).then(|| home.clone());
+    for place in source.body.runs() {
+        let key = run_key(bucket, home, place.run);
+        runs::change_holder(draft, &key, &Holder::Version(source.order), Holder::Version(order))?;
+    }
     Ok(match &source.body {
         BodyPlace::Absent => source.body.clone(),
         BodyPlace::Inline(_) => {
@@ -61,12 +65,12 @@ pub(super) fn move_body<S: CatalogRead>(
             source.body.clone()
         }
         BodyPlace::Upload(place) => BodyPlace::Upload(UploadPlace { home: named_home, ..place.clone() }),
-        BodyPlace::Runs(places) => {
-            for place in &places.runs {
-                let key = run_key(bucket, home, place.run);
-                runs::change_holder(draft, &key, &Holder::Version(source.order), Holder::Version(order))?;
-            }
-            BodyPlace::Runs(RunPlaces { home: named_home, ..places.clone() })
+        BodyPlace::Runs(places) => BodyPlace::Runs(RunPlaces { home: named_home, ..places.clone() }),
+        BodyPlace::Tier(place) => {
+            tier_objects::mark_used(draft, place, bucket, to, order)?;
+            let upload = place.upload.clone().map(|upload| UploadPlace { home: named_home.clone(), ..upload });
+            let runs = place.runs.clone().map(|runs| RunPlaces { home: named_home, ..runs });
+            BodyPlace::Tier(Box::new(TierPlace { upload, runs, ..(**place).clone() }))
         }
     })
 }

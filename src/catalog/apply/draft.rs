@@ -9,8 +9,8 @@ use cairn_types::{FormatNumber, GroupId, LogIndex, RequestNumber, SessionId, Uni
 
 use crate::command::Command;
 use crate::format::format_of;
-use crate::keys::{ShardContext, garbage_key, group_counts_key};
-use crate::rows::{BlobPlace, GarbageId, GarbageRow, GroupCountsRow, Row, SessionRow};
+use crate::keys::{ShardContext, garbage_key, group_counts_key, tier_counts_key};
+use crate::rows::{BlobPlace, GarbageId, GarbageRow, GroupCountsRow, Row, SessionRow, TierCounts};
 use crate::state::{CatalogRead, ReadError, Write, contradiction, read_row, required_row};
 
 /// A command that is being applied: the state it reads, its sender, and its changes so far. `get` and `required` return
@@ -35,6 +35,8 @@ pub(super) struct Draft<'a, S> {
     /// The rows that count the blobs of placement groups, by row key. Holds only the rows that this command has
     /// changed.
     group_counts: BTreeMap<Bytes, GroupCountsRow>,
+    /// The same for the rows that count the objects on tiers.
+    tier_counts: BTreeMap<Bytes, TierCounts>,
 }
 
 impl<'a, S: CatalogRead> Draft<'a, S> {
@@ -51,6 +53,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
             garbage_rows: 0,
             blobs_uncounted: 0,
             group_counts: BTreeMap::new(),
+            tier_counts: BTreeMap::new(),
         }
     }
 
@@ -118,6 +121,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
     pub(super) fn clear(&mut self) {
         self.writes.clear();
         self.group_counts.clear();
+        self.tier_counts.clear();
     }
 
     /// Returns all writes of the command, including the changed blob counts of the placement groups.
@@ -128,17 +132,37 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
                 false => self.put(key, &row),
             }
         }
+        for (key, row) in std::mem::take(&mut self.tier_counts) {
+            match row.is_empty() {
+                true => self.delete(key),
+                false => self.put(key, &row),
+            }
+        }
         self.writes
+    }
+
+    /// Returns the counts of a tier, with the changes of this command.
+    pub(super) fn tier_counts(&mut self, tier: &str) -> Result<&mut TierCounts, ReadError> {
+        changed_row(self.state, &mut self.tier_counts, tier_counts_key(self.shard.shard, tier))
     }
 
     /// Returns the row that counts the blobs of a placement group, with the changes of this command.
     fn group_counts(&mut self, group: GroupId) -> Result<&mut GroupCountsRow, ReadError> {
-        match self.group_counts.entry(group_counts_key(self.shard.shard, group)) {
-            Entry::Occupied(entry) => Ok(entry.into_mut()),
-            Entry::Vacant(entry) => {
-                let row = read_row(self.state, entry.key())?.unwrap_or_default();
-                Ok(entry.insert(row))
-            }
+        changed_row(self.state, &mut self.group_counts, group_counts_key(self.shard.shard, group))
+    }
+}
+
+/// Returns a row of `changed`. The first use reads the row from `state`.
+fn changed_row<'a, R: Row + Default>(
+    state: &impl CatalogRead,
+    changed: &'a mut BTreeMap<Bytes, R>,
+    key: Bytes,
+) -> Result<&'a mut R, ReadError> {
+    match changed.entry(key) {
+        Entry::Occupied(entry) => Ok(entry.into_mut()),
+        Entry::Vacant(entry) => {
+            let row = read_row(state, entry.key())?.unwrap_or_default();
+            Ok(entry.insert(row))
         }
     }
 }

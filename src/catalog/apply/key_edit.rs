@@ -20,7 +20,7 @@ use super::draft::Draft;
 use super::halt::Halt;
 use super::lock::{Bypass, check_removable};
 use super::share::Share;
-use super::{removal, runs};
+use super::{removal, runs, tier_objects};
 use crate::command::KeyScope;
 use crate::keys::{
     Table, head_key, inline_key, marked_head_key, object_prefix, prefix_range, removal_key, reserved_id_key,
@@ -277,26 +277,33 @@ impl KeyEdit {
         version: &VersionRow,
         old_body: OldBody,
     ) -> Result<(), ReadError> {
-        match &version.body {
-            BodyPlace::Absent => {}
-            BodyPlace::Inline(_) => draft.delete(inline_key(self.bucket, &self.key, version.order)),
-            BodyPlace::Runs(_) | BodyPlace::Upload(_) if old_body == OldBody::Moved => {}
-            BodyPlace::Runs(places) => {
-                let holder = Holder::Version(version.order);
-                for place in &places.runs {
-                    runs::discard(draft, self.bucket, version.body.home(&self.key), place.run, &holder)?;
-                }
-            }
-            BodyPlace::Upload(place) => {
-                let garbage = UploadGarbage {
-                    bucket: self.bucket,
-                    key: version.body.home(&self.key).clone(),
-                    upload: place.upload,
-                    named: NumberSet::default(),
-                    ..UploadGarbage::default()
-                };
-                draft.put_garbage(&GarbageRow::Upload(garbage));
-            }
+        if let BodyPlace::Inline(_) = version.body {
+            draft.delete(inline_key(self.bucket, &self.key, version.order));
+        }
+        if old_body == OldBody::Moved {
+            return Ok(());
+        }
+        for place in version.body.runs() {
+            runs::discard(
+                draft,
+                self.bucket,
+                version.body.home(&self.key),
+                place.run,
+                &Holder::Version(version.order),
+            )?;
+        }
+        if let Some(place) = version.body.upload() {
+            let garbage = UploadGarbage {
+                bucket: self.bucket,
+                key: version.body.home(&self.key).clone(),
+                upload: place.upload,
+                named: NumberSet::default(),
+                ..UploadGarbage::default()
+            };
+            draft.put_garbage(&GarbageRow::Upload(garbage));
+        }
+        if let Some(place) = version.body.tier() {
+            tier_objects::mark_unused(draft, &place.object)?;
         }
         Ok(())
     }

@@ -50,7 +50,10 @@ mod sender;
 mod session;
 mod share;
 mod stand_in;
+mod tier_copy;
 mod tier_list;
+mod tier_move;
+mod tier_objects;
 mod unroll;
 mod update;
 

@@ -171,6 +171,7 @@ pub(super) fn discard_part_body<S: CatalogRead>(
     replaced_by: Option<&PartBody>,
 ) -> Result<(), ReadError> {
     match &part.body {
+        PartBody::Tier => Ok(()),
         PartBody::Inline(_) if matches!(replaced_by, Some(PartBody::Inline(_))) => Ok(()),
         PartBody::Inline(_) => {
             draft.delete(part_inline_key(scope.bucket, &scope.key, holder.upload, holder.number));

@@ -63,6 +63,10 @@ pub(super) fn replace_metadata<S: CatalogRead>(
         return refuse(Refusal::SourceChanged);
     }
     let source: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, command.source))?;
+    // The bytes must leave the tier together with the class, so the gateway has to copy them.
+    if source.body.tier().is_some() && source.meta.class != command.meta.class {
+        return refuse(Refusal::SourceChanged);
+    }
     let order = edit.next_order(draft);
     let body = move_body(draft, scope.bucket, &scope.key, &source, &scope.key, order)?;
     let mut version =

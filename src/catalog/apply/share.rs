@@ -104,6 +104,10 @@ impl Share {
         usage.versions += 1;
         let bytes = usage.bytes.entry(version.meta.class).or_default();
         *bytes = bytes.saturating_add(version.facts.size);
+        if version.body.tier().is_some() && version.facts.size > 0 {
+            let tiered = usage.tiered_bytes.entry(version.meta.class).or_default();
+            *tiered = tiered.saturating_add(version.facts.size);
+        }
     }
 
     /// Removes a version from the counters.
@@ -117,6 +121,10 @@ impl Share {
         decrease(usage.bytes.entry(class).or_default(), version.facts.size, &self.key)?;
         // Drop storage classes with 0 bytes, so that the map is the same as if it were computed from scratch.
         usage.bytes.retain(|_, bytes| *bytes > 0);
+        if version.body.tier().is_some() {
+            decrease(usage.tiered_bytes.entry(class).or_default(), version.facts.size, &self.key)?;
+            usage.tiered_bytes.retain(|_, bytes| *bytes > 0);
+        }
         Ok(())
     }
 

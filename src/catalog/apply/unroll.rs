@@ -13,7 +13,8 @@ use crate::keys::{KeyRange, ObjectRowKey, Table, garbage_key, object_range, part
 use crate::limits::{UNROLL_STEP, UNROLL_STEP_BLOBS};
 use crate::reply::Stepped;
 use crate::rows::{
-    ArrivingUploadRow, BucketGarbage, GarbageId, GarbageRow, NumberSet, PartHolder, PartRow, UploadGarbage, UploadRow,
+    ArrivingUploadRow, BucketGarbage, GarbageId, GarbageRow, NumberSet, PartBody, PartHolder, PartRow, UploadGarbage,
+    UploadRow,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 use cairn_types::{ObjectKey, UploadId};
@@ -47,8 +48,14 @@ fn unroll_upload<S: CatalogRead>(
         taken += 1;
         if !row.named.contains(u64::from(number)) {
             let part: PartRow = decode_row(&key, value)?;
-            discard_part_body(draft, &scope, PartHolder { upload: row.upload, number }, &part, None)?;
-            draft.delete(key);
+            let holder = PartHolder { upload: row.upload, number };
+            if !row.bytes_only {
+                discard_part_body(draft, &scope, holder, &part, None)?;
+                draft.delete(key);
+            } else if part.copied_at < id.index && part.body != PartBody::Tier {
+                discard_part_body(draft, &scope, holder, &part, None)?;
+                draft.put(key, &PartRow { body: PartBody::Tier, ..part });
+            }
         }
         if draft.blobs_uncounted >= UNROLL_STEP_BLOBS {
             break;

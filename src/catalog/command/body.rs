@@ -25,7 +25,11 @@ use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, Re
 use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 use super::tier_list::{DeleteTier, PutTier};
-use crate::reply::{Acted, Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Stepped};
+use super::tiered::{
+    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, RecallVersion, RestoreVersion,
+    SwitchToTier,
+};
+use crate::reply::{Acted, Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Restoring, Stepped};
 use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster};
 
 commands! {
@@ -282,6 +286,46 @@ commands! {
             shard: Data, session: Required, format: FIRST_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: replace::replace_blob;
+
+        110 => BeginTierMove(Box<BeginTierMove>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: true, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_move::begin;
+
+        111 => SwitchToTier(Box<SwitchToTier>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_move::switch;
+
+        112 => AdoptTierObject(Box<AdoptTierObject>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_move::adopt;
+
+        113 => AdvanceTierObject(Box<AdvanceTierObject>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_objects::advance;
+
+        114 => RestoreVersion(Box<RestoreVersion>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: true, changes_context: false, checks_objects: false,
+            reply: Restoring, handler: tier_copy::restore;
+
+        115 => RecallVersion(Box<RecallVersion>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: true, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_copy::recall;
+
+        116 => CopyFromTier(Box<CopyFromTier>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: true, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_copy::copy;
+
+        117 => DropTierCopy(Box<DropTierCopy>),
+            shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_copy::drop_copy;
 
         /// Creates the cluster.
         60 => InitCluster(Box<InitCluster>),

@@ -21,6 +21,7 @@ mod object;
 mod region;
 mod session;
 mod tier_list;
+mod tiered;
 mod typed;
 
 use cairn_types::record::record;
@@ -63,6 +64,10 @@ pub use object::{
 pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 pub use tier_list::{DeleteTier, PutTier};
+pub use tiered::{
+    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, RecallVersion, RestoreVersion,
+    SwitchToTier, TierStep, TierSwitch,
+};
 pub use typed::{
     ClearDegraded, FinishRestore, MarkDegraded, Noop, RaiseFormat, RequireRelease, SetRange, SetRegionNumber, StandIn,
     TypedCommand,

@@ -11,6 +11,7 @@ mod position;
 mod root;
 mod shard;
 mod table;
+mod tiered;
 
 pub use object::{
     ObjectRowKey, arriving_upload_key, head_key, inline_key, marked_head_key, object_prefix, order_suffix,
@@ -31,6 +32,7 @@ pub use shard::{
     replies_prefix, reply_key, sender_epoch_key, session_key, shard_key, shard_prefix, share_key,
 };
 pub use table::Table;
+pub use tiered::{tier_counts_key, tier_object_key, tier_queue_key};
 
 use bytes::Bytes;
 

@@ -63,6 +63,12 @@ pub enum Table {
     Shard = 48,
     /// The shard's format number.
     Format = 49,
+    /// The shard's objects on tiers, by tier and id.
+    TierObject = 52,
+    /// Copies of those rows of `TierObject` that wait for work, by tier, state and time.
+    TierQueue = 53,
+    /// Counts of the rows of `TierObject`, by tier.
+    TierCounts = 54,
     /// Written only in upgrade tests, by a build that acts as the next release.
     StandIn = 63,
     Cluster = 64,
@@ -125,7 +131,7 @@ impl Table {
     ];
 
     /// Tables that every shard has. In their row keys, a shard id follows the table number.
-    pub const OF_SHARDS: [Self; 17] = [
+    pub const OF_SHARDS: [Self; 20] = [
         Self::Horizon,
         Self::Session,
         Self::Reply,
@@ -143,6 +149,9 @@ impl Table {
         Self::StandIn,
         Self::Reader,
         Self::News,
+        Self::TierObject,
+        Self::TierQueue,
+        Self::TierCounts,
     ];
 
     /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.

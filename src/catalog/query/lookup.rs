@@ -6,7 +6,7 @@ use cairn_types::{ObjectKey, RunId, UploadId, VersionId, VersionOrder};
 
 use super::feed::Delivery;
 use crate::command::KeyScope;
-use crate::rows::{AttemptId, BlobPlace, PartRow, VersionRow};
+use crate::rows::{AttemptId, BlobPlace, PartRow, TierObject, VersionRow};
 
 record_choice! {
     /// Says which version to look up. It has the variants of a [`VersionSelector`](cairn_types::s3::VersionSelector),
@@ -72,9 +72,8 @@ record! {
 }
 
 record! {
-    /// A "stretch": consecutive bytes of a body, and where they are stored. There are two kinds of stretch. One
-    /// is a small body or part whose bytes are in the metadata ("inline"). The other consists of the blobs in one row
-    /// of a run.
+    /// A "stretch": consecutive bytes of a body, and where they are stored. A stretch is a small body or part whose
+    /// bytes are in the metadata ("inline"), or the blobs in one row of a run, or a body or part on a tier.
     pub struct BodyStretch {
         /// Offset of the first byte in the stored body.
         1 => pub offset: u64,
@@ -94,6 +93,10 @@ record! {
         8 => pub encryption_salt: Bytes,
         /// The object key under which the run is stored. Set only if it differs from the version's key, after a rename.
         9 => pub label: Option<ObjectKey>,
+        /// The object that contains the bytes, if they must be read from a tier.
+        10 => pub tier: Option<Box<TierObject>>,
+        /// Offset of the stretch's first byte in that object.
+        11 => pub tier_offset: u64,
     }
 }
 

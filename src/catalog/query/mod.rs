@@ -17,6 +17,7 @@ mod members;
 mod multipart;
 mod region;
 mod shard;
+mod tiered;
 mod typed;
 mod walk;
 
@@ -52,6 +53,7 @@ pub use members::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, Open
 pub use multipart::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 pub use region::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
 pub use shard::{BucketUsage, SessionStanding, SessionState, ShareFound};
+pub use tiered::{ListTierObjects, TierObjectPage};
 pub use typed::{
     FindRegionDocument, GetCluster, GetFormat, GetMaps, GetMembers, GetOpenSessions, GetReplicators, GetRoster,
     GetShard, GetTiers, ListAccountUsers, ListArrivingUploads, ListRemovals, TypedQuery,
@@ -115,6 +117,8 @@ record_choice! {
         30 => ListNews(ListNews),
         /// The shard's row about itself.
         31 => Shard,
+        /// A data shard's records of its objects on a tier.
+        116 => ListTierObjects(ListTierObjects),
         /// A bucket, by name or id.
         40 => FindBucket(FindBucket),
         /// The buckets of a namespace, optionally filtered by owner.
@@ -193,6 +197,7 @@ record_choice! {
         29 => Shares(SharePage),
         30 => News(NewsPage),
         31 => Shard(ShardRow),
+        116 => TierObjects(TierObjectPage),
         40 => Bucket(Box<BucketFound>),
         41 => Buckets(BucketPage),
         42 => DeletedBuckets(DeletedBuckets),

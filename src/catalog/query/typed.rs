@@ -3,6 +3,7 @@
 use super::job::{
     FindJobPlace, GetJobOrders, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets,
 };
+use super::tiered::{ListTierObjects, TierObjectPage};
 use super::walk::{ListSharesWithClasses, WalkPage, WalkVersions};
 use super::{
     AccessKeyFound, AccessKeyPage, AccountPage, Answer, ArrivingUploadPage, BucketFound, BucketPage, BucketUsage,
@@ -127,6 +128,7 @@ typed_queries! {
     ListArrivingUploads as ListArrivingUploads(query.0) => ArrivingUploads(ArrivingUploadPage),
     CheckBlobs as CheckBlobs(query) => Checked(CheckedBlobs),
     ListGarbage as ListGarbage(query) => Garbage(GarbagePage),
+    ListTierObjects as ListTierObjects(query) => TierObjects(TierObjectPage),
     GroupCounts as GroupCounts(query) => GroupCounts(GroupCountsPage),
     ListDegraded as ListDegraded(query) => Degraded(DegradedPage),
     BucketUsage as BucketUsage(query) => Share(ShareFound),

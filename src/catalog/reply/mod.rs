@@ -82,6 +82,19 @@ record! {
 }
 
 record_enum! {
+    /// The effect of RestoreObject.
+    pub enum Restoring {
+        1 => Started,
+        /// An earlier request has started the restore, and the copy is not complete yet.
+        2 => InProgress,
+        /// The copy exists, and has a new date.
+        3 => Extended,
+        /// The bytes are not on an archive tier.
+        4 => NotArchived,
+    }
+}
+
+record_enum! {
     /// The effect of an *arrival*: a version, change or removal that replication has brought from another bucket.
     pub enum Arrived {
         /// The version was already here, and the arrival brought no newer tags, ACL or lock.
@@ -164,6 +177,7 @@ record_choice! {
         20 => Arrived(Arrived),
         /// The id of the upload that collects the parts of a large version from another bucket.
         21 => ArrivingUpload(UploadId),
+        116 => Restoring(Restoring),
     }
 }
 
@@ -198,6 +212,7 @@ reply_values! {
     Completed(Completed),
     Acted(Acted),
     Stepped(Stepped),
+    Restoring(Restoring),
     Replicators(ReplicatorRoster),
     SessionOpened(SessionId),
     NodeRegistered(NodeId),

@@ -31,6 +31,9 @@ record! {
         4 => pub named: NumberSet,
         /// Parts up to this number have already been processed.
         5 => pub done: u16,
+        /// If true, the version is on a tier: the part rows stay, and lose only their bytes. Bytes that were copied
+        /// back after this row was written are kept.
+        6 => pub bytes_only: bool,
     }
 }
 

@@ -5,7 +5,7 @@ use cairn_types::s3::{ETag, StorageClass};
 use cairn_types::{CanonicalId, VersionOrder};
 
 use super::checksum::ChecksumForm;
-use super::version::{VersionKind, VersionRow};
+use super::version::{RestoreState, VersionKind, VersionRow};
 
 record! {
     /// The properties of a key's latest version that appear in listings.
@@ -21,6 +21,8 @@ record! {
         6 => pub checksums: Vec<ChecksumForm>,
         /// Whether the latest version is the null version.
         7 => pub null: bool,
+        /// The temporary copy of an archived version.
+        8 => pub restore: Option<Box<RestoreState>>,
     }
 }
 
@@ -58,6 +60,7 @@ impl HeadSummary {
             owner: version.meta.owner.clone(),
             checksums: version.facts.checksums.iter().map(form).collect(),
             null: version.null,
+            restore: version.restore().cloned().map(Box::new),
             ..Self::default()
         }
     }

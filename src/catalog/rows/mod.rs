@@ -27,6 +27,7 @@ mod session;
 mod shard;
 mod share;
 mod tier_list;
+mod tiered;
 mod upload;
 mod version;
 mod version_state;
@@ -62,6 +63,7 @@ pub use session::{GenerationRow, HorizonRow, LeaseRow, SessionRow};
 pub use shard::{DigestRow, FormatRow, RangeRow, ReleaseInfo, ShardRow};
 pub use share::{ShareRow, ShareState, Usage};
 pub use tier_list::{TierList, TierRow, TierState};
+pub use tiered::{TierCounts, TierObject, TierObjectRow, TierObjectState, TierPlace};
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadOrigin, UploadRow, UploadState};
 pub use version::{
     BodyFacts, BodyPlace, InlinePlace, ObjectLock, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces,

@@ -32,6 +32,8 @@ record! {
         5 => pub uploads: u64,
         /// Total size of the parts of open uploads, in bytes.
         6 => pub part_bytes: u64,
+        /// The portion of `bytes` that is on tiers.
+        7 => pub tiered_bytes: BTreeMap<StorageClass, u64>,
     }
 }
 

@@ -97,6 +97,8 @@ record_choice! {
         2 => Run(RunId),
         /// In a run under another object key, because the object was renamed and later appended to.
         3 => RunElsewhere(RunElsewhere),
+        /// Only in the version's object on a tier.
+        4 => Tier,
     }
 }
 
@@ -114,7 +116,7 @@ impl PartBody {
     /// under which the part's row is stored.
     pub fn run<'a>(&'a self, home: &'a ObjectKey) -> Option<(RunId, &'a ObjectKey)> {
         match self {
-            Self::Inline(_) => None,
+            Self::Inline(_) | Self::Tier => None,
             Self::Run(run) => Some((*run, home)),
             Self::RunElsewhere(place) => Some((place.run, &place.key)),
         }
@@ -142,5 +144,7 @@ record! {
         9 => pub encryption_salt: Bytes,
         /// If the part is encrypted: its checksums, as an encrypted `SecretChecksums` record.
         10 => pub sealed_checksums: Bytes,
+        /// Log index of the command that last copied the bytes back from a tier.
+        11 => pub copied_at: LogIndex,
     }
 }

@@ -13,6 +13,7 @@ use super::encryption::Encryption;
 use super::feed::FeedMark;
 use super::part_index::PartIndex;
 use super::replica::{FirstTags, Replica, Stamps};
+use super::tiered::TierPlace;
 
 record_enum! {
     pub enum VersionKind {
@@ -26,8 +27,7 @@ record_enum! {
 }
 
 record! {
-    /// State of the temporary copy that S3's RestoreObject makes of an archived object. Cairn does not support this
-    /// yet.
+    /// State of the temporary copy that S3's RestoreObject makes of an archived object.
     #[derive(Eq)]
     pub struct RestoreState {
         /// Whether the copy is still being made.
@@ -53,7 +53,7 @@ record! {
         8 => pub tags: Vec<(String, String)>,
         /// ACL, encoded by the policy layer; absent means private to the owner.
         9 => pub acl: Option<Bytes>,
-        /// The temporary copy of an archived object.
+        /// Never set. The state of a temporary copy is in `TierPlace`, which a copy of the object does not inherit.
         12 => pub restore: Option<RestoreState>,
     }
 }
@@ -131,6 +131,8 @@ record_choice! {
         3 => Runs(RunPlaces),
         /// In parts.
         4 => Upload(UploadPlace),
+        /// On a tier.
+        5 => Tier(Box<TierPlace>),
     }
 }
 
@@ -142,25 +144,51 @@ impl BodyPlace {
             Self::Inline(place) => place.length,
             Self::Runs(places) => places.runs.iter().map(|run| run.length).sum(),
             Self::Upload(place) => place.parts.bytes(),
+            Self::Tier(place) => place.upload.as_ref().map_or(place.object.length, |upload| upload.parts.bytes()),
         }
     }
 
     /// Returns the parts that clients see; `None` if they see the body as one piece.
     pub fn parts(&self) -> Option<&PartIndex> {
+        self.upload().filter(|place| !place.pieces).map(|place| &place.parts)
+    }
+
+    /// Returns where the rows of the body's parts are, also if the bytes are on a tier.
+    pub fn upload(&self) -> Option<&UploadPlace> {
         match self {
-            Self::Upload(place) => (!place.pieces).then_some(&place.parts),
+            Self::Upload(place) => Some(place),
+            Self::Tier(place) => place.upload.as_ref(),
             Self::Absent | Self::Inline(_) | Self::Runs(_) => None,
         }
+    }
+
+    /// Returns the runs that the version itself holds. The runs of parts are not included.
+    pub fn runs(&self) -> &[RunPlace] {
+        self.run_places().map_or(&[], |places| &places.runs)
+    }
+
+    fn run_places(&self) -> Option<&RunPlaces> {
+        match self {
+            Self::Runs(places) => Some(places),
+            Self::Tier(place) => place.runs.as_ref(),
+            Self::Absent | Self::Inline(_) | Self::Upload(_) => None,
+        }
+    }
+
+    pub fn tier(&self) -> Option<&TierPlace> {
+        if let Self::Tier(place) = self { Some(place) } else { None }
+    }
+
+    /// Returns whether a move to a tier takes these bytes along. Inline bytes stay in the metadata.
+    pub fn can_move_to_tier(&self) -> bool {
+        !matches!(self, Self::Inline(_)) && self.stored_length() > 0
     }
 
     /// Returns the object key under which the body's runs or parts are stored. This is normally `own`, the version's
     /// key. After a rename, it is an earlier key of the object.
     pub fn home<'a>(&'a self, own: &'a ObjectKey) -> &'a ObjectKey {
-        let home = match self {
-            Self::Absent | Self::Inline(_) => None,
-            Self::Runs(places) => places.home.as_ref(),
-            Self::Upload(place) => place.home.as_ref(),
-        };
+        let of_runs = || self.run_places()?.home.as_ref();
+        let home = self.upload().map_or_else(of_runs, |place| place.home.as_ref());
         home.unwrap_or(own)
     }
 }
@@ -261,6 +289,11 @@ impl VersionRow {
     /// Returns the version id that clients see.
     pub fn id(&self) -> VersionId {
         VersionId::of(self.order, self.null, self.reserved_id)
+    }
+
+    /// Returns the state of the temporary copy of an archived version.
+    pub fn restore(&self) -> Option<&RestoreState> {
+        self.body.tier()?.restore.as_ref()
     }
 
     pub fn last_modified(&self) -> UnixMillis {

@@ -693,6 +693,42 @@ fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("filter that adopts replicas", bucket_document_key(bucket, "filter"), row);
 }
 
+fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: UploadId) {
+    let (shard, id, order) = (ShardId(3), cairn_types::TierObjectId([7; 16]), order(1_000));
+    let object = TierObject { tier: "cold".into(), id, length: 9 };
+    let place = TierPlace {
+        object: object.clone(),
+        archive: true,
+        upload: Some(UploadPlace { upload, ..UploadPlace::default() }),
+        runs: Some(RunPlaces { runs: vec![RunPlace { run: RunId(blob(1)), length: 9 }], ..RunPlaces::default() }),
+        copied: 1,
+        restore: Some(RestoreState { ongoing: true, ..RestoreState::default() }),
+        keep_millis: 2,
+        recalled: true,
+        ..TierPlace::default()
+    };
+    let version = VersionRow { body: BodyPlace::Tier(Box::new(place)), ..VersionRow::default() };
+    golden.row(
+        "head with a restore",
+        head_key(bucket, key),
+        HeadRow { summary: HeadSummary::of(&version), ..HeadRow::default() },
+    );
+    golden.row("version on a tier", version_key(bucket, key, order), version);
+    golden.row(
+        "part on a tier",
+        part_key(bucket, key, upload, 1),
+        PartRow { body: PartBody::Tier, copied_at: LogIndex(4), ..PartRow::default() },
+    );
+    let parts = UploadGarbage { bucket, key: key.clone(), upload, bytes_only: true, ..UploadGarbage::default() };
+    golden.row("garbage bytes of parts", garbage_key(shard, GarbageId::default()), GarbageRow::Upload(parts));
+    let (state, time, session) = (TierObjectState::Intent, UnixMillis(5), SessionId(6));
+    let row = TierObjectRow { object, state, time, bucket, key: key.clone(), order, session, ..Default::default() };
+    golden.row("tier object", tier_object_key(shard, "cold", id), row.clone());
+    golden.row("tier queue", tier_queue_key(shard, "cold", state, time, id), row);
+    let counts = TierCounts { versions: 1, bytes: 2, intents: 3, garbage: 4, ..TierCounts::default() };
+    golden.row("tier counts", tier_counts_key(shard, "cold"), counts);
+}
+
 fn replica_defaults(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     let mut parts = PartIndex::default();
     parts.push(1, 3);
@@ -733,6 +769,7 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     arrivals(&mut golden, bucket, &key, upload);
     format_2(&mut golden, bucket, &key);
     jobs(&mut golden, bucket);
+    tiered(&mut golden, bucket, &key, upload);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();
     // The path is relative to the package, where cargo runs tests. Do not use `CARGO_MANIFEST_DIR`: a cached test

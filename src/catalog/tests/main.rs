@@ -34,6 +34,7 @@ mod script {
     pub(crate) mod parse;
     pub(crate) mod root;
     pub(crate) mod tidy;
+    pub(crate) mod tiered;
 }
 mod scripts;
 mod support;

@@ -156,7 +156,8 @@ fn can_keep_bytes(
         let stored = object_checksum(&version.facts, parts_count(version));
         matches!(stored, Some(ObjectChecksum::FullObject(value)) if value.algorithm() == requested)
     });
-    overwrites_source && has_requested_checksum && keeps_encryption(found, encryption)
+    // A copy onto itself is the way in which clients take an object off its tier.
+    overwrites_source && version.body.tier().is_none() && has_requested_checksum && keeps_encryption(found, encryption)
 }
 
 /// Returns whether the stored bytes already have the requested encryption: source and copy are both unencrypted, or

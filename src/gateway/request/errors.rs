@@ -68,6 +68,8 @@ impl From<ObjectError> for CallFailure {
                 S3Error::new(S3ErrorCode::BadDigest).element("CalculatedDigest", calculated.to_string())
             }
             ObjectError::ChecksumMissing(number) => checksum_missing(number),
+            ObjectError::Tiered(error) => return error.into(),
+            ObjectError::NotCopiedBack(error) => return error.into(),
             ObjectError::PartChanged(_)
             | ObjectError::Sealed(_)
             | ObjectError::StagedLost

@@ -32,6 +32,12 @@ impl BodyStream {
         Self { pieces: stream::iter([Err(error)]).boxed(), _open: None, _memory: None }
     }
 
+    /// Waits for the first piece. A copy does this before it reserves memory, because a tier can hang.
+    pub(crate) async fn begun(mut self) -> Self {
+        let Some(first) = self.next().await else { return Self { pieces: stream::empty().boxed(), ..self } };
+        Self { pieces: stream::iter([first]).chain(self.pieces).boxed(), ..self }
+    }
+
     /// Creates a stream of the stored bytes that `walk` covers, decrypted if `decryptor` is given. `open` keeps the
     /// garbage collector from deleting the bytes.
     pub(super) fn new(core: Arc<Core>, walk: Walk, decryptor: Option<Decryptor>, open: Option<Arc<OpenRead>>) -> Self {
@@ -42,8 +48,10 @@ impl BodyStream {
         let reads_ahead = length > WINDOW_BYTES && core.read_budget.free_bytes() > core.settings.readahead_bytes() / 2;
         let windows = if reads_ahead { WINDOWS_AHEAD } else { 1 };
         let needs_memory = length > NARROW_WINDOW_BYTES;
+        // A read from a tier takes nothing from the budget, so that a tier that hangs slows no other read.
+        let may_reserve = needs_memory && !walk.begins_on_tier();
         let memory =
-            needs_memory.then(|| core.read_budget.try_take(length.min(windows as u64 * WINDOW_BYTES))).flatten();
+            may_reserve.then(|| core.read_budget.try_take(length.min(windows as u64 * WINDOW_BYTES))).flatten();
         let (walk, ahead) = if needs_memory && memory.is_none() { (walk.narrow(), 1) } else { (walk, windows) };
         let version = walk.version();
         let windows = stream::try_unfold(walk, |mut walk| async move {

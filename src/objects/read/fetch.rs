@@ -22,7 +22,7 @@ use futures::stream::FuturesUnordered;
 
 use super::cells::{Stripes, WindowCells};
 use super::lost::Suspect;
-use super::walk::{BlobWindow, VersionReader, Window, window_of};
+use super::walk::{BlobWindow, VersionReader, Walk, Window, window_of};
 use crate::error::StreamError;
 use crate::limits::{FRAGMENT_READ_MAX, SURPLUS_READ_MAX};
 use crate::objects::Core;
@@ -31,7 +31,7 @@ use crate::stage::report_disk;
 /// Returns the verified bytes of a window. Fetching can fail because the manifest or the cluster map is outdated:
 /// fragments move to other disks, blobs are re-encoded, and versions are deleted. So a failed fetch is repeated once if
 /// a disk unexpectedly lacked a fragment, or if the blob's placement group has a newer epoch by now.
-pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
+pub(super) async fn fetch(version: &Arc<VersionReader>, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
     let core = version.core();
     let group = group_of(core, &window).await?;
     let epoch = group.epoch;
@@ -40,24 +40,24 @@ pub(super) async fn fetch(version: &VersionReader, window: BlobWindow) -> Result
         Err(failed) => failed,
     };
     let may_be_outdated = failed.some_gone || core.placement.renew(&core.context, window.place.group, epoch).await;
-    if may_be_outdated { fetch_again(version, window).await } else { Err(failed.error) }
+    if may_be_outdated { Box::pin(fetch_again(version, window)).await } else { Err(failed.error) }
 }
 
 /// Fetches the bytes of a window using the newest manifest and cluster map.
-async fn fetch_again(version: &VersionReader, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
+async fn fetch_again(version: &Arc<VersionReader>, window: BlobWindow) -> Result<Vec<Bytes>, StreamError> {
     let core = version.core();
     let stretches = version.stretches_from(window.offset).await?;
     // Look up the map after the manifest, so that the map is at least as new as every blob in the manifest.
     core.placement.refresh(&core.context).await.map_err(StreamError::Metadata)?;
-    let stretch = stretches.first().ok_or(StreamError::Manifest)?;
-    let (mut position, end) = (window.offset, window.offset + window.len());
+    let mut walk = Walk::of(Arc::clone(version), stretches, window.offset..window.offset + window.len());
     let mut pieces = Vec::new();
     // If the blob was replaced, the new one may have a different stripe size. The same bytes may then span several
-    // windows.
-    while position < end {
-        let Window::Blob(window) = window_of(stretch, position..end)? else { return Err(StreamError::Manifest) };
-        pieces.extend(fetch_window(core, version.label(&window), &window).await?);
-        position += window.len();
+    // windows. They may also have moved to a tier.
+    while let Some(window) = walk.next().await? {
+        match window {
+            Window::Inline(bytes) => pieces.push(bytes),
+            Window::Blob(window) => pieces.extend(fetch_window(core, version.label(&window), &window).await?),
+        }
     }
     Ok(pieces)
 }

@@ -16,6 +16,7 @@ mod fetch;
 mod latencies;
 mod lost;
 mod open;
+mod tier;
 mod walk;
 
 pub use body::BodyStream;
@@ -23,4 +24,6 @@ pub use decryptor::layers_of;
 pub(crate) use fetch::BlobReader;
 pub(crate) use latencies::Latencies;
 pub(crate) use lost::{SuspectQueue, verify_suspects};
+pub(crate) use open::check_readable;
 pub use open::{OpenVersion, ReadRequest};
+pub use tier::{TierFailure, TierRange, TierReader};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
 use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, PartFound, VersionFound};
-use cairn_catalog::rows::{BodyPlace, PartIndex, PartPlace, PartRow, UploadPlace, VersionRow};
+use cairn_catalog::rows::{PartIndex, PartPlace, PartRow, UploadPlace, VersionRow};
 use cairn_encryption::{SealingKey, SegmentLengths};
 use cairn_metadata::{OpenRead, Route};
 use cairn_runtime::boxed;
@@ -41,36 +41,58 @@ pub struct OpenVersion {
     open: Option<Arc<OpenRead>>,
     /// The encryption key of the body, once the caller has provided it.
     key: Option<SealingKey>,
+    is_background: bool,
 }
 
 impl Objects {
     /// Looks up a version. The look-up is linearizable. A delete marker counts as a version.
     #[boxed]
     pub async fn open(&self, bucket: &BucketView, request: ReadRequest) -> Result<OpenVersion, ObjectError> {
-        let scope = bucket.key_scope(&request.key);
-        let reads_body = !matches!(request.body, BodyRange::Nothing);
-        let lookup = LookupVersion {
-            scope: scope.clone(),
-            target: request.target,
-            body: request.body,
-            ..LookupVersion::default()
-        };
+        self.open_in(bucket.key_scope(&request.key), request.target, request.body).await
+    }
+
+    pub(crate) async fn open_in(
+        &self,
+        scope: KeyScope,
+        target: LookupTarget,
+        body: BodyRange,
+    ) -> Result<OpenVersion, ObjectError> {
+        let reads_body = !matches!(body, BodyRange::Nothing);
+        let lookup = LookupVersion { scope: scope.clone(), target, body, ..LookupVersion::default() };
         let (route, deadline) = (Route::of_scope(&scope), self.0.catalog_deadline());
         let answered = self.metadata().query_at(route, lookup, deadline).await?;
         let found = answered.answer;
-        // Inline bytes have arrived with the row, so they need no protection from garbage collection.
-        let open = if reads_body && found.stretches.iter().any(|stretch| stretch.inline.is_none()) {
+        // Inline bytes have arrived with the row, so they need no protection from garbage collection. Nor do bytes
+        // on a tier.
+        let open = if reads_body && found.stretches.iter().any(|stretch| !stretch.blobs.is_empty()) {
             let map = self.metadata().shard_map(deadline).await?;
             let shard = map.shard_for(scope.bucket, scope.key.as_bytes());
             shard.map(|shard| Arc::new(self.session().open_read(shard.id, answered.at)))
         } else {
             None
         };
-        Ok(OpenVersion { core: Arc::clone(&self.0), scope, found: *found, open, key: None })
+        Ok(OpenVersion { core: Arc::clone(&self.0), scope, found: *found, open, key: None, is_background: false })
+    }
+}
+
+/// Fails if the version is on an archive tier and has no restored copy.
+pub(crate) fn check_readable(version: &VersionRow) -> Result<(), StreamError> {
+    match version.body.tier() {
+        Some(place) if place.archive && !place.has_copy() => Err(StreamError::Archived(version.meta.class)),
+        Some(_) | None => Ok(()),
     }
 }
 
 impl OpenVersion {
+    pub(crate) fn in_background(self) -> Self {
+        Self { open: None, is_background: true, ..self }
+    }
+
+    /// Fails with [`StreamError::Archived`] if clients need RestoreObject before they can read.
+    pub fn check_readable(&self) -> Result<(), StreamError> {
+        check_readable(self.version())
+    }
+
     /// Provides the encryption key of the body. Without it, an encrypted body cannot be read and its checksum values
     /// are empty.
     ///
@@ -124,11 +146,8 @@ impl OpenVersion {
 
     /// Returns where the parts of a multipart object are stored, or `None` for any other object.
     pub fn upload_place(&self) -> Option<&UploadPlace> {
-        match &self.found.version.body {
-            // `pieces` means that replication has cut a body into parts only for the transfer. Clients see no parts.
-            BodyPlace::Upload(place) => (!place.pieces).then_some(place),
-            BodyPlace::Absent | BodyPlace::Inline(_) | BodyPlace::Runs(_) => None,
-        }
+        // `pieces` means that replication has cut a body into parts only for the transfer. Clients see no parts.
+        self.found.version.body.upload().filter(|place| !place.pieces)
     }
 
     /// Returns the part at `ordinal`, which counts from 0 (S3's `partNumber` minus 1). Offset and length of the part
@@ -173,6 +192,11 @@ impl OpenVersion {
     /// # Cancel safety
     /// Dropping the stream cancels its reads.
     pub fn stream(&self, range: Range<u64>) -> BodyStream {
+        self.check_readable().map_or_else(BodyStream::failed, |()| self.stream_even_if_archived(range))
+    }
+
+    /// Like [`OpenVersion::stream`], but also reads from an archive tier. This is for replication, not for clients.
+    pub fn stream_even_if_archived(&self, range: Range<u64>) -> BodyStream {
         match self.decryptor(range.start..range.end.min(self.size())) {
             Ok(Some((stored, decryptor))) => self.stored(stored, Some(decryptor)),
             Ok(None) => self.stream_stored(range),
@@ -186,7 +210,7 @@ impl OpenVersion {
         self.found.stored_length
     }
 
-    /// Like [`OpenVersion::stream`], but streams a range of the stored bytes and does not decrypt them.
+    /// Like [`OpenVersion::stream_even_if_archived`], but streams a range of the stored bytes, without decrypting.
     pub fn stream_stored(&self, range: Range<u64>) -> BodyStream {
         self.stored(range.start..range.end.min(self.found.stored_length), None)
     }
@@ -198,6 +222,7 @@ impl OpenVersion {
             self.exact_target(),
             self.found.stretches.clone(),
             range,
+            self.is_background,
         );
         BodyStream::new(Arc::clone(&self.core), walk, decryptor, self.open.clone())
     }

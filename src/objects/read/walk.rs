@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
 use cairn_catalog::query::{BodyRange, BodyStretch, LookupTarget, LookupVersion};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::BlobPlace;
+use cairn_catalog::rows::{BlobPlace, TierObject};
 use cairn_erasure::BlobLayout;
 use cairn_metadata::MetadataError;
 use cairn_runtime::select::{Either, select};
@@ -19,12 +19,14 @@ use cairn_types::{Label, ObjectKey, RunId};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::tier::{TierFailure, TierRange, TierStream};
 use crate::error::StreamError;
 use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES};
 use crate::objects::Core;
 
 /// A piece of a body that is fetched in one step.
 pub(super) enum Window {
+    /// Bytes that are here already: from the metadata, or from a tier.
     Inline(Bytes),
     Blob(BlobWindow),
 }
@@ -53,6 +55,8 @@ pub(super) struct Walk {
     is_narrow: bool,
     /// Encryption salt for the most recent window from `next`.
     salt: Bytes,
+    /// The open request to a tier. Its next byte is the one at `position`.
+    tier: Option<TierStream>,
 }
 
 /// Reads further sections of one version's manifest.
@@ -62,6 +66,7 @@ pub(super) struct VersionReader {
     /// Names exactly the version or part that the read began with. If the same part number is uploaded again, the new
     /// part does not match.
     target: LookupTarget,
+    is_background: bool,
 }
 
 impl Walk {
@@ -71,8 +76,12 @@ impl Walk {
         target: LookupTarget,
         stretches: Vec<BodyStretch>,
         range: Range<u64>,
+        is_background: bool,
     ) -> Self {
-        let version = Arc::new(VersionReader { core, scope: Mutex::new(scope), target });
+        Self::of(Arc::new(VersionReader { core, scope: Mutex::new(scope), target, is_background }), stretches, range)
+    }
+
+    pub(super) fn of(version: Arc<VersionReader>, stretches: Vec<BodyStretch>, range: Range<u64>) -> Self {
         Self {
             version,
             stretches: stretches.into(),
@@ -80,12 +89,17 @@ impl Walk {
             end: range.end,
             is_narrow: false,
             salt: Bytes::new(),
+            tier: None,
         }
     }
 
     /// Returns the number of bytes in the windows that are still to come.
     pub(super) fn remaining(&self) -> u64 {
         self.end.saturating_sub(self.position)
+    }
+
+    pub(super) fn begins_on_tier(&self) -> bool {
+        self.stretches.front().is_some_and(|stretch| stretch.tier.is_some())
     }
 
     /// Limits all windows to [`NARROW_WINDOW_BYTES`].
@@ -103,6 +117,27 @@ impl Walk {
         if self.position >= self.end {
             return Ok(None);
         }
+        let window = loop {
+            self.find_stretch().await?;
+            let stretch = self.stretches.front().ok_or(StreamError::Manifest)?;
+            self.salt = stretch.encryption_salt.clone();
+            let Some(object) = stretch.tier.clone() else {
+                self.tier = None;
+                let end =
+                    if self.is_narrow { (self.position + 1).next_multiple_of(NARROW_WINDOW_BYTES) } else { self.end };
+                break window_of(stretch, self.position..end.min(self.end))?;
+            };
+            let left = stretch.tier_offset + (self.position - stretch.offset)..stretch.tier_offset + stretch.length;
+            if let Some(bytes) = Box::pin(self.read_tier(&object, left)).await? {
+                break Window::Inline(bytes);
+            }
+        };
+        self.position += window.len();
+        Ok(Some(window))
+    }
+
+    /// Makes the stretch that contains the current position the first one.
+    async fn find_stretch(&mut self) -> Result<(), StreamError> {
         self.skip_passed();
         if self.stretches.is_empty() {
             let (version, position) = (Arc::clone(&self.version), self.position);
@@ -110,12 +145,25 @@ impl Walk {
             self.stretches = run_in_task(&self.version.core.context, asked).await?.into();
             self.skip_passed();
         }
-        let stretch = self.stretches.front().ok_or(StreamError::Manifest)?;
-        let end = if self.is_narrow { (self.position + 1).next_multiple_of(NARROW_WINDOW_BYTES) } else { self.end };
-        let window = window_of(stretch, self.position..end.min(self.end))?;
-        self.salt = stretch.encryption_salt.clone();
-        self.position += window.len();
-        Ok(Some(window))
+        Ok(())
+    }
+
+    /// Returns the first bytes of `left`, which is the rest of the current stretch in a tier's object. Returns `None` if
+    /// the read failed, and the bytes have another place by now.
+    async fn read_tier(&mut self, object: &TierObject, left: Range<u64>) -> Result<Option<Bytes>, StreamError> {
+        let stream = match self.tier.take() {
+            Some(stream) => stream,
+            None => self.version.open_tier(object, left.start..left.start + self.remaining())?,
+        };
+        let failure = match self.tier.insert(stream).take(left.end - left.start).await {
+            Ok(bytes) => return Ok(Some(bytes)),
+            Err(failure) => failure,
+        };
+        self.tier = None;
+        self.stretches.clear();
+        self.find_stretch().await?;
+        let has_moved = self.stretches.front().is_some_and(|stretch| stretch.tier.as_deref() != Some(object));
+        if has_moved { Ok(None) } else { Err(StreamError::Tier(failure)) }
     }
 
     /// Returns the encryption salt for the window that `next` returned last. Each part has a salt of its own. A window
@@ -189,6 +237,15 @@ fn blob_window(
 impl VersionReader {
     pub(super) fn core(&self) -> &Arc<Core> {
         &self.core
+    }
+
+    fn open_tier(&self, object: &TierObject, range: Range<u64>) -> Result<TierStream, StreamError> {
+        let Some(reader) = self.core.tiers.get() else {
+            return Err(StreamError::Tier(TierFailure::unavailable("this process cannot reach tiers")));
+        };
+        let KeyScope { bucket, key, .. } = self.scope.lock().clone();
+        let range = TierRange { object: object.clone(), range, bucket, key, is_background: self.is_background };
+        Ok(TierStream::new(reader.as_ref(), range))
     }
 
     /// Returns the label of the window's run: the bucket, object key and run id under which the run's row is stored.

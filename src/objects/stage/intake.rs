@@ -46,6 +46,11 @@ where
         }
     }
 
+    /// Takes bytes that were stored before. Encryption can have made them longer than a client's largest body.
+    pub(super) fn of_stored(length: Option<u64>, stream: Pin<&'a mut S>) -> Self {
+        Self { stream, length, taken: 0, given: 0, encryptor: None, ahead: VecDeque::new() }
+    }
+
     /// Returns the next piece to be stored, or `None` at the end of the body. A body that ends too early is an error.
     ///
     /// # Cancel safety

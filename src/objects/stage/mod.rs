@@ -57,7 +57,7 @@ use self::measured::measure_whole;
 use self::run::RunStager;
 use crate::error::{StageError, StreamError};
 use crate::objects::Objects;
-use crate::read::OpenVersion;
+use crate::read::{BodyStream, OpenVersion};
 
 /// The parameters of staging a body.
 #[derive(Clone, Debug)]
@@ -146,6 +146,22 @@ impl Objects {
         range: Range<u64>,
     ) -> Result<Staged, StageError<StreamError>> {
         target.length = Some(range.end - range.start);
-        self.stage(target, source.stream(range)).await
+        let body = source.stream(range);
+        self.stage(target, if source.version().body.tier().is_some() { body.begun().await } else { body }).await
+    }
+
+    /// Stages bytes that come back from a tier, exactly as they were stored.
+    pub(crate) async fn stage_from_tier(
+        &self,
+        target: StageTarget,
+        body: BodyStream,
+        inline_bytes: u64,
+    ) -> Result<Staged, StageError<StreamError>> {
+        let body = pin!(body.begun().await);
+        let mut intake = Intake::of_stored(target.length, body);
+        match intake.read_if_short(inline_bytes).await? {
+            Some(bytes) => Ok(Staged::inline(measure_whole(&bytes, None), bytes)),
+            None => Box::pin(RunStager::new(Arc::clone(&self.0), &target).take(intake)).await,
+        }
     }
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cairn_catalog::command::{BucketScope, KeyScope};
 use cairn_catalog::query::{FindBucket, ListVersions, LookupTarget, LookupVersion, PagedList, RunBlobs, TypedQuery};
-use cairn_catalog::rows::{BodyPlace, Holder, VersionRow};
+use cairn_catalog::rows::{Holder, VersionRow};
 use cairn_metadata::{MetadataClient, Route, StuckBlob};
 use cairn_runtime::Instant;
 use cairn_types::{Label, UploadId, VersionOrder};
@@ -64,7 +64,7 @@ impl Names<'_> {
         let page = self.ask(route(scope), query).await?;
         for listed in page.entries.iter().filter(|listed| listed.key == scope.key) {
             let version = self.version(scope, listed.order).await?;
-            if matches!(&version.body, BodyPlace::Upload(place) if place.upload == upload) {
+            if version.body.upload().is_some_and(|place| place.upload == upload) {
                 return Some(version);
             }
         }

@@ -30,6 +30,8 @@ pub mod reason {
     pub const SRC_KMS_KEY_INVALID_STATE: &str = "SrcKmsKeyInvalidState";
     /// The source cannot read the version's bytes or its data key.
     pub const SRC_OBJECT_UNREADABLE: &str = "SrcObjectUnreadable";
+    /// The version's bytes are on a tier that does not answer.
+    pub const SRC_TIER_UNAVAILABLE: &str = "SrcTierUnavailable";
     /// The destination cannot take the version yet, for example because the version's time lies in the future.
     pub const TOO_EARLY: &str = "TooEarly";
     /// The state was read long before it arrived, or the clocks of the two sides are far apart.

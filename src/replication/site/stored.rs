@@ -11,7 +11,7 @@ use cairn_catalog::rows::{Encryption, EncryptionMode, VersionName, VersionRow, V
 use cairn_encryption::{EncryptionId, SealingKey};
 use cairn_objects::{BodyStream, ObjectError, StreamError, decrypt_part_state, layers_of};
 use cairn_runtime::boxed;
-use cairn_types::{Digest128, DigestBuilder, ObjectKey};
+use cairn_types::{Digest128, DigestBuilder, ErrorKind, ObjectKey};
 use futures::TryStreamExt;
 
 use super::calls::{PieceDigest, Secret, VersionItem};
@@ -85,7 +85,10 @@ impl StoredVersions<'_> {
             Ok(read) => {
                 if let Some(key) = self.added_key(read.version()).await? {
                     let read = read.unlocked(Some(key)).map_err(|error| read_failed(&error))?;
-                    return Ok(Some(OpenBody { bytes: read.stream(range), stored_length: read.size() }));
+                    return Ok(Some(OpenBody {
+                        bytes: read.stream_even_if_archived(range),
+                        stored_length: read.size(),
+                    }));
                 }
                 let stored_length = read.stored_length();
                 let bytes = read.stream_stored(range.start.min(stored_length)..range.end.min(stored_length));
@@ -167,8 +170,15 @@ pub(crate) fn read_failed(error: &StreamError) -> SiteError {
     match error {
         StreamError::Metadata(source) => source.clone().into(),
         StreamError::Stopped | StreamError::VersionGone => SiteError::unavailable(error),
-        StreamError::TooFewFragments { .. } | StreamError::Locked | StreamError::Sealed(_) | StreamError::Manifest => {
-            SiteError::refused(reason::SRC_OBJECT_UNREADABLE, with_causes(error))
+        // A refused version is set aside and tried again later, so the other versions do not wait for the tier.
+        StreamError::Tier(failure) if failure.kind != ErrorKind::Corrupt => {
+            SiteError::refused(reason::SRC_TIER_UNAVAILABLE, with_causes(error))
         }
+        StreamError::Tier(_)
+        | StreamError::Archived(_)
+        | StreamError::TooFewFragments { .. }
+        | StreamError::Locked
+        | StreamError::Sealed(_)
+        | StreamError::Manifest => SiteError::refused(reason::SRC_OBJECT_UNREADABLE, with_causes(error)),
     }
 }

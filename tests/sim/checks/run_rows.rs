@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::keys::{ObjectRowKey, Table};
-use cairn_catalog::rows::{BodyPlace, Holder, PartHolder, PartRow, Row, RunRow, VersionRow};
+use cairn_catalog::rows::{Holder, PartHolder, PartRow, Row, RunRow, VersionRow};
 use cairn_runtime::kv::KvRead;
 use cairn_types::{BlobId, BucketId, ObjectKey, RunId};
 
@@ -32,8 +32,7 @@ fn check_member(view: &dyn KvRead) -> Result<(), String> {
     for (raw, row) in rows(Table::Version) {
         let (bucket, key, _) = parts(&raw);
         let version = decoded::<VersionRow>(row);
-        let BodyPlace::Runs(places) = &version.body else { continue };
-        for place in &places.runs {
+        for place in version.body.runs() {
             // A renamed version keeps its run rows under the key that it was first written to.
             let home = version.body.home(&key).clone();
             named.entry((bucket, home, place.run)).or_default().push(Holder::Version(version.order));

@@ -230,6 +230,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         verb if verb.starts_with("arrive") => arrivals::command(words),
         "expire" | "expire-upload" | "change-class" => lifecycle::command(words),
         "require" => CommandBody::RequireRelease(words.release()),
+        verb if verb.starts_with("tiered-") => super::tiered::command(words),
         "raise" => CommandBody::RaiseFormat(words.release().format),
         verb if verb.starts_with("job-") => super::jobs::command(words),
         _ => of_shards(words),
@@ -409,6 +410,7 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
     let scope = words.scope();
     match words.verb {
         verb if verb.starts_with("?job-") => super::jobs::query(words),
+        "?tiered" => super::tiered::query(words),
         "?lookup" => Query::LookupVersion(LookupVersion {
             scope,
             target: match (words.text("id"), words.order("order")) {

@@ -133,6 +133,11 @@ fn describe_key(raw: &[u8]) -> String {
     if table == Table::AccountAlias {
         return format!("{table:?} {} {}", raw[5], raw[6..].escape_ascii());
     }
+    if matches!(table, Table::TierObject | Table::TierQueue | Table::TierCounts) {
+        let end = 5 + raw[5..].iter().position(|byte| *byte == 0).expect("a name");
+        let (state, numbers) = raw[end + 1..].split_at(usize::from(table == Table::TierQueue));
+        return format!("{table:?} {}/{}/{}", raw[5..end].escape_ascii(), hex(state), pieces(numbers));
+    }
     if table == Table::Reader && raw.len() > 13 {
         return format!("{table:?} {} {}", pieces(&raw[5..13]), hex(&raw[13..]));
     }
@@ -193,6 +198,8 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::Reply => row::<Reply>(value),
         Table::Garbage => row::<GarbageRow>(value),
         Table::Degraded => row::<DegradedRow>(value),
+        Table::TierObject | Table::TierQueue => row::<TierObjectRow>(value),
+        Table::TierCounts => row::<TierCounts>(value),
         Table::GroupCounts => row::<GroupCountsRow>(value),
         Table::Share => row::<ShareRow>(value),
         Table::Feed => row::<FeedRow>(value),

@@ -1,0 +1,213 @@
+//! Copies the bytes of a tiered version back: for a while (a *restore*), or for good (a *recall*).
+//!
+//! # Invariants
+//! The parts come back in order, and `TierPlace::copied` counts them. Readers use the copy only when it is complete.
+//! An incomplete copy always has a row in a queue, so a job finishes it after a crash.
+
+use cairn_types::{ObjectKey, UnixMillis, VersionOrder};
+
+use super::body::place_body;
+use super::draft::Draft;
+use super::halt::{Halt, refuse};
+use super::key_edit::find_head;
+use super::multipart::{discard_part_body, stored_length};
+use super::share::Share;
+use super::{runs, tier_objects};
+use crate::command::{Body, CopyFromTier, DropTierCopy, KeyScope, RecallVersion, RestoreVersion};
+use crate::keys::{head_key, part_inline_key, part_key, version_key};
+use crate::limits::INLINE_BYTES_MAX;
+use crate::reply::{Refusal, Restoring};
+use crate::rows::{
+    BodyPlace, GarbageRow, HeadRow, HeadSummary, Holder, InlinePlace, PartBody, PartHolder, PartRow, RestoreState,
+    TierPlace, UploadGarbage, UploadPlace, VersionRow,
+};
+use crate::state::{CatalogRead, ReadError};
+
+const DAY_MILLIS: u64 = 24 * 60 * 60 * 1_000;
+
+/// A version whose bytes change their place. Clients see the same version as before, so there is no feed row.
+pub(super) struct PlaceEdit<'a> {
+    scope: &'a KeyScope,
+    pub(super) share: Share,
+    pub(super) version: VersionRow,
+}
+
+impl<'a> PlaceEdit<'a> {
+    /// Reads a version for a command that does not depend on the bucket's configuration.
+    pub(super) fn read<S: CatalogRead>(
+        draft: &Draft<'_, S>,
+        scope: &'a KeyScope,
+        order: VersionOrder,
+    ) -> Result<Self, Halt> {
+        if !draft.shard.range.contains(scope.bucket, scope.key.as_bytes()) {
+            return refuse(Refusal::WrongShard);
+        }
+        let Some(version) = draft.get(&version_key(scope.bucket, &scope.key, order))? else {
+            return refuse(Refusal::NoSuchVersion);
+        };
+        Ok(Self { scope, share: Share::read(draft, scope.bucket)?, version })
+    }
+
+    fn place(&self) -> Result<TierPlace, Halt> {
+        self.version.body.tier().cloned().ok_or_else(|| Refusal::SourceChanged.into())
+    }
+
+    /// Stores `place`. If its copy is complete, ends the recall or the restore that waits for it.
+    fn store_place<S: CatalogRead>(self, draft: &mut Draft<'_, S>, mut place: TierPlace) -> Result<(), Halt> {
+        if place.has_copy() && place.recalled {
+            tier_objects::mark_unused(draft, &place.object)?;
+            let body = place.upload.map(BodyPlace::Upload).or(place.runs.map(BodyPlace::Runs));
+            return self.store(draft, body.ok_or(Refusal::OutOfBounds)?);
+        }
+        if place.has_copy() {
+            place.restore = Some(RestoreState { expires: expiry(draft.now, place.keep_millis), ..Default::default() });
+        }
+        tier_objects::mark_used(draft, &place, self.scope.bucket, &self.scope.key, self.version.order)?;
+        self.store(draft, BodyPlace::Tier(Box::new(place)))
+    }
+
+    fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>, body: BodyPlace) -> Result<(), Halt> {
+        let Self { scope, mut share, version } = self;
+        store_moved(draft, &mut share, scope, &version, &VersionRow { body, ..version.clone() })?;
+        share.store(draft);
+        Ok(())
+    }
+}
+
+/// Writes a version whose bytes have moved, and updates the usage and the head.
+pub(super) fn store_moved<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    scope: &KeyScope,
+    before: &VersionRow,
+    after: &VersionRow,
+) -> Result<(), ReadError> {
+    share.subtract(before)?;
+    share.add(after);
+    draft.put(version_key(scope.bucket, &scope.key, after.order), after);
+    let summary = HeadSummary::of(after);
+    let head = find_head(draft.state, scope.bucket, &scope.key)?;
+    if let Some(head) = head.filter(|head| head.latest == after.order && head.summary != summary) {
+        draft.put(head_key(scope.bucket, &scope.key), &HeadRow { summary, ..head });
+    }
+    Ok(())
+}
+
+/// Returns the end of a temporary copy. As on AWS, a copy that is kept for whole days ends at midnight UTC.
+fn expiry(now: UnixMillis, keep_millis: u64) -> UnixMillis {
+    let end = now.0.saturating_add(keep_millis);
+    let midnight = end.checked_next_multiple_of(DAY_MILLIS).filter(|_| keep_millis.is_multiple_of(DAY_MILLIS));
+    UnixMillis(midnight.unwrap_or(end))
+}
+
+fn ongoing() -> RestoreState {
+    RestoreState { ongoing: true, ..RestoreState::default() }
+}
+
+/// Asks for a temporary copy, or gives the existing copy a new date.
+pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RestoreVersion) -> Result<Restoring, Halt> {
+    let share = Share::enter(draft, &command.scope)?;
+    let edit = PlaceEdit { share, ..PlaceEdit::read(draft, &command.scope, command.order)? };
+    let Some(place) = edit.version.body.tier().filter(|place| place.archive).cloned() else {
+        return Ok(Restoring::NotArchived);
+    };
+    let reply = match &place.restore {
+        Some(restore) if restore.ongoing => return Ok(Restoring::InProgress),
+        Some(_) => Restoring::Extended,
+        None => Restoring::Started,
+    };
+    edit.store_place(draft, TierPlace { restore: Some(ongoing()), keep_millis: command.keep_millis, ..place })?;
+    Ok(reply)
+}
+
+/// Makes a version leave its tier as soon as its bytes are back.
+pub(super) fn recall<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecallVersion) -> Result<(), Halt> {
+    let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
+    let place = edit.place()?;
+    edit.store_place(draft, TierPlace { recalled: true, ..place })
+}
+
+/// Adds the next part to the local copy.
+pub(super) fn copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CopyFromTier) -> Result<(), Halt> {
+    let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
+    let mut place = edit.place()?;
+    let is_wanted = (place.recalled || place.restore.is_some()) && !place.has_copy();
+    if !is_wanted || place.object.id != command.object || place.copied != command.ordinal {
+        return refuse(Refusal::SourceChanged);
+    }
+    match &place.upload {
+        Some(upload) => copy_part(draft, command, upload, edit.version.body.home(&command.scope.key))?,
+        None => match place_body(draft, &command.scope, &command.body, command.order)? {
+            BodyPlace::Runs(runs) if stored_length(&command.body) == place.object.length => place.runs = Some(runs),
+            _ => return refuse(Refusal::OutOfBounds),
+        },
+    }
+    place.copied += 1;
+    edit.store_place(draft, place)
+}
+
+fn copy_part<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    command: &CopyFromTier,
+    place: &UploadPlace,
+    home: &ObjectKey,
+) -> Result<(), Halt> {
+    let scope = &command.scope;
+    let Some(part) = place.parts.at(command.ordinal).filter(|part| part.length == stored_length(&command.body)) else {
+        return refuse(Refusal::OutOfBounds);
+    };
+    let holder = PartHolder { upload: place.upload, number: part.number };
+    let body = match &command.body {
+        Body::Inline(bytes) if bytes.len() > INLINE_BYTES_MAX => return refuse(Refusal::OutOfBounds),
+        Body::Inline(bytes) => {
+            draft.put_bytes(part_inline_key(scope.bucket, home, place.upload, part.number), bytes.clone());
+            PartBody::Inline(InlinePlace { length: part.length })
+        }
+        Body::Run(staged) => {
+            runs::introduce(draft, scope, staged, Holder::Part(holder))?;
+            PartBody::of_run(staged.run, &scope.key, home)
+        }
+    };
+    let key = part_key(scope.bucket, home, place.upload, part.number);
+    let row: PartRow = draft.required(&key)?;
+    // The part still has older bytes if the garbage collector has not reached it yet.
+    discard_part_body(draft, &KeyScope { key: home.clone(), ..scope.clone() }, holder, &row, Some(&body))?;
+    draft.put(key, &PartRow { body, copied_at: draft.index, ..row });
+    Ok(())
+}
+
+/// Frees the local copy.
+pub(super) fn drop_copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DropTierCopy) -> Result<(), Halt> {
+    let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
+    let place = edit.place()?;
+    let has_ended = place.restore.as_ref().is_some_and(|restore| !restore.ongoing && restore.expires <= draft.now);
+    if !has_ended && !command.again {
+        return refuse(Refusal::SourceChanged);
+    }
+    free_local_bytes(draft, &command.scope, &edit.version)?;
+    let restore = place.restore.as_ref().filter(|_| !has_ended).map(|_| ongoing());
+    edit.store_place(draft, TierPlace { runs: None, copied: 0, restore, ..place })
+}
+
+/// Hands the bytes that a version has in this cluster to the garbage collector. The rows of its parts stay.
+pub(super) fn free_local_bytes<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    scope: &KeyScope,
+    version: &VersionRow,
+) -> Result<(), ReadError> {
+    let home = version.body.home(&scope.key);
+    for place in version.body.runs() {
+        runs::discard(draft, scope.bucket, home, place.run, &Holder::Version(version.order))?;
+    }
+    if let Some(place) = version.body.upload() {
+        let (bucket, key, upload) = (scope.bucket, home.clone(), place.upload);
+        draft.put_garbage(&GarbageRow::Upload(UploadGarbage {
+            bucket,
+            key,
+            upload,
+            bytes_only: true,
+            ..Default::default()
+        }));
+    }
+    Ok(())
+}

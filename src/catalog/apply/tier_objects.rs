@@ -1,0 +1,100 @@
+//! Keeps a shard's records of its objects on tiers, with their queues and counts.
+//!
+//! # Invariants
+//! An object is in a used state exactly while one version names it. Only a `Deletable` object is deleted from its tier,
+//! and that state is final. The rows belong to the shard, so they outlive their bucket.
+
+use cairn_types::{BucketId, ObjectKey, UnixMillis, VersionOrder};
+
+use super::draft::Draft;
+use super::halt::{Halt, refuse};
+use crate::command::{AdvanceTierObject, TierStep};
+use crate::keys::{tier_object_key, tier_queue_key};
+use crate::limits::TIER_KEY_NAME_BYTES_MAX;
+use crate::reply::Refusal;
+use crate::rows::{TierCounts, TierObject, TierObjectRow, TierObjectState, TierPlace};
+use crate::state::{CatalogRead, ReadError, contradiction};
+
+/// Takes one step with an object that no version uses.
+pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceTierObject) -> Result<(), Halt> {
+    use TierObjectState::{Deletable, Intent, Kept};
+    let before = find(draft, &command.object)?;
+    let age = before.as_ref().map_or(0, |row| draft.now.0.saturating_sub(row.time.0));
+    let state = match (&command.step, before.as_ref().map(|row| row.state)) {
+        (TierStep::Renew, Some(Intent)) => Some(Intent),
+        (TierStep::Abandon(wait), Some(Intent)) | (TierStep::Release(wait), Some(Kept)) if age >= *wait => {
+            Some(Deletable)
+        }
+        (TierStep::Keep, None | Some(Intent)) => Some(Kept),
+        (TierStep::Forget, None | Some(Deletable)) => None,
+        _ => return refuse(Refusal::SourceChanged),
+    };
+    let row = before.unwrap_or_else(|| TierObjectRow { object: command.object.clone(), ..TierObjectRow::default() });
+    let after = state.map(|state| TierObjectRow { state, time: draft.now, ..row });
+    Ok(replace(draft, &command.object, after)?)
+}
+
+/// Reads the row of an object that a command names.
+pub(super) fn find<S: CatalogRead>(draft: &Draft<'_, S>, object: &TierObject) -> Result<Option<TierObjectRow>, Halt> {
+    if !(1..=TIER_KEY_NAME_BYTES_MAX).contains(&object.tier.len()) || object.tier.contains('\0') {
+        return refuse(Refusal::OutOfBounds);
+    }
+    Ok(draft.get(&tier_object_key(draft.shard.shard, &object.tier, object.id))?)
+}
+
+/// Records that a version uses the object of `place`, and queues the work that the version waits for.
+pub(super) fn mark_used<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    place: &TierPlace,
+    bucket: BucketId,
+    key: &ObjectKey,
+    order: VersionOrder,
+) -> Result<(), ReadError> {
+    let (state, time) = match &place.restore {
+        None if !place.recalled => (TierObjectState::Used, UnixMillis(0)),
+        Some(restore) if !restore.ongoing => (TierObjectState::Restored, restore.expires),
+        None => (TierObjectState::Recalled, draft.now),
+        Some(_) => (TierObjectState::Wanted, draft.now),
+    };
+    let (object, key) = (place.object.clone(), key.clone());
+    replace(draft, &place.object, Some(TierObjectRow { object, state, time, bucket, key, order, ..Default::default() }))
+}
+
+/// Records that the version of an object has been removed, or has other bytes from now on.
+pub(super) fn mark_unused<S: CatalogRead>(draft: &mut Draft<'_, S>, object: &TierObject) -> Result<(), ReadError> {
+    let row =
+        TierObjectRow { object: object.clone(), state: TierObjectState::Kept, time: draft.now, ..Default::default() };
+    replace(draft, object, Some(row))
+}
+
+/// Writes or removes the row of an object. A command may call this only once for each object.
+pub(super) fn replace<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    object: &TierObject,
+    after: Option<TierObjectRow>,
+) -> Result<(), ReadError> {
+    let shard = draft.shard.shard;
+    let key = tier_object_key(shard, &object.tier, object.id);
+    let queue_key = |row: &TierObjectRow| {
+        (row.state != TierObjectState::Used)
+            .then(|| tier_queue_key(shard, &object.tier, row.state, row.time, object.id))
+    };
+    let queued = after.as_ref().and_then(queue_key);
+    if let Some(before) = draft.get::<TierObjectRow>(&key)? {
+        let subtracted = draft.tier_counts(&object.tier)?.subtract(&TierCounts::of(&before));
+        subtracted.ok_or_else(|| contradiction(&key, "a counter would fall below zero"))?;
+        if let Some(old) = queue_key(&before).filter(|old| Some(old) != queued.as_ref()) {
+            draft.delete(old);
+        }
+    }
+    let Some(after) = after else {
+        draft.delete(key);
+        return Ok(());
+    };
+    draft.tier_counts(&object.tier)?.add(&TierCounts::of(&after));
+    draft.put(key, &after);
+    if let Some(queued) = queued {
+        draft.put(queued, &after);
+    }
+    Ok(())
+}

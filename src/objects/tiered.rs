@@ -1,0 +1,122 @@
+//! Brings the bytes of a tiered version back: as a temporary copy (a *restore*), or for good (a *recall*).
+//!
+//! # Crash
+//! The shard notes the wish first, and then takes the parts one by one. Readers use the tier until the last part is
+//! back. So every call here is safe to cancel, and any process can go on with the next part.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_catalog::command::{CopyFromTier, KeyScope, RecallVersion, RestoreVersion};
+use cairn_catalog::query::{BodyRange, LookupTarget};
+use cairn_catalog::reply::Restoring;
+use cairn_runtime::boxed;
+use cairn_types::s3::StorageClass;
+use cairn_types::{BucketId, ConfigVersion, ObjectKey, VersionOrder};
+
+use crate::bucket_view::BucketView;
+use crate::error::{ObjectError, StageError, StreamError};
+use crate::objects::Objects;
+use crate::read::{OpenVersion, TierReader};
+use crate::stage::StageTarget;
+
+impl Objects {
+    /// Lets the data path read from tiers. Only the first call has an effect.
+    pub fn read_tiers_with(&self, reader: Arc<dyn TierReader>) {
+        self.0.tiers.get_or_init(|| reader);
+    }
+
+    /// Asks for a temporary copy of an archived version. `keep` counts from the moment when the copy is complete.
+    #[boxed]
+    pub async fn restore(
+        &self,
+        bucket: &BucketView,
+        key: &ObjectKey,
+        order: VersionOrder,
+        keep: Duration,
+    ) -> Result<Restoring, ObjectError> {
+        let (scope, keep_millis) = (bucket.key_scope(key), u64::try_from(keep.as_millis()).unwrap_or(u64::MAX));
+        let command = RestoreVersion { scope: scope.clone(), order, keep_millis, ..RestoreVersion::default() };
+        self.0.submit(scope, command, None).await
+    }
+
+    /// Takes a version off its tier, and stores the bytes in the pool of `class`. The version keeps its own class.
+    /// Does nothing if the version is not on a tier.
+    #[boxed]
+    pub async fn recall(
+        &self,
+        bucket: BucketId,
+        key: &ObjectKey,
+        order: VersionOrder,
+        class: StorageClass,
+    ) -> Result<(), ObjectError> {
+        let scope = KeyScope { bucket, key: key.clone(), ..KeyScope::default() };
+        match self.0.submit(scope.clone(), RecallVersion { scope, order, ..RecallVersion::default() }, None).await {
+            Ok(()) => self.copy_back(bucket, key, order, Some(class)).await,
+            Err(ObjectError::VersionChanged) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Completes the local copy for which a restore or a recall waits. The bytes go to the pool of `class`, or else to
+    /// that of the version's class.
+    #[boxed]
+    pub async fn copy_back(
+        &self,
+        bucket: BucketId,
+        key: &ObjectKey,
+        order: VersionOrder,
+        class: Option<StorageClass>,
+    ) -> Result<(), ObjectError> {
+        let scope = KeyScope { bucket, key: key.clone(), ..KeyScope::default() };
+        loop {
+            let found = self.open_for_move(bucket, key, order).await?;
+            let place = found.version().body.tier().filter(|place| !place.has_copy());
+            let Some(place) = place.filter(|place| place.recalled || place.restore.is_some()) else { return Ok(()) };
+            let (range, inline_bytes) = match place.upload.as_ref().and_then(|upload| upload.parts.at(place.copied)) {
+                Some(part) => (part.offset..part.offset + part.length, self.settings().inline_bytes()),
+                None => (0..place.object.length, 0),
+            };
+            let class = class.unwrap_or(found.version().meta.class);
+            let target = StageTarget {
+                bucket,
+                key: key.clone(),
+                length: Some(range.end - range.start),
+                checksum: None,
+                seal: None,
+                class,
+            };
+            let staged = self.stage_from_tier(target, found.stream_stored(range), inline_bytes).await?;
+            let (object, ordinal, body) = (place.object.id, place.copied, staged.body());
+            let command =
+                CopyFromTier { scope: scope.clone(), order, object, ordinal, body, ..CopyFromTier::default() };
+            match self.0.submit(scope.clone(), command, staged.held()).await {
+                // After a refusal, another process has added this part first.
+                Ok(()) | Err(ObjectError::VersionChanged) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Opens a version for background work, whatever the bucket's configuration is. Reads obey the bandwidth limit of
+    /// the tier. They do not hold up the garbage collector, because a move can take days.
+    #[boxed]
+    pub async fn open_for_move(
+        &self,
+        bucket: BucketId,
+        key: &ObjectKey,
+        order: VersionOrder,
+    ) -> Result<OpenVersion, ObjectError> {
+        let scope = KeyScope { bucket, key: key.clone(), config_version: ConfigVersion(u64::MAX), requester: None };
+        Ok(self.open_in(scope, LookupTarget::Exact(order), BodyRange::From(0)).await?.in_background())
+    }
+}
+
+impl From<StageError<StreamError>> for ObjectError {
+    fn from(error: StageError<StreamError>) -> Self {
+        match error {
+            StageError::Body(error) => Self::Tiered(error),
+            other => Self::NotCopiedBack(other),
+        }
+    }
+}
