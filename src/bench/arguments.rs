@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
+use crate::lifecycle::Part;
 use crate::limits::{DIFFERENCES, RUN_TIME_MAX};
 use crate::load::Workload;
 use crate::payload::PayloadSigning;
@@ -31,6 +32,8 @@ pub(crate) enum BenchCommand {
     Healing(HealingArguments),
     /// Start two servers, link them as regions, and measure replication between them.
     Replication(ReplicationArguments),
+    /// Measure the cost of lifecycle rules: the walk, an expiration, and a move to a tier.
+    Lifecycle(LifecycleArguments),
     /// Measure how long a stop, a failover, a revocation and a renewal take.
     Delays(DelaysArguments),
     /// Measure the same loads with and without TLS, for S3 and between processes.
@@ -193,6 +196,29 @@ pub(crate) struct TlsArguments {
     /// Seconds for each of the 16 rows.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) seconds: u64,
+}
+
+/// Measure the cost of lifecycle rules: the walk, an expiration, and a move to a tier.
+#[derive(Args)]
+pub(crate) struct LifecycleArguments {
+    /// Directory in which the servers' data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub(crate) dir: PathBuf,
+    /// The servers' binary. By default, the running one.
+    #[arg(long)]
+    pub(crate) binary: Option<PathBuf>,
+    /// Seconds of load for each side of the rows "put" and "latency".
+    #[arg(long, default_value = "20", value_parser = seconds)]
+    pub(crate) seconds: Duration,
+    /// Number of versions to walk. A tenth as many expire.
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(100..))]
+    pub(crate) versions: u64,
+    /// Size of each of the 16 objects that move to a tier.
+    #[arg(long, default_value = "64MiB")]
+    pub(crate) tier_object: ByteSize,
+    /// Measure only these rows, such as walk,memory.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub(crate) only: Vec<Part>,
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

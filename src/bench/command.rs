@@ -25,6 +25,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Table(arguments) => run_table(&arguments),
         BenchCommand::Healing(arguments) => crate::healing::run(&arguments),
         BenchCommand::Replication(arguments) => crate::replication::run(&arguments),
+        BenchCommand::Lifecycle(arguments) => crate::lifecycle::run(&arguments),
         BenchCommand::Delays(arguments) => crate::delays::run(&arguments),
         BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),
         BenchCommand::Floor(arguments) => run_floor(&arguments),

@@ -27,6 +27,7 @@ mod fake_server;
 mod floor;
 mod healing;
 mod keys;
+mod lifecycle;
 pub mod limits;
 mod load;
 mod operation;

@@ -145,6 +145,34 @@ impl Worker {
         expect(&self.configure("versioning=", body.to_owned()).await?, 200)
     }
 
+    /// Replaces the lifecycle rules of the bucket with the `Rule` elements in `rules`. An empty text removes them.
+    pub(crate) async fn set_lifecycle(&mut self, rules: &str) -> Result<()> {
+        if rules.is_empty() {
+            let path = format!("/{}", self.signer.bucket());
+            return expect(&self.send("DELETE", &path, "lifecycle=", BodyHandling::Keep).await?, 204);
+        }
+        let body = format!("<LifecycleConfiguration>{rules}</LifecycleConfiguration>");
+        expect(&self.configure("lifecycle=", body).await?, 200)
+    }
+
+    /// Counts the versions of the bucket with ListObjectVersions.
+    pub(crate) async fn count_versions(&mut self) -> Result<u64> {
+        let (path, mut query, mut count) = (format!("/{}", self.signer.bucket()), "versions=".to_owned(), 0);
+        loop {
+            let answer = self.send("GET", &path, &query, BodyHandling::Keep).await?;
+            expect(&answer, 200)?;
+            let text = std::str::from_utf8(&answer.body).context("the listing is not valid UTF-8")?;
+            count += text.matches("<Key>").count() as u64;
+            if between(text, "IsTruncated") != Some("true") {
+                return Ok(count);
+            }
+            let marker = |tag| between(text, tag).map(|marker| uri_encode(unescape(marker).as_bytes()));
+            let markers = marker("NextKeyMarker").zip(marker("NextVersionIdMarker"));
+            let (key, version) = markers.context("the listing is truncated but has no markers")?;
+            query = format!("key-marker={key}&version-id-marker={version}&versions=");
+        }
+    }
+
     /// Returns the answer to a HEAD request for an object that must exist.
     pub(crate) async fn describe(&mut self, number: u64) -> Result<HttpAnswer> {
         let path = self.path(number);

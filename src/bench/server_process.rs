@@ -71,11 +71,7 @@ impl ServerProcess {
 
     /// Runs `cairn admin` with `words` against the server, and returns the output.
     pub(crate) fn administer(&self, words: &[&str]) -> Result<String> {
-        let output = self.admin_output(words)?;
-        if !output.status.success() {
-            bail!("`cairn admin {}` failed: {}", words.join(" "), String::from_utf8_lossy(&output.stderr));
-        }
-        Ok(String::from_utf8(output.stdout)?)
+        printed_by(words, self.admin_output(words)?)
     }
 
     /// Like [`Self::administer`], but leaves the exit status to the caller.
@@ -83,6 +79,8 @@ impl ServerProcess {
         let mut command = Command::new(&self.binary);
         command.arg("admin").args(words).env("CAIRN_ADMIN_ENDPOINT", format!("http://{}", self.admin.address()));
         command.env_remove("CAIRN_CERTIFICATES");
+        // A tier is another server of the benchmark, with the same key pair.
+        command.env("CAIRN_TIER_ACCESS_KEY", ACCESS_KEY).env("CAIRN_TIER_SECRET_KEY", SECRET_KEY);
         Ok(command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?)
     }
 
@@ -92,7 +90,7 @@ impl ServerProcess {
     }
 }
 
-/// A running cluster of three metadata nodes, six storage nodes and its gateways. Stopped when dropped.
+/// A running cluster, by default with three metadata nodes and six storage nodes. Stopped when dropped.
 pub(crate) struct ClusterProcesses {
     supervisor: Process,
     binary: PathBuf,
@@ -115,6 +113,15 @@ pub(crate) struct ProcessEntry {
 impl ClusterProcesses {
     /// Starts `binary cluster up` below `directory` and waits until it is ready.
     pub(crate) fn start(binary: &Path, directory: &Path, gateways: usize) -> Result<Self> {
+        Self::start_shaped(
+            binary,
+            directory,
+            &["--metadata", "3", "--storage", "6", "--gateways", &gateways.to_string()],
+        )
+    }
+
+    /// Like [`Self::start`]. `shape` has the options that give the numbers of processes.
+    pub(crate) fn start_shaped(binary: &Path, directory: &Path, shape: &[&str]) -> Result<Self> {
         #[derive(serde::Deserialize)]
         struct ClusterFile {
             processes: Vec<ProcessEntry>,
@@ -122,7 +129,7 @@ impl ClusterProcesses {
 
         let state = directory.join("cluster");
         let mut command = Command::new(binary);
-        command.args(["cluster", "up", "--metadata", "3", "--storage", "6", "--gateways", &gateways.to_string()]);
+        command.args(["cluster", "up"]).args(shape);
         command.arg("--dir").arg(&state);
         let supervisor = Process::start(command, directory, || end_of_log(directory).contains("S3 is served"))?;
         let ClusterFile { processes } = serde_json::from_slice(&fs::read(state.join("cluster.json"))?)?;
@@ -136,7 +143,7 @@ impl ClusterProcesses {
 
     /// Returns one probe for each process.
     pub(crate) fn probes(&self) -> Vec<ServerProbe> {
-        self.processes.iter().map(|entry| ServerProbe { pid: Some(entry.pid), metrics: None }).collect()
+        self.processes.iter().map(ProcessEntry::probe).collect()
     }
 
     pub(crate) fn with_role(&self, role: &str) -> impl Iterator<Item = &ProcessEntry> {
@@ -152,6 +159,11 @@ impl ClusterProcesses {
         Ok(command)
     }
 
+    /// Runs `cairn admin` with `words` against the cluster, and returns the output.
+    pub(crate) fn administer(&self, words: &[&str]) -> Result<String> {
+        printed_by(words, self.command(&["admin"])?.args(words).output()?)
+    }
+
     /// Stops the cluster with SIGTERM, and returns the time until its supervisor has ended.
     pub(crate) fn time_stop(self) -> Result<Duration> {
         self.supervisor.time_stop()
@@ -163,6 +175,10 @@ impl ClusterProcesses {
 }
 
 impl ProcessEntry {
+    pub(crate) fn probe(&self) -> ServerProbe {
+        ServerProbe { pid: Some(self.pid), metrics: None }
+    }
+
     pub(crate) fn endpoint(&self) -> Result<Endpoint> {
         format!("http://{}", self.address).parse()
     }
@@ -171,6 +187,13 @@ impl ProcessEntry {
     pub(crate) fn kill(&self) -> Result<()> {
         signal(self.pid, Signal::KILL)
     }
+}
+
+fn printed_by(words: &[&str], output: Output) -> Result<String> {
+    if !output.status.success() {
+        bail!("`cairn admin {}` failed: {}", words.join(" "), String::from_utf8_lossy(&output.stderr));
+    }
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 fn signal(pid: u32, signal: Signal) -> Result<()> {
