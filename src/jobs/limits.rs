@@ -30,6 +30,9 @@ pub const IDLE_REPORT_PAUSE: Duration = Duration::from_secs(10 * 60);
 /// A pass counts as running for this long after its last report. Later, its process is presumed dead.
 pub const RUNNING_SILENCE_MAX: Duration = Duration::from_secs(100);
 
+/// A gateway that has just started allows this time for the first pass of a job, before it calls the job overdue.
+pub const START_GRACE: Duration = Duration::from_secs(5 * 60);
+
 /// Failed buckets that a worker names. With the next two limits, a report stays below `JOB_REPORT_BYTES_MAX`.
 pub const FAILED_BUCKETS_MAX: usize = 20;
 

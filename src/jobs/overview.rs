@@ -7,11 +7,11 @@ use std::time::Duration;
 use cairn_catalog::query::{GetJobOrders, GetOpenSessions, GetRoster, ListJobReports};
 use cairn_catalog::rows::{JobFailure, JobReportRow, JobRow};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
-use cairn_runtime::boxed;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{NodeState, UnixMillis};
 use parking_lot::Mutex;
 
-use crate::limits::{FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX};
+use crate::limits::{FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX, START_GRACE};
 use crate::{Job, Plan, RunsOn, deadline, has_job_rows};
 
 /// Shows the state of all jobs of the cluster.
@@ -19,6 +19,7 @@ pub struct Overview {
     client: MetadataClient,
     jobs: Vec<Arc<dyn Job>>,
     replicator_purpose: &'static str,
+    started: Instant,
     needs: Mutex<BTreeMap<&'static str, Need>>,
 }
 
@@ -71,6 +72,8 @@ struct Facts {
     orders: JobRow,
     need: Need,
     has_replicator: bool,
+    /// Whether the job has had time for a pass since this process started. The whole cluster may have been off.
+    had_time: bool,
     /// One report for each present worker; an empty one if the worker has stored none.
     reports: Vec<JobReportRow>,
 }
@@ -78,7 +81,7 @@ struct Facts {
 impl Overview {
     /// A replicator counts as running while a session with `replicator_purpose` is open.
     pub fn new(client: MetadataClient, jobs: Vec<Arc<dyn Job>>, replicator_purpose: &'static str) -> Self {
-        Self { client, jobs, replicator_purpose, needs: Mutex::default() }
+        Self { started: client.context().clock.now(), client, jobs, replicator_purpose, needs: Mutex::default() }
     }
 
     /// Returns the status of every job; nothing before format 2.
@@ -101,7 +104,8 @@ impl Overview {
         let reports = workers.iter().map(|worker| stored.remove(worker).unwrap_or_default()).collect();
         let has_work = clock.within(HAS_WORK_WAIT_MAX, job.has_work()).await.ok().and_then(Result::ok);
         let need = self.note_need(plan.name, has_work, workers.len(), clock.wall());
-        Ok(Facts { plan, orders, need, has_replicator, reports }.judge(clock.wall()))
+        let had_time = clock.now() - self.started > plan.first_pause + START_GRACE;
+        Ok(Facts { plan, orders, need, has_replicator, had_time, reports }.judge(clock.wall()))
     }
 
     async fn workers(&self, runs_on: RunsOn) -> Result<Vec<u64>, MetadataError> {
@@ -197,6 +201,6 @@ impl Facts {
         };
         // Progress excuses a long pass, but not a job that fails at the end of each pass.
         let good = report.last_success.max(report.advanced.filter(|_| !report.failing)).unwrap_or(began);
-        now.since(good.max(self.need.work_since)) > allowed.saturating_add(IDLE_REPORT_PAUSE)
+        self.had_time && now.since(good.max(self.need.work_since)) > allowed.saturating_add(IDLE_REPORT_PAUSE)
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use cairn_catalog::command::{JobOrder, OrderJob, ReportReplicator};
+use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::ListJobReports;
 use cairn_metadata::Route;
 use cairn_runtime::Tasks;
@@ -71,6 +72,12 @@ impl Probe {
         tasks
     }
 
+    async fn finish_upgrade(&self) {
+        let client = &self.cluster.client;
+        let map = client.shard_map(deadline(client)).await.unwrap();
+        client.raise_format(&map, LIFECYCLE_FORMAT, deadline(client)).await.unwrap();
+    }
+
     fn gateway(&self) -> Seat {
         Seat::Gateway(self.cluster.session.clone())
     }
@@ -96,9 +103,28 @@ impl Probe {
 }
 
 fn with_probe<F: Future<Output = ()>>(runs_on: RunsOn, test: impl FnOnce(Arc<Probe>) -> F) {
+    at_format_1(runs_on, |probe| async move {
+        probe.finish_upgrade().await;
+        test(probe).await;
+    });
+}
+
+fn at_format_1<F: Future<Output = ()>>(runs_on: RunsOn, test: impl FnOnce(Arc<Probe>) -> F) {
     SimWorld::run(1, |_| async move {
         let cluster = TestCluster::start(0, StoreSizes { segment_bytes: MIB, room_bytes: MIB }).await;
         test(Arc::new(Probe { cluster, runs_on, state: Mutex::default() })).await;
+    });
+}
+
+#[test]
+fn a_job_runs_at_format_1_and_reports_once_the_upgrade_is_finished() {
+    at_format_1(RunsOn::OldestGateway, |probe| async move {
+        probe.start(probe.gateway());
+        probe.sleep(31).await;
+        assert!(probe.state.lock().passes >= 2);
+        assert!(probe.overview().list().await.unwrap().is_empty());
+        probe.finish_upgrade().await;
+        assert!(probe.status_after(3).await.last_success.is_some());
     });
 }
 
@@ -132,16 +158,18 @@ fn a_pause_stops_the_pass_and_both_it_and_the_request_outlast_a_restart() {
 fn idle_passes_write_one_report_and_a_job_that_nobody_runs_becomes_overdue() {
     with_probe(RunsOn::OldestGateway, |probe| async move {
         let (process, client) = (probe.start(probe.gateway()), &probe.cluster.client);
+        let overview = probe.overview();
         let rows = || client.query(Route::ROOT, ListJobReports { job: NAME.to_owned(), from: 0 }, deadline(client));
         assert!(probe.status_after(16).await.last_success.is_some());
         let first = rows().await.unwrap();
-        assert!(!probe.status_after(500).await.is_overdue);
+        probe.sleep(500).await;
+        assert!(!overview.list().await.unwrap()[0].is_overdue);
         assert!(probe.state.lock().passes > 30);
         assert_eq!(rows().await.unwrap(), first);
         process.shutdown(Duration::ZERO).await;
-        assert!(probe.status_after(200).await.is_overdue);
+        assert!(!probe.status_after(200).await.is_overdue, "after a start, the job gets time for a pass");
+        assert!(overview.list().await.unwrap()[0].is_overdue);
 
-        let overview = probe.overview();
         for is_unused in [true, false] {
             probe.state.lock().is_unused = is_unused;
             assert!(!overview.list().await.unwrap()[0].is_overdue, "time without work is no delay");

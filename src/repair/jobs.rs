@@ -91,15 +91,17 @@ impl Job for SweepJob {
         if pass.request().is_some() {
             disks.reset();
         }
-        report("sweep", &self.collector.sweep_turn(&mut disks).await, pass)
+        report("sweep", &self.collector.sweep_turn(&mut disks).await, pass)?;
+        // Most passes find no sweep due. They must not hide that every real sweep fails.
+        disks.failure().map_or(Ok(()), |error| Err(error.into()))
     }
 }
 
 fn report(what: &'static str, collected: &CollectionReport, pass: &Pass) -> Result<(), JobError> {
     count(collected);
-    pass.count("bytes_freed", collected.run_bytes + collected.orphan_bytes);
-    pass.count("fragments_checked", collected.fragments_swept);
-    pass.count("fragments_deleted", collected.fragments_deleted + collected.orphans_deleted);
+    pass.count("bytes freed", collected.run_bytes + collected.orphan_bytes);
+    pass.count("fragments checked", collected.fragments_swept);
+    pass.count("fragments deleted", collected.fragments_deleted + collected.orphans_deleted);
     if collected.did_something() {
         tracing::info!(
             what,

@@ -36,7 +36,7 @@ def test_jobs_are_listed_run_and_paused_across_a_restart(own_server):
         assert f"| `{name}` |" in page
         assert not job["overdue"]
 
-    assert "fragments_checked: 6" in follow(own_server, "Run a job now")
+    assert "fragments checked: 6" in follow(own_server, "Run a job now")
     follow(own_server, "Pause a job", "job pause")
     own_server.kill()
     own_server.start()
@@ -62,7 +62,7 @@ def test_rules_without_a_replicator_are_a_problem_until_one_starts(own_cluster):
     s3.create_bucket(Bucket="logs")
     s3.put_object(Bucket="logs", Key="old", Body=bytes(1 << 20))
     assert jobs(cluster)["walk"]["state"] == "unused"
-    assert admin.show("job", "run", "sweep", "--wait")["progress"] == {"fragments_checked": 3}
+    assert admin.show("job", "run", "sweep", "--wait")["progress"] == {"fragments checked": 3}
 
     s3.put_bucket_lifecycle_configuration(Bucket="logs", LifecycleConfiguration=RULES)
     assert "the job walk has work, but no replicator runs" in admin.refusal("status", "--check")
@@ -74,4 +74,4 @@ def test_rules_without_a_replicator_are_a_problem_until_one_starts(own_cluster):
     wait_until(lambda: jobs(cluster)["walk"]["served"] == request, "the replicator serves the stored request")
     assert s3.list_objects_v2(Bucket="logs")["KeyCount"] == 0
     assert not jobs(cluster)["walk"]["overdue"]
-    assert admin.show("job", "run", "collect", "--wait")["progress"]["bytes_freed"] == 1 << 20
+    assert admin.show("job", "run", "collect", "--wait")["progress"]["bytes freed"] == 1 << 20

@@ -383,7 +383,7 @@ async fn delete_once(catalog: &KeyCatalog, pass: &Pass) -> Result<(), KeyError> 
         for found in page.keys.iter().filter(|found| catalog.is_due(&found.key)) {
             if catalog.delete_due(found).await? {
                 tracing::info!(key = %found.id, "a KMS key was deleted as scheduled");
-                pass.count("keys_deleted", 1);
+                pass.count("keys deleted", 1);
             }
         }
         match page.keys.last() {

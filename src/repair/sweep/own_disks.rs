@@ -12,6 +12,7 @@ use cairn_types::{DiskId, FragmentIndex, GroupId, NodeId};
 use futures::future::join_all;
 
 use super::Sweep;
+use crate::error::CollectError;
 use crate::report::CollectionReport;
 use crate::round::Round;
 
@@ -23,6 +24,8 @@ pub(crate) struct OwnDisks {
 struct Schedule {
     /// Time of the next complete sweep.
     due: Instant,
+    /// The first failure of the last complete sweep.
+    failure: Option<CollectError>,
     /// The disk's places at the previous call of `sweep`.
     places: BTreeSet<(GroupId, FragmentIndex)>,
 }
@@ -37,6 +40,11 @@ impl OwnDisks {
         self.disks.clear();
     }
 
+    /// Returns a failure of the last complete sweep of any disk.
+    pub(crate) fn failure(&self) -> Option<&CollectError> {
+        self.disks.values().find_map(|schedule| schedule.failure.as_ref())
+    }
+
     /// Runs the sweeps that are due, on all disks at once, so that a slow disk cannot use up all the time until
     /// `round.deadline`.
     pub(crate) async fn sweep(&mut self, round: &Round) -> CollectionReport {
@@ -45,7 +53,7 @@ impl OwnDisks {
         self.disks.retain(|disk, _| own.contains(disk));
         let due = round.core.context.clock.now();
         for disk in own {
-            self.disks.entry(disk).or_insert(Schedule { due, places: BTreeSet::new() });
+            self.disks.entry(disk).or_insert(Schedule { due, failure: None, places: BTreeSet::new() });
         }
         let mut collected = CollectionReport::default();
         let sweeps: Vec<_> = self.disks.iter_mut().map(|(disk, schedule)| schedule.sweep(round, *disk)).collect();
@@ -61,6 +69,7 @@ impl Schedule {
         let mut collected = CollectionReport::default();
         if clock.now() >= self.due {
             collected = Sweep::new(round, &disks, disk).run(None).await;
+            self.failure = collected.failed.first().cloned();
             self.due = clock.now() + round.core.settings.sweep_interval;
         } else {
             for (group, _) in before.difference(&self.places) {
