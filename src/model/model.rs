@@ -10,7 +10,7 @@ use cairn_replication::regions::Regions;
 use cairn_replication::{Replication, ReplicationParts};
 use cairn_runtime::Context;
 use cairn_s3::auth::SigningKeyCache;
-use cairn_tiers::{TierStore, TierStoreParts};
+use cairn_tiers::{Mover, TierStore, TierStoreParts};
 use cairn_types::ClusterId;
 
 use crate::account_names::AccountNames;
@@ -66,6 +66,7 @@ impl Model {
             cluster,
             key: cluster_key.wrapping("tiers"),
         });
+        cairn_tiers::read_through(&objects, &tier_store);
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
@@ -158,6 +159,10 @@ impl Model {
     #[inline]
     pub fn tier_store(&self) -> &TierStore {
         &self.0.tier_store
+    }
+
+    pub fn tier_mover(&self) -> Mover {
+        Mover::new(self.0.context.clone(), self.objects().clone(), self.0.tier_store.clone())
     }
 
     #[inline]

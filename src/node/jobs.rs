@@ -6,6 +6,7 @@ use cairn_jobs::Job;
 use cairn_model::Model;
 use cairn_repair::Collector;
 use cairn_replication::compare::JanitorJob;
+use cairn_tiers::TierJob;
 
 use super::process::Process;
 
@@ -18,5 +19,5 @@ pub(super) fn gateway_jobs(process: &Process, model: &Model, collector: &Collect
 
 /// Returns the jobs that run in replicators. Gateways create them too, but only to list them.
 pub(super) fn replicator_jobs(model: &Model) -> Vec<Arc<dyn Job>> {
-    vec![Arc::new(JanitorJob(model.replication().clone()))]
+    vec![Arc::new(JanitorJob(model.replication().clone())), Arc::new(TierJob::new(model.tier_mover()))]
 }

@@ -1,6 +1,7 @@
 //! Keeps the bytes of cold versions on *tiers*. A tier is a bucket on any S3 server.
 //!
 //! [`TierStore`] knows the tiers of the cluster. A [`Tier`] writes, reads and deletes the objects of one of them.
+//! A [`Mover`] moves versions there, and [`TierJob`] looks after them.
 //!
 //! # Invariants
 //! The ids refer to `docs/internals/invariants.md`.
@@ -16,6 +17,8 @@ mod error;
 pub mod fake;
 pub mod limits;
 mod store;
+mod versions;
 
 pub use error::{SourceError, TierError};
 pub use store::{ObjectLabel, Probe, Purpose, Source, Tier, TierRead, TierStore, TierStoreParts};
+pub use versions::{CheckPosition, LostVersion, MoveError, Mover, TierCheck, TierJob, read_through, usage};

@@ -52,3 +52,39 @@ pub(crate) const LABEL_GUESS_BYTES: usize = 4 * KIB as usize;
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 * MIB as usize;
 /// Most pages without a useful entry in one listing, so that a server that repeats itself cannot hold a job for good.
 pub(crate) const EMPTY_PAGES_MAX: usize = 1_000;
+
+/// Longest wait for a shard. It covers an election.
+pub(crate) const SHARD_CALL_MAX: Duration = Duration::from_secs(30);
+
+/// Time between two signs of life of a move.
+pub(crate) const INTENT_RENEWAL: Duration = Duration::from_secs(60);
+
+/// After this time without a sign of life, the job gives a move up, or takes a recall over.
+pub const MOVE_SILENCE_MAX: Duration = Duration::from_secs(300);
+
+/// Objects on which one chore of the job works at once. Each copy holds a few blobs in memory.
+pub(crate) const OBJECTS_AT_ONCE: usize = 8;
+
+/// Rows that a chore takes from a shard at once. A tier that is down costs this many failed calls.
+pub(crate) const ROWS_PER_PAGE: u32 = 64;
+
+/// Failed restores that the job remembers, in order to go on with the others. Each takes about 50 bytes.
+pub(crate) const RESTORES_SKIPPED_MAX: usize = 10_000;
+
+/// Time between two looks for new restores and expired copies, which clients notice.
+pub(crate) const JOB_TICK: Duration = Duration::from_secs(1);
+
+/// Time between two looks at the other queues. A look costs one query for each shard.
+pub(crate) const CHORE_PAUSE: Duration = Duration::from_secs(5);
+
+/// Time after which failed work is tried again.
+pub(crate) const CHORE_RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// Time between two listings of a whole tier. Providers charge for listings.
+pub(crate) const AUDIT_PAUSE: Duration = Duration::from_secs(24 * 3_600);
+
+/// The same after a listing that failed or showed a loss.
+pub(crate) const AUDIT_RETRY_PAUSE: Duration = Duration::from_secs(3_600);
+
+/// A step of `check-restore` takes no further objects once it has lasted this long.
+pub(crate) const CHECK_STEP_TIME: Duration = Duration::from_secs(60);

@@ -93,6 +93,8 @@ pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<Resto
         report.lost.extend(step.lost);
         report.not_stored.extend(step.not_stored);
         report.store_failure = report.store_failure.or(step.store_failure);
+        report.found_on_tiers += step.found_on_tiers;
+        report.unchecked_tiers.extend(step.unchecked_tiers);
         next = step.next;
     }
     output.print(&report, text)?;
@@ -144,6 +146,17 @@ fn text(report: &RestoreReport) -> String {
     let list =
         |objects: &BTreeSet<LostLine>| table(["BUCKET", "VERSION", "KEY"], &Vec::from_iter(objects.iter().map(row)));
     let mut sections = vec![counts];
+    if report.found_on_tiers > 0 {
+        sections.push(format!(
+            "{} versions moved to a tier after the backup, and are readable again\n",
+            report.found_on_tiers
+        ));
+    }
+    for (tier, reason) in &report.unchecked_tiers {
+        sections.push(format!(
+            "tier {tier} was not checked completely, so the count of lost objects may be wrong: {reason}\n"
+        ));
+    }
     if !report.lost.is_empty() {
         sections.push(list(&report.lost));
     }

@@ -55,6 +55,9 @@ pub(super) fn verify(client: &SignedClient, output: OutputFormat, read: bool) ->
         if verified.disks_down > 0 {
             let _ = writeln!(text, "{} disks did not answer: their fragments count as lost", verified.disks_down);
         }
+        if verified.on_tiers > 0 {
+            let _ = writeln!(text, "{} versions are on tiers and were not checked", verified.on_tiers);
+        }
         if verified.unrecorded > 0 {
             let _ = writeln!(text, "{} lost fragments could not be recorded: run this again", verified.unrecorded);
         }

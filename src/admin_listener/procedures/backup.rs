@@ -1,6 +1,6 @@
 //! The server's side of `cairn admin metadata backup`, `check-restore` and `finish-restore`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use base64::Engine as _;
@@ -9,7 +9,8 @@ use cairn_catalog::command;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{BackupHeader, BackupSource, Route, ServiceError};
 use cairn_repair::{BlobStore, LostObject};
-use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId};
+use cairn_tiers::{CheckPosition, LostVersion};
+use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId, TierObjectId};
 use serde::{Deserialize, Serialize};
 
 use super::verify::position;
@@ -40,7 +41,7 @@ pub struct BackupBytes {
 #[derive(Serialize, Deserialize, Default)]
 pub struct CheckRestore {
     pub shards_done: usize,
-    /// A position in the first unfinished shard, in base64. The check continues after this position.
+    /// A position on the tiers, or in the first unfinished shard (in base64). The check continues after this position.
     pub after: String,
 }
 
@@ -54,6 +55,12 @@ pub struct RestoreReport {
     /// Objects whose data was found, but could not be stored again because of `store_failure`.
     pub not_stored: BTreeSet<LostLine>,
     pub store_failure: Option<String>,
+    /// Number of versions that moved to a tier after the backup, and are readable again.
+    #[serde(default)]
+    pub found_on_tiers: u64,
+    /// The tiers that could not be checked completely, each with the reason.
+    #[serde(default)]
+    pub unchecked_tiers: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<CheckRestore>,
 }
@@ -127,7 +134,14 @@ impl Procedure for CheckRestore {
     type Answer = RestoreReport;
 
     async fn run(self, parts: &ProcessParts) -> Result<RestoreReport, ProcedureError> {
-        let from = position(self.shards_done, &self.after)?;
+        // The tiers come first: a version that is found there has no fragments that could count as lost.
+        if let Some(from) = self.tier_position()?
+            && let Some(report) = check_tiers(parts, from).await?
+        {
+            return Ok(report);
+        }
+        let after = if self.after.starts_with(TIER_POSITION) { "" } else { &self.after };
+        let from = position(self.shards_done, after)?;
         let step = parts.collector.check_restore(from, parts, parts.context.clock.now() + CHECK_STEP_MAX).await?;
         parts.objects.refresh_placement().await?;
         Ok(RestoreReport {
@@ -141,8 +155,42 @@ impl Procedure for CheckRestore {
             next: step
                 .next
                 .map(|at| CheckRestore { shards_done: at.shards_done, after: BASE64_STANDARD.encode(at.after) }),
+            ..RestoreReport::default()
         })
     }
+}
+
+/// Begins a position on the tiers. Such positions travel in `after`, which clients of every release send back.
+const TIER_POSITION: &str = "tiers:";
+
+impl CheckRestore {
+    /// Returns `None` if the tiers are done.
+    fn tier_position(&self) -> Result<Option<CheckPosition>, ProcedureError> {
+        let Some(text) = self.after.strip_prefix(TIER_POSITION) else {
+            return Ok((self.shards_done == 0 && self.after.is_empty()).then(CheckPosition::default));
+        };
+        let parsed = text.split_once(':').and_then(|(done, id)| Some((done.parse().ok()?, TierObjectId::parse(id))));
+        let (listings_done, after) = parsed.ok_or_else(|| ProcedureError::invalid("the position is not valid"))?;
+        Ok(Some(CheckPosition { listings_done, after }))
+    }
+}
+
+/// Runs one step on the tiers. Returns `None` if no step is left.
+async fn check_tiers(parts: &ProcessParts, from: CheckPosition) -> Result<Option<RestoreReport>, ProcedureError> {
+    let step = parts.model.tier_mover().check_restore(from).await?;
+    let Some(next) = step.next else { return Ok(None) };
+    let id = next.after.map(|id| id.to_string()).unwrap_or_default();
+    let lost = |LostVersion { namespace, bucket, key, version }| {
+        line(LostObject { namespace, bucket, key, version: Some(version), ..LostObject::default() })
+    };
+    let failure = step.failure.map(|(tier, error)| (tier, format!("{:#}", anyhow::Error::new(error))));
+    Ok(Some(RestoreReport {
+        found_on_tiers: step.adopted,
+        lost: step.lost.into_iter().map(lost).collect(),
+        unchecked_tiers: failure.into_iter().collect(),
+        next: Some(CheckRestore { shards_done: 0, after: format!("{TIER_POSITION}{}:{id}", next.listings_done) }),
+        ..RestoreReport::default()
+    }))
 }
 
 #[async_trait]

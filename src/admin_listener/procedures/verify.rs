@@ -32,6 +32,9 @@ pub struct Verified {
     /// Number of lost fragments that could not be recorded in the metadata.
     #[serde(default)]
     pub unrecorded: u64,
+    /// Number of versions whose bytes are on tiers. This check does not cover them.
+    #[serde(default)]
+    pub on_tiers: u64,
     /// Whether the data was read. Release 0.1.0 ignores the request to do so.
     #[serde(default)]
     pub read: bool,
@@ -49,8 +52,13 @@ impl Procedure for Verify {
         if body.is_empty() { Ok(Self::default()) } else { serde_json::from_slice(body) }
     }
 
-    async fn run(self, ProcessParts { context, collector, .. }: &ProcessParts) -> Result<Verified, ProcedureError> {
+    async fn run(self, parts: &ProcessParts) -> Result<Verified, ProcedureError> {
+        let ProcessParts { context, client, collector, model, .. } = parts;
         let deadline = context.clock.now() + if self.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };
+        let mut on_tiers = 0;
+        for tier in model.tier_store().all().await? {
+            on_tiers += cairn_tiers::usage(client, &tier.row().name, deadline).await?.versions;
+        }
         let (found, next) = if self.read {
             collector.verify_data(position(self.shards_done, &self.after)?, deadline).await?
         } else {
@@ -62,6 +70,7 @@ impl Procedure for Verify {
             can_lose: found.can_lose,
             disks_down: found.disks_down.len() as u64,
             unrecorded: found.unrecorded,
+            on_tiers,
             read: self.read,
             next: next.map(|at| Self {
                 read: true,

@@ -1,0 +1,272 @@
+//! Compares the listing of a tier with the records of the shards: once a day, and in `check-restore`.
+//!
+//! An object without a record comes from a mover that was given up and uploaded late, or was moved after the backup
+//! from which the metadata was restored. A version that needs such an object *adopts* it. Otherwise it becomes garbage.
+//!
+//! # Invariants
+//! The tier is listed before the shards are asked. An intent is noted before its upload, so a running move never
+//! looks like an orphan. An object is touched only if its label opens with this cluster's key.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use cairn_catalog::command::{AdoptTierObject, TierStep, TierSwitch};
+use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
+use cairn_catalog::query::{FindBucket, GetShard, ListTierObjects, LookupTarget};
+use cairn_catalog::rows::{TierObject, TierObjectRow, TierObjectState, TierState, VersionRow};
+use cairn_metadata::Route;
+use cairn_objects::{ObjectError, StreamError};
+use cairn_runtime::boxed;
+use cairn_types::record::Record;
+use cairn_types::{BucketId, ErrorKind, HasKind, ObjectKey, SessionId, TierObjectId, VersionId};
+use futures::{TryStreamExt, future};
+
+use super::error::MoveError;
+use super::label::VersionLabel;
+use super::mover::{Mover, scope_of};
+use super::rows::{Failures, TierWork};
+use crate::limits::{CHECK_STEP_TIME, OBJECTS_AT_ONCE};
+use crate::{Tier, TierError};
+
+/// The position at which the check after a restore goes on. The default is the beginning.
+#[derive(Clone, Default, Debug)]
+pub struct CheckPosition {
+    /// Number of listings that are done. Each tier is listed twice. Losses are sought only after all adoptions, because
+    /// a version that one tier lacks may have moved to another.
+    pub listings_done: usize,
+    pub after: Option<TierObjectId>,
+}
+
+/// The result of one step of the check.
+#[derive(Default, Debug)]
+pub struct TierCheck {
+    /// Number of versions that moved after the backup, and are readable again.
+    pub adopted: u64,
+    pub lost: Vec<LostVersion>,
+    /// A tier that could not be checked completely, and the reason.
+    pub failure: Option<(String, MoveError)>,
+    /// `None` after the last step.
+    pub next: Option<CheckPosition>,
+}
+
+/// A version whose object is missing from its tier.
+#[derive(Debug)]
+pub struct LostVersion {
+    pub namespace: String,
+    pub bucket: String,
+    pub key: ObjectKey,
+    pub version: VersionId,
+}
+
+impl fmt::Display for LostVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{} (version {})", self.bucket, self.key.as_str().escape_debug(), self.version)
+    }
+}
+
+/// A range of ids, as the tier and the shards see it.
+struct Page {
+    listed: BTreeSet<TierObjectId>,
+    rows: Vec<TierObjectRow>,
+    /// The last id of the range; `None` for the last range.
+    end: Option<TierObjectId>,
+    is_frozen: bool,
+}
+
+impl TierWork<'_> {
+    pub(super) async fn audit(&self) -> Result<(), MoveError> {
+        if self.pass.request().is_none() && self.mover.is_frozen().await? {
+            return Ok(());
+        }
+        let (mut after, mut failures, mut count, mut first) = (None, Failures::default(), 0, None);
+        loop {
+            let tier = self.mover.store.get(self.tier).await?;
+            let mut page = self.mover.page(&tier, after).await?;
+            self.mover.adopt_all(&tier, &mut page, &mut failures).await;
+            let lost = self.mover.find_lost(&tier, &page).await?;
+            (count, first) = (count + lost.len(), first.or_else(|| lost.first().map(LostVersion::to_string)));
+            self.pass.count("objects compared", page.listed.len() as u64);
+            after = page.end;
+            if after.is_none() {
+                return first.map_or(failures.into_result(), |first| Err(MoveError::Lost { count, first }));
+            }
+        }
+    }
+}
+
+impl Mover {
+    /// Runs one step of the check after a restore of the metadata. Safe to repeat and to cancel.
+    #[boxed]
+    pub async fn check_restore(&self, from: CheckPosition) -> Result<TierCheck, MoveError> {
+        let (tiers, mut check) = (self.store.refresh().await?, TierCheck::default());
+        let Some(tier) = tiers.iter().chain(&tiers).nth(from.listings_done) else { return Ok(check) };
+        let (mut failures, mut after) = (Failures::default(), None);
+        let step = async {
+            let mut page = self.page(tier, from.after).await?;
+            if from.listings_done < tiers.len() {
+                check.adopted = self.adopt_all(tier, &mut page, &mut failures).await;
+            } else {
+                check.lost = self.find_lost(tier, &page).await?;
+                for row in page.rows.iter().filter(|row| page.is_frozen && page.listed.contains(&row.object.id)) {
+                    failures.note(self.renew_copy(row).await);
+                }
+            }
+            after = page.end;
+            Ok(())
+        };
+        let stepped: Result<(), MoveError> = step.await;
+        check.failure = stepped.and(failures.into_result()).err().map(|error| (tier.row().name.clone(), error));
+        check.next = Some(CheckPosition { listings_done: from.listings_done + usize::from(after.is_none()), after });
+        Ok(check)
+    }
+
+    async fn page(&self, tier: &Tier, after: Option<TierObjectId>) -> Result<Page, MoveError> {
+        let listed: BTreeSet<_> = tier.list(after).await?.into_iter().collect();
+        let mut page =
+            Page { end: listed.last().copied(), listed, rows: Vec::new(), is_frozen: self.is_frozen().await? };
+        // An old map could lack a shard, whose objects would then look like orphans.
+        for shard in &self.metadata().refresh_shard_map(self.deadline()).await?.shards {
+            let (tier, after, max) = (tier.row().name.clone(), after.unwrap_or_default(), ENTRIES_PER_QUERY_MAX as u32);
+            let mut cursor = Some(ListTierObjects { tier, after, until: page.end, max, ..ListTierObjects::default() });
+            page.rows.extend(self.next_rows(shard.id, &mut cursor).await?);
+            if let Some(rest) = cursor {
+                page.end_at(rest.after);
+            }
+        }
+        Ok(page)
+    }
+
+    /// Handles the objects of a page that have no record, and returns the number of adoptions. Shortens the page if
+    /// that takes long.
+    async fn adopt_all(&self, tier: &Tier, page: &mut Page, failures: &mut Failures) -> u64 {
+        // No move runs during an unfinished restore, so each intent comes from the backup.
+        let known = page.rows.iter().filter(|row| !(page.is_frozen && was_intent(row)));
+        let known: BTreeSet<_> = known.map(|row| row.object.id).collect();
+        let unknown: Vec<_> = page.listed.difference(&known).copied().collect();
+        let (stop, mut adopted) = (self.context.clock.now() + CHECK_STEP_TIME, 0);
+        for ids in unknown.chunks(OBJECTS_AT_ONCE) {
+            let calls: Vec<_> = ids.iter().map(|id| self.adopt_or_keep(tier, *id)).collect();
+            for result in future::join_all(calls).await {
+                // A missing object was deleted after the listing.
+                if !matches!(result, Err(MoveError::Tier(TierError::Missing { .. }))) {
+                    failures.note(result.map(|is_adopted| adopted += u64::from(is_adopted)));
+                }
+            }
+            if let Some(last) = ids.last().filter(|_| self.context.clock.now() >= stop) {
+                page.end_at(*last);
+                break;
+            }
+        }
+        adopted
+    }
+
+    /// Gives an object to the version that needs it, or else makes it garbage. Returns whether it was adopted.
+    #[boxed]
+    pub(super) async fn adopt_or_keep(&self, tier: &Tier, id: TierObjectId) -> Result<bool, MoveError> {
+        let found = tier.label(id).await?;
+        let object = TierObject { tier: tier.row().name.clone(), id, length: found.length };
+        // The test object of `tier check` names no version.
+        let label = VersionLabel::decode(found.label).ok().filter(|label| label.bucket != BucketId::default());
+        let Some(label) = label.filter(|_| tier.row().state != TierState::Closed) else { return Ok(false) };
+        let route = Route::Key(label.bucket, label.key.as_bytes());
+        if self.may_have_lost_commands(route).await?
+            && let Some((key, version)) = self.find_described(&label, object.length).await?
+            && !self.is_readable(label.bucket, key, &version).await?
+        {
+            tier.read_back(id, object.length).await?;
+            let (archive, class) = (tier.row().archive, label.class);
+            let switch = TierSwitch { object, archive, class, from: version.body, ..TierSwitch::default() };
+            let (scope, order) = (scope_of(label.bucket, key), version.order);
+            self.submit(route, AdoptTierObject { scope, order, switch, ..AdoptTierObject::default() }).await?;
+            return Ok(true);
+        }
+        if !self.is_frozen().await? {
+            self.advance(route, &object, TierStep::Keep).await?;
+        }
+        Ok(false)
+    }
+
+    /// Returns whether a shard was ever restored from a backup, or recovered from a single member.
+    pub(super) async fn may_have_lost_commands(&self, route: Route<'_>) -> Result<bool, MoveError> {
+        Ok(self.metadata().query(route, GetShard, self.deadline()).await?.recovery_mark != 0)
+    }
+
+    /// Finds the version of a label. The backup may be older than a rename of the version, or a copy onto itself.
+    async fn find_described<'a>(
+        &self,
+        label: &'a VersionLabel,
+        length: u64,
+    ) -> Result<Option<(&'a ObjectKey, VersionRow)>, MoveError> {
+        let exact = LookupTarget::Exact(label.order);
+        for (key, target) in
+            [(&label.key, exact), (&label.key, LookupTarget::Latest), (&label.home, LookupTarget::Latest)]
+        {
+            if let Some(version) = self.find(label.bucket, key, target).await?
+                && version.body.stored_length() == length
+                && label.describes(key, &version)
+            {
+                return Ok(Some((key, version)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads all bytes of a version. Fails if that leaves the question open.
+    async fn is_readable(&self, bucket: BucketId, key: &ObjectKey, version: &VersionRow) -> Result<bool, MoveError> {
+        let found = self.objects.open_for_move(bucket, key, version.order).await?;
+        match found.stream_stored(0..found.stored_length()).map_ok(drop).try_collect::<()>().await {
+            Ok(()) => Ok(true),
+            Err(StreamError::TooFewFragments { .. }) => Ok(false),
+            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(false),
+            Err(error) => Err(ObjectError::Tiered(error).into()),
+        }
+    }
+
+    /// Has a local copy made again if its fragments may have been deleted after the backup.
+    async fn renew_copy(&self, row: &TierObjectRow) -> Result<(), MoveError> {
+        if row.state.is_used()
+            && row.state != TierObjectState::Used
+            && let Some(version) = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?
+            && (row.state != TierObjectState::Restored || !self.is_readable(row.bucket, &row.key, &version).await?)
+        {
+            self.drop_copy(row.clone(), true).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the versions of a page whose objects are missing, and raises the alarm for each.
+    async fn find_lost(&self, tier: &Tier, page: &Page) -> Result<Vec<LostVersion>, MoveError> {
+        let mut lost = Vec::new();
+        for row in page.rows.iter().filter(|row| row.state.is_used() && !page.listed.contains(&row.object.id)) {
+            // The object may be newer than the listing, and the version may be gone by now.
+            let Err(error) = tier.label(row.object.id).await else { continue };
+            if error.kind() != ErrorKind::Corrupt {
+                return Err(error.into());
+            }
+            if let Some(version) = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?
+                && version.body.tier().is_some_and(|place| place.object == row.object)
+            {
+                let find = FindBucket { bucket: row.bucket, ..FindBucket::default() };
+                let bucket = self.metadata().query(Route::ROOT, find, self.deadline()).await?.row;
+                let (namespace, bucket) = (bucket.namespace, bucket.name.to_string());
+                let version = LostVersion { namespace, bucket, key: row.key.clone(), version: version.id() };
+                error.raise_alarm(&version.to_string());
+                lost.push(version);
+            }
+        }
+        Ok(lost)
+    }
+}
+
+impl Page {
+    fn end_at(&mut self, end: TierObjectId) {
+        self.end = Some(end);
+        self.listed.retain(|id| *id <= end);
+        self.rows.retain(|row| row.object.id <= end);
+    }
+}
+
+/// Returns whether a row is an intent, or was one before a change of the tier's endpoint made it `Kept`.
+fn was_intent(row: &TierObjectRow) -> bool {
+    row.session != SessionId::default() && row.state != TierObjectState::Deletable
+}

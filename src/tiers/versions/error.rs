@@ -1,0 +1,56 @@
+//! The ways in which the work on a tiered version fails.
+
+use cairn_catalog::reply::Refusal;
+use cairn_metadata::MetadataError;
+use cairn_objects::{ObjectError, StreamError};
+use cairn_types::{ErrorKind, HasKind};
+
+use crate::TierError;
+
+/// Why bytes were not moved, copied or deleted. The version is as readable as before.
+#[derive(Debug, thiserror::Error)]
+pub enum MoveError {
+    #[error(transparent)]
+    Object(#[from] ObjectError),
+    #[error(transparent)]
+    Tier(#[from] TierError),
+    #[error("tier '{0}' takes no objects, because it is being recalled or removed")]
+    NotOpen(String),
+    #[error("the tier has lost {count} objects, among them {first}; the log names them all")]
+    Lost { count: usize, first: String },
+}
+
+impl MoveError {
+    /// Returns whether the version or its object has changed meanwhile. Nobody needs to hear of such a failure.
+    pub fn is_overtaken(&self) -> bool {
+        match self {
+            Self::Object(error) => matches!(
+                error,
+                ObjectError::NoSuchVersion
+                    | ObjectError::VersionChanged
+                    | ObjectError::Bucket(_)
+                    | ObjectError::Tiered(StreamError::VersionGone)
+                    | ObjectError::Metadata(MetadataError::Refused(Refusal::ActionRefused(_)))
+            ),
+            Self::Tier(TierError::Source(source)) => source.downcast_ref() == Some(&StreamError::VersionGone),
+            Self::Tier(_) | Self::NotOpen(_) | Self::Lost { .. } => false,
+        }
+    }
+}
+
+impl From<MetadataError> for MoveError {
+    fn from(error: MetadataError) -> Self {
+        Self::Object(if error.refusal().is_some() { error.into() } else { ObjectError::Metadata(error) })
+    }
+}
+
+impl HasKind for MoveError {
+    fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Object(error) => error.kind(),
+            Self::Tier(error) => error.kind(),
+            Self::NotOpen(_) => ErrorKind::Unavailable,
+            Self::Lost { .. } => ErrorKind::Corrupt,
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! The job `tiers`. It has five *chores* for each tier. Each chore has its own schedule and runs beside the others, so
+//! a tier that hangs, or a recall that takes days, delays nothing else. The shards' queues are the job's only state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_runtime::Instant;
+use cairn_runtime::select::{Either, select};
+use cairn_types::BucketId;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use parking_lot::Mutex;
+
+use super::mover::Mover;
+use super::rows::TierWork;
+use crate::limits::{AUDIT_PAUSE, AUDIT_RETRY_PAUSE, CHORE_PAUSE, CHORE_RETRY_PAUSE, JOB_TICK};
+
+/// Makes and removes restored copies, recalls, deletes garbage, and compares each tier with the metadata.
+pub struct TierJob {
+    mover: Mover,
+    last_runs: Mutex<BTreeMap<TierChore, LastRun>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Chore {
+    Restore,
+    ExpireCopies,
+    Recall,
+    Garbage,
+    Audit,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct TierChore {
+    tier: String,
+    chore: Chore,
+}
+
+struct LastRun {
+    /// The newest request of an operator that has been served.
+    request: Option<u64>,
+    next: Instant,
+    failure: Option<JobError>,
+}
+
+impl Chore {
+    const ALL: [Self; 5] = [Self::Restore, Self::ExpireCopies, Self::Recall, Self::Garbage, Self::Audit];
+
+    fn pause(self, failure: Option<&JobError>) -> Duration {
+        match (self, failure) {
+            (Self::Audit, None) => AUDIT_PAUSE,
+            (Self::Audit, Some(_)) => AUDIT_RETRY_PAUSE,
+            (Self::Restore | Self::ExpireCopies, None) => JOB_TICK,
+            (_, None) => CHORE_PAUSE,
+            (_, Some(_)) => CHORE_RETRY_PAUSE,
+        }
+    }
+}
+
+impl TierChore {
+    /// Returns the name under which `job list` shows a failure.
+    fn title(&self) -> String {
+        let chore = match self.chore {
+            Chore::Restore => "restores",
+            Chore::ExpireCopies => "expired copies",
+            Chore::Recall => "recall",
+            Chore::Garbage => "garbage",
+            Chore::Audit => "comparison",
+        };
+        format!("tier {} ({chore})", self.tier)
+    }
+}
+
+#[async_trait]
+impl Job for TierJob {
+    fn plan(&self) -> Plan {
+        Plan {
+            name: "tiers",
+            runs_on: RunsOn::EachReplicator,
+            first_pause: Duration::ZERO,
+            pause: JOB_TICK,
+            retry_pause: CHORE_PAUSE,
+            overdue_after: AUDIT_PAUSE,
+            busy_percent: 100,
+        }
+    }
+
+    async fn has_work(&self) -> Result<bool, JobError> {
+        Ok(!self.mover.store.refresh().await?.is_empty())
+    }
+
+    /// Starts the chores as they become due, until none is running.
+    async fn run(&self, pass: &Pass) -> Result<(), JobError> {
+        let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut tiers = self.own_tiers(pass).await?;
+        loop {
+            for chore in self.due(pass, &tiers) {
+                if busy.insert(chore.clone()) {
+                    running.push(self.run_chore(pass, chore).boxed());
+                }
+            }
+            let all_ended = async {
+                while let Some(chore) = running.next().await {
+                    busy.remove(&chore);
+                }
+            };
+            let tick = async {
+                self.mover.context.clock.sleep(JOB_TICK).await;
+                self.own_tiers(pass).await
+            };
+            match select(all_ended, tick).await {
+                Either::Left(()) if self.has_served(pass) => return Ok(()),
+                // A transfer of hours outlasts an election in the root shard.
+                Either::Left(()) | Either::Right(Err(_)) => {}
+                Either::Right(Ok(present)) => {
+                    tiers = present;
+                    pass.take_new_request();
+                }
+            }
+        }
+    }
+}
+
+impl TierJob {
+    pub fn new(mover: Mover) -> Self {
+        Self { mover, last_runs: Mutex::default() }
+    }
+
+    /// Returns the tiers of this replicator. The roster divides them like buckets, by a number made from the name.
+    async fn own_tiers(&self, pass: &Pass) -> Result<Vec<String>, JobError> {
+        let store = &self.mover.store;
+        let tiers = if pass.request().is_some() { store.refresh().await? } else { store.all().await? };
+        let names = tiers.iter().map(|tier| tier.row().name.clone());
+        Ok(names.filter(|name| pass.owns(BucketId(name.bytes().map(u64::from).sum()))).collect())
+    }
+
+    /// Returns the chores that are due, and reports the standing failures of the others.
+    fn due(&self, pass: &Pass, tiers: &[String]) -> Vec<TierChore> {
+        let (now, mut last_runs, mut due) = (self.mover.context.clock.now(), self.last_runs.lock(), Vec::new());
+        last_runs.retain(|chore, _| tiers.contains(&chore.tier));
+        for chore in tiers.iter().flat_map(|tier| Chore::ALL.map(|chore| TierChore { tier: tier.clone(), chore })) {
+            match last_runs.get(&chore).filter(|last| now < last.next && last.request >= pass.request()) {
+                Some(LastRun { failure: Some(failure), .. }) => pass.fail_bucket(&chore.title(), failure),
+                Some(_) => {}
+                None => due.push(chore),
+            }
+        }
+        due
+    }
+
+    fn has_served(&self, pass: &Pass) -> bool {
+        self.last_runs.lock().values().all(|last| last.request >= pass.request())
+    }
+
+    async fn run_chore(&self, pass: &Pass, chore: TierChore) -> TierChore {
+        let (work, request) = (TierWork { mover: &self.mover, pass, tier: &chore.tier }, pass.request());
+        let running = match chore.chore {
+            Chore::Restore => work.make_copies().boxed(),
+            Chore::ExpireCopies => work.expire_copies().boxed(),
+            Chore::Recall => work.recall().boxed(),
+            Chore::Garbage => work.collect_garbage().boxed(),
+            Chore::Audit => work.audit().boxed(),
+        };
+        let failure = running.await.err().map(JobError::from);
+        match &failure {
+            Some(failure) => pass.fail_bucket(&chore.title(), failure),
+            None => pass.clear_bucket(&chore.title()),
+        }
+        let next = self.mover.context.clock.now() + chore.chore.pause(failure.as_ref());
+        self.last_runs.lock().insert(chore.clone(), LastRun { request, next, failure });
+        chore
+    }
+}

@@ -1,0 +1,22 @@
+//! Moves versions to tiers, and looks after them there. `docs/internals/design/tiers.md` has the design.
+
+mod audit;
+mod copies;
+mod error;
+mod garbage;
+mod job;
+mod label;
+mod mover;
+mod reader;
+mod rows;
+mod transition;
+
+pub use audit::{CheckPosition, LostVersion, TierCheck};
+pub use error::MoveError;
+pub use job::TierJob;
+pub use mover::Mover;
+pub use reader::read_through;
+pub use rows::usage;
+
+#[cfg(test)]
+mod tests;
