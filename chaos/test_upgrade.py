@@ -7,7 +7,9 @@ from pathlib import Path
 import pytest
 
 from harness.deployment import configure
-from harness.kept_data import data_directories
+from harness.errors import refused
+from harness.kept_data import FOLDER, data_directories, restore
+from harness.lifecycle import PAST, keys_of, rule, set_rules
 from harness.processes import Daemon, cairn_binary, run
 from harness.releases import (
     NEW,
@@ -119,6 +121,23 @@ def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_r
     wait_until(lambda: set(map(format_of, data_directories(cluster))) == {old_format + 1}, "all disks are marked")
     for role in ("replicator", "gateway", "storage", "metadata"):
         assert_old_release_is_refused(cluster, cluster.processes(role)[0], status["processes"][0]["release"])
+
+
+def test_a_cluster_of_format_1_takes_a_lifecycle_rule_once_its_upgrade_is_finished(own_cluster):
+    restore(own_cluster, FOLDER / "format-1")
+    s3 = own_cluster.start().s3(retries=3)
+    doomed, *others = keys_of(s3, "versions")
+    expiry = rule("old", doomed, Expiration={"Date": PAST})
+    with refused(501, "NotImplemented") as refusal:
+        set_rules(s3, "versions", expiry)
+    assert "cairn cluster upgrade finish" in str(refusal.value)
+    assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("lifecycle", "preview", "versions")
+
+    upgrade_command(own_cluster, "finish")
+    set_rules(s3, "versions", expiry)
+    wait_until(lambda: doomed not in keys_of(s3, "versions"), "an object of the old release expires")
+    assert others and keys_of(s3, "versions") == others
+    assert shards_that_differ(own_cluster) == []
 
 
 def test_the_comparison_of_members_notices_a_field_that_is_written_before_finish(own_cluster):

@@ -2,6 +2,7 @@
 //! come from this table. [`crate::route`] explains the columns.
 
 use cairn_admin::{account, disk, key, key_import, kms, node, policy, user};
+use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
 
 use crate::route::routes;
@@ -127,6 +128,10 @@ routes! {
         POST "/admin/v1/job/pause", Administrator, Procedure(procedures::PauseJob);
         /// Lets a paused job go on.
         POST "/admin/v1/job/resume", Administrator, Procedure(procedures::ResumeJob);
+    }
+    "Lifecycle" {
+        /// Counts what lifecycle rules would do to the next part of a bucket, and changes nothing.
+        POST "/admin/v1/lifecycle/preview", Administrator, Perform(preview::PreviewLifecycle);
     }
     "Metadata" {
         /// Adds a metadata node.

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use cairn_jobs::Job;
+use cairn_lifecycle::WalkJob;
 use cairn_model::Model;
+use cairn_regions::LinkedRegions;
 use cairn_repair::Collector;
 use cairn_replication::compare::JanitorJob;
 use cairn_tiers::TierJob;
@@ -19,5 +21,9 @@ pub(super) fn gateway_jobs(process: &Process, model: &Model, collector: &Collect
 
 /// Returns the jobs that run in replicators. Gateways create them too, but only to list them.
 pub(super) fn replicator_jobs(model: &Model) -> Vec<Arc<dyn Job>> {
-    vec![Arc::new(JanitorJob(model.replication().clone())), Arc::new(TierJob::new(model.tier_mover()))]
+    vec![
+        Arc::new(JanitorJob(model.replication().clone())),
+        Arc::new(TierJob::new(model.tier_mover())),
+        Arc::new(WalkJob::new(model.clone(), Arc::new(LinkedRegions::new(model.clone())))),
+    ]
 }

@@ -13,6 +13,7 @@ mod heal;
 mod job;
 mod key;
 mod kms;
+mod lifecycle;
 mod metadata;
 mod node;
 mod policy;
@@ -64,6 +65,7 @@ pub(crate) fn command() -> Command {
         .subcommand(key::command())
         .subcommand(policy::command())
         .subcommand(kms::command())
+        .subcommand(lifecycle::command())
         .subcommand(disk::command())
         .subcommand(node::command())
         .subcommand(region::command())
@@ -155,6 +157,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "key" => key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),
+                "lifecycle" => lifecycle::preview(client, output, matches),
                 "region" => region::run(client, output, verb, matches),
                 "replication" => replication::run(client, output, verb, matches),
                 "disk" if verb == "list" => disk::list(client, output),

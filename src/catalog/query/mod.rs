@@ -151,16 +151,16 @@ record_choice! {
         65 => ListIdentityDocuments(ListIdentityDocuments),
         66 => ListAccounts(ListAccounts),
         67 => ListAccessKeys(ListAccessKeys),
-        /// For a data shard: versions with the facts that lifecycle and inventory need.
-        110 => WalkVersions(WalkVersions),
-        /// For a data shard: the buckets that use certain storage classes.
-        111 => ListSharesWithClasses(ListSharesWithClasses),
         /// The operator's orders for all background jobs.
         101 => JobOrders,
         102 => ListJobReports(ListJobReports),
         103 => FindJobPlace(FindJobPlace),
         /// The buckets that have lifecycle or inventory rules.
         104 => ListRuledBuckets(ListRuledBuckets),
+        /// For a data shard: versions with the facts that lifecycle and inventory need.
+        110 => WalkVersions(WalkVersions),
+        /// For a data shard: the buckets that use certain storage classes.
+        111 => ListSharesWithClasses(ListSharesWithClasses),
         /// The list of tiers.
         125 => Tiers,
     }
@@ -219,12 +219,12 @@ record_choice! {
         66 => Accounts(AccountPage),
         67 => AccessKeys(AccessKeyPage),
         100 => Refused(Refusal),
-        110 => Walked(WalkPage),
-        111 => SharesWithClasses(SharePage),
         101 => JobOrders(JobOrders),
         102 => JobReports(JobReportPage),
         103 => JobPlace(JobPlaceRow),
         104 => RuledBuckets(RuledBuckets),
+        110 => Walked(WalkPage),
+        111 => SharesWithClasses(SharePage),
         125 => Tiers(TierList),
     }
 }

@@ -212,6 +212,19 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Lifecycle",
+        note: "Replicators and `cairn server` report these, each for the buckets that it walks.",
+        metrics: &[
+            gauge("cairn_lifecycle_oldest_due_seconds", &[], "Age of the oldest action that is due and not done."),
+            counter("cairn_lifecycle_walked_versions_total", &[], "Versions that the walk has read."),
+            counter(
+                "cairn_lifecycle_actions_total",
+                &["outcome"],
+                "Due actions. Done: `removed`, `marked`, `aborted`, `moved`. Left: `held`, `changed`, `early`, `failed`.",
+            ),
+        ],
+    },
+    Section {
         title: "Replication",
         note: "Replicators and `cairn server` report these. One of them reports the gauges for the whole cluster. \
                `region` names the\ndestination's region; it is `(here)` for buckets of this cluster.",

@@ -46,6 +46,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-regions", 7),
     ("cairn-directories", 7),
     ("cairn-inventory", 7),
+    ("cairn-lifecycle", 8),
     ("cairn-telemetry", 8),
     ("cairn-config", 9),
     ("cairn-admin-listener", 10),

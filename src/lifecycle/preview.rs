@@ -1,0 +1,259 @@
+//! `cairn admin lifecycle preview`: counts what rules would do to a bucket, and changes nothing.
+//!
+//! One call reads a bounded part of the bucket and keeps no state. The caller adds up the answers.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+
+use async_trait::async_trait;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use cairn_catalog::format::LIFECYCLE_FORMAT;
+use cairn_catalog::query::{FindBucket, ListPosition, VersionCursor};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::VersioningMode;
+use cairn_metadata::MetadataError;
+use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
+use cairn_runtime::Clock;
+use cairn_s3::lifecycle::{Action, Lifecycle, LifecycleConfiguration, Step};
+use cairn_types::record::{Record, record};
+use cairn_types::{BucketId, ConfigVersion, ObjectKey, UnixMillis};
+use flate2::Compression;
+use flate2::read::{GzDecoder, GzEncoder};
+use serde::{Deserialize, Serialize};
+
+use crate::limits::{PAGES_PER_PREVIEW_CALL, PREVIEWED_KEYS_MAX, PREVIEWED_RULES_BYTES_MAX, TURN};
+use crate::pages::Pages;
+use crate::progress::Stage;
+use crate::ruled_bucket::RuledBucket;
+use crate::turn::Loaded;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PreviewLifecycle {
+    /// `NAME` or `NAMESPACE:NAME`.
+    pub bucket: String,
+    /// Rules to try instead of the bucket's own: XML or awscli's JSON, compressed with gzip, in Base64.
+    pub rules: Option<String>,
+    /// The time for which actions are counted, in milliseconds since 1970. The default is now.
+    pub at: Option<u64>,
+    /// The `next` of the previous answer.
+    pub after: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct LifecyclePreview {
+    /// The time for which actions were counted, in milliseconds since 1970.
+    pub at: u64,
+    /// Number of versions, delete markers and uploads that were read.
+    pub examined: u64,
+    /// All rules, in the order of the document.
+    pub rules: Vec<PreviewedRule>,
+    /// Set if the bucket has more to read.
+    pub next: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct PreviewedRule {
+    pub id: String,
+    /// By action: `remove`, `hide` (behind a delete marker), `abort`, `move to CLASS`, or `held`.
+    pub actions: BTreeMap<String, PreviewedAction>,
+}
+
+#[derive(Serialize, Deserialize, Default)]
+pub struct PreviewedAction {
+    pub count: u64,
+    /// Size of the versions, or of the uploaded parts.
+    pub bytes: u64,
+    pub first_keys: Vec<String>,
+}
+
+record! {
+    /// The place at which the next call goes on.
+    pub struct Continuation without unknown {
+        1 => pub bucket: BucketId,
+        2 => pub config_version: ConfigVersion,
+        3 => pub stage: Stage,
+    }
+}
+
+#[async_trait]
+impl Perform for PreviewLifecycle {
+    type Answer = LifecyclePreview;
+
+    fn about(&self) -> String {
+        Entity::Bucket(self.bucket.escape_debug().to_string()).to_string()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<LifecyclePreview, AdminError> {
+        if let Some(advice) = cairn_model::unfinished_upgrade(&by.model, LIFECYCLE_FORMAT).await? {
+            return Err(AdminError::Refused(format!("lifecycle rules need the new format. {advice}")));
+        }
+        let (namespace, name) = self.bucket.split_once(':').unwrap_or(("", &self.bucket));
+        let query = FindBucket { namespace: namespace.to_owned(), name: name.to_owned(), ..FindBucket::default() };
+        let loaded = Loaded::find(&by.model, query).await.map_err(|error| self.error_of(error))?;
+        let given = self.rules.as_deref().map(unpack_rules).transpose().map_err(AdminError::Refused)?;
+        let rules = given.as_ref().map_or_else(|| own_rules(&loaded), Ok)?;
+        let mut place = self.continuation(&loaded)?;
+
+        let clock = &by.model.context().clock;
+        let ruled = RuledBucket::new(&by.model, &loaded.bucket, Some(rules), &loaded.map);
+        let mut preview = LifecyclePreview::new(rules, self.at.map_or(clock.wall(), UnixMillis));
+        place.stage = preview.read(&ruled, place.stage, clock).await.map_err(|error| self.error_of(error))?;
+        preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
+        Ok(preview)
+    }
+}
+
+impl PreviewLifecycle {
+    /// Checks the text of a file, and returns it as a value for `rules`. Without compression, 1,000 rules would be too
+    /// long for a request.
+    pub fn pack_rules(text: &str) -> Result<String, String> {
+        parse_rules(text)?;
+        let mut packed = Vec::new();
+        let mut encoder = GzEncoder::new(text.as_bytes(), Compression::default());
+        encoder.read_to_end(&mut packed).map_err(|error| error.to_string())?;
+        Ok(BASE64_STANDARD.encode(packed))
+    }
+
+    fn continuation(&self, loaded: &Loaded) -> Result<Continuation, AdminError> {
+        let (bucket, config_version) = (loaded.bucket.id, loaded.bucket.config_version);
+        let Some(after) = &self.after else {
+            return Ok(Continuation { bucket, config_version, stage: Stage::Uploads(ListPosition::Start) });
+        };
+        match BASE64_STANDARD.decode(after).ok().and_then(|bytes| Continuation::decode(bytes).ok()) {
+            Some(place) if (place.bucket, place.config_version) == (bucket, config_version) => Ok(place),
+            Some(_) => Err(AdminError::Changed(Entity::Bucket(self.bucket.clone()))),
+            None => Err(AdminError::Refused("`after` must be the `next` of an earlier answer".to_owned())),
+        }
+    }
+
+    fn error_of(&self, error: MetadataError) -> AdminError {
+        let bucket = Entity::Bucket(self.bucket.clone());
+        match error {
+            MetadataError::Refused(Refusal::NoSuchBucket | Refusal::BucketSealed(_)) => AdminError::NotFound(bucket),
+            MetadataError::Refused(Refusal::StaleConfiguration(_)) => AdminError::Changed(bucket),
+            other => other.into(),
+        }
+    }
+}
+
+fn own_rules(loaded: &Loaded) -> Result<&Lifecycle, AdminError> {
+    let rules = loaded.bucket.lifecycle().map_err(|error| AdminError::Refused(error.to_string()))?;
+    let missing = || format!("bucket '{}' has no lifecycle rules: name a file with --rules", loaded.name);
+    rules.ok_or_else(|| AdminError::Refused(missing()))
+}
+
+fn unpack_rules(packed: &str) -> Result<Lifecycle, String> {
+    let bytes = BASE64_STANDARD.decode(packed).map_err(|error| format!("the rules are not Base64: {error}"))?;
+    let mut text = String::new();
+    match GzDecoder::new(&bytes[..]).take(PREVIEWED_RULES_BYTES_MAX + 1).read_to_string(&mut text) {
+        Ok(length) if length as u64 <= PREVIEWED_RULES_BYTES_MAX => Ok(Lifecycle::new(&parse_rules(&text)?)),
+        Ok(_) => Err(format!("the rules are longer than {PREVIEWED_RULES_BYTES_MAX} bytes")),
+        Err(error) => Err(format!("the rules are not text in gzip: {error}")),
+    }
+}
+
+fn parse_rules(text: &str) -> Result<LifecycleConfiguration, String> {
+    let parsed = match text.trim().as_bytes() {
+        xml @ [b'<', ..] => LifecycleConfiguration::parse(xml),
+        json @ [b'{', ..] => LifecycleConfiguration::parse_json(json),
+        _ => return Err(r#"the rules must be XML, or JSON of the form {"Rules": [...]}"#.to_owned()),
+    };
+    parsed.map_err(|error| format!("the rules are not valid: {}", error.message))
+}
+
+impl LifecyclePreview {
+    fn new(rules: &Lifecycle, at: UnixMillis) -> Self {
+        let rules = rules.rule_ids().iter().map(|id| PreviewedRule { id: id.clone(), actions: BTreeMap::new() });
+        Self { at: at.0, examined: 0, rules: rules.collect(), next: None }
+    }
+
+    /// Adds the answer to the next call.
+    pub fn extend(&mut self, later: Self) {
+        self.examined += later.examined;
+        self.next = later.next;
+        for (rule, later) in self.rules.iter_mut().zip(later.rules) {
+            for (name, later) in later.actions {
+                let action = rule.actions.entry(name).or_default();
+                action.count += later.count;
+                action.bytes += later.bytes;
+                later.first_keys.iter().for_each(|key| action.show_key(key));
+            }
+        }
+    }
+
+    /// Counts the actions in the pages from `stage` on. Returns where the next call must go on.
+    async fn read(&mut self, ruled: &RuledBucket<'_>, mut stage: Stage, clock: &Clock) -> Result<Stage, MetadataError> {
+        let (uploads, versions, end) = (ruled.upload_pages(), ruled.version_pages(&[]), clock.now() + TURN);
+        for _ in 0..PAGES_PER_PREVIEW_CALL {
+            stage = match stage {
+                Stage::Done | Stage::Manifests => return Ok(Stage::Done),
+                Stage::Uploads(after) => self.read_uploads(ruled, &uploads, after).await?,
+                Stage::Versions(from) => self.read_versions(ruled, &versions, &from).await?,
+            };
+            if clock.now() >= end {
+                break;
+            }
+        }
+        Ok(stage)
+    }
+
+    async fn read_uploads(
+        &mut self,
+        ruled: &RuledBucket<'_>,
+        pages: &Pages<'_>,
+        after: ListPosition,
+    ) -> Result<Stage, MetadataError> {
+        let page = pages.uploads(after).await?;
+        self.examined += page.entries.len() as u64;
+        for upload in &page.entries {
+            if let Some(step) = ruled.abort_of(upload).filter(|step| step.at.0 <= self.at) {
+                self.count(step, "abort".to_owned(), &upload.key, pages.uploaded_bytes(upload).await?);
+            }
+        }
+        Ok(page.next.map_or(Stage::Versions(VersionCursor::start()), Stage::Uploads))
+    }
+
+    async fn read_versions(
+        &mut self,
+        ruled: &RuledBucket<'_>,
+        pages: &Pages<'_>,
+        from: &VersionCursor,
+    ) -> Result<Stage, MetadataError> {
+        let page = pages.versions(from).await?;
+        self.examined += page.entries.len() as u64;
+        for version in &page.entries {
+            let (verdict, key, size) =
+                (ruled.verdict(version, UnixMillis(self.at)), &version.key, version.row.facts.size);
+            if let Some(step) = verdict.held {
+                self.count(step, "held".to_owned(), key, size);
+            }
+            let Some(step) = verdict.due else { continue };
+            // Unless versioning is enabled, a delete marker replaces the null version.
+            let survives = !version.row.null || ruled.view.versioning_of(&[key]) == VersioningMode::Enabled;
+            let action = match step.action {
+                Action::Transition(class) => format!("move to {}", class.as_str()),
+                Action::Expire if survives => "hide".to_owned(),
+                Action::Expire | Action::Remove | Action::Abort => "remove".to_owned(),
+            };
+            self.count(step, action, key, size);
+        }
+        Ok(if page.next.is_end() { Stage::Done } else { Stage::Versions(page.next) })
+    }
+
+    fn count(&mut self, step: Step, action: String, key: &ObjectKey, bytes: u64) {
+        let action = self.rules[step.rule].actions.entry(action).or_default();
+        action.count += 1;
+        action.bytes += bytes;
+        action.show_key(key.as_str());
+    }
+}
+
+impl PreviewedAction {
+    fn show_key(&mut self, key: &str) {
+        if self.first_keys.len() < PREVIEWED_KEYS_MAX && self.first_keys.last().is_none_or(|last| last != key) {
+            self.first_keys.push(key.to_owned());
+        }
+    }
+}

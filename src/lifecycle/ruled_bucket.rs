@@ -1,0 +1,129 @@
+//! A bucket under lifecycle rules: says what is due for each version. Walks, moves and previews share these verdicts.
+
+use cairn_catalog::command::{BucketScope, Decision, HeadPosition};
+use cairn_catalog::query::{DeliveryState, ListedUpload, WalkedVersion};
+use cairn_model::Model;
+use cairn_model::buckets::Bucket;
+use cairn_objects::BucketView;
+use cairn_placement::ClusterMap;
+use cairn_replication::rules::exempt_readers;
+use cairn_s3::lifecycle::{Action, Content, Day, Lifecycle, Standing, Step, Subject, Terms};
+use cairn_types::UnixMillis;
+use cairn_types::s3::StorageClass;
+
+use crate::pages::Pages;
+
+pub(crate) struct RuledBucket<'a> {
+    model: &'a Model,
+    pub(crate) bucket: &'a Bucket,
+    pub(crate) view: BucketView,
+    pub(crate) map: &'a ClusterMap,
+    rules: Option<&'a Lifecycle>,
+    terms: Terms,
+}
+
+/// The rules' orders for one version at one time.
+#[derive(Default)]
+pub(crate) struct Verdict {
+    /// The step to take.
+    pub(crate) due: Option<Step>,
+    /// A due step that a lock or replication holds back.
+    pub(crate) held: Option<Step>,
+    /// The date of the first step, if that is still to come.
+    pub(crate) upcoming: Option<UnixMillis>,
+}
+
+pub(crate) struct DueMove {
+    pub(crate) class: StorageClass,
+    pub(crate) at: UnixMillis,
+}
+
+impl<'a> RuledBucket<'a> {
+    pub(crate) fn new(model: &'a Model, bucket: &'a Bucket, rules: Option<&'a Lifecycle>, map: &'a ClusterMap) -> Self {
+        let smallest = map.classes.iter().filter_map(|mapping| Some((mapping.class, mapping.smallest_moved?)));
+        let terms = Terms { day: Day::of(model.settings().lifecycle_day), smallest: smallest.collect() };
+        Self { model, bucket, view: bucket.view(), map, rules, terms }
+    }
+
+    /// Returns the pages of the versions that a rule can name, or that lie below one of the `further` prefixes.
+    pub(crate) fn version_pages(&self, further: &[String]) -> Pages<'a> {
+        let named = self.rules.map(Lifecycle::version_prefixes).unwrap_or_default();
+        self.pages(named.into_iter().chain(further.iter().map(String::as_str)).collect())
+    }
+
+    pub(crate) fn upload_pages(&self) -> Pages<'a> {
+        self.pages(self.rules.map(Lifecycle::upload_prefixes).unwrap_or_default())
+    }
+
+    fn pages(&self, prefixes: Vec<&str>) -> Pages<'a> {
+        let scope = BucketScope { bucket: self.bucket.id, config_version: self.bucket.config_version };
+        Pages::new(self.model.metadata(), scope, prefixes)
+    }
+
+    pub(crate) fn verdict(&self, version: &WalkedVersion, now: UnixMillis) -> Verdict {
+        let Some(rules) = self.rules else { return Verdict::default() };
+        let plan = rules.plan(&subject_of(version), &self.terms);
+        match plan.due(now) {
+            None => Verdict { upcoming: plan.next().map(|step| step.at), ..Verdict::default() },
+            held if self.awaits_replication(version) => Verdict { held, ..Verdict::default() },
+            Some(step) if step.action == Action::Remove && is_locked(version, now) => {
+                Verdict { due: plan.transition_due(now), held: Some(step), upcoming: None }
+            }
+            due => Verdict { due, ..Verdict::default() },
+        }
+    }
+
+    /// Returns the move that a verdict orders. Without an order, a version that was written with a tier's class moves
+    /// to that tier.
+    pub(crate) fn due_move(&self, version: &WalkedVersion, verdict: &Verdict) -> Option<DueMove> {
+        let row = &version.row;
+        match verdict.due {
+            Some(Step { action: Action::Transition(class), at, .. }) => Some(DueMove { class, at }),
+            Some(_) => None,
+            None => {
+                let is_misplaced = self.map.tier_of(row.meta.class).is_some()
+                    && row.body.can_move_to_tier()
+                    && row.body.tier().is_none();
+                let due = DueMove { class: row.meta.class, at: UnixMillis(0) };
+                (is_misplaced && !self.awaits_replication(version)).then_some(due)
+            }
+        }
+    }
+
+    /// Returns the step that aborts an upload, even if it is not due yet.
+    pub(crate) fn abort_of(&self, upload: &ListedUpload) -> Option<Step> {
+        let subject =
+            Subject { key: upload.key.as_str(), standing: Standing::Upload, since: upload.initiated, content: None };
+        self.rules?.plan(&subject, &self.terms).removal()
+    }
+
+    /// Returns the facts that the shard must find unchanged when it acts on `version`.
+    pub(crate) fn decision(&self, version: &WalkedVersion, due: UnixMillis) -> Decision {
+        let WalkedVersion { latest, successor, newer_noncurrent, .. } = *version;
+        let position = HeadPosition { latest, successor, newer_noncurrent };
+        let mut decision = Decision::on(self.view.key_scope(&version.key), &version.row, position, due);
+        decision.exempt_readers = exempt_readers(self.bucket.routes(), &version.key, &version.row);
+        decision
+    }
+
+    fn awaits_replication(&self, version: &WalkedVersion) -> bool {
+        version.deliveries.iter().any(|delivery| delivery.state != DeliveryState::Completed)
+            && self.decision(version, UnixMillis(0)).awaits(&version.deliveries)
+    }
+}
+
+fn subject_of(version: &WalkedVersion) -> Subject<'_> {
+    let row = &version.row;
+    let (standing, since) = match version.successor {
+        Some(successor) => (Standing::Noncurrent { newer: version.newer_noncurrent }, row.noncurrent_since(successor)),
+        None if row.is_marker() && version.versions == 1 => (Standing::LoneMarker, row.last_modified()),
+        None => (Standing::Current, row.last_modified()),
+    };
+    let content = Content { size: row.facts.size, class: row.meta.class, tags: &row.meta.tags };
+    Subject { key: version.key.as_str(), standing, since, content: (!row.is_marker()).then_some(content) }
+}
+
+fn is_locked(version: &WalkedVersion, now: UnixMillis) -> bool {
+    let lock = version.row.meta.lock.as_ref();
+    lock.is_some_and(|lock| lock.legal_hold || lock.retention.is_some_and(|retention| retention.until > now))
+}

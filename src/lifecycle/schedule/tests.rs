@@ -1,0 +1,100 @@
+use std::iter::from_fn;
+
+use super::{
+    BucketId, DueMoves, MoveReport, Reasons, Schedule, StorageClass, UnixMillis, VersionCursor, WALKS_AT_ONCE,
+    WalkReport, WalkState,
+};
+
+const NOW: UnixMillis = UnixMillis(100);
+const RETRY: UnixMillis = UnixMillis(150);
+const NEXT_WALK: UnixMillis = UnixMillis(200);
+const DUE_SINCE: UnixMillis = UnixMillis(7);
+
+fn look(schedule: &mut Schedule, buckets: u64, request: Option<u64>, now: UnixMillis) {
+    schedule.look(&(1..=buckets).map(|id| (BucketId(id), Reasons::default())).collect(), request, now);
+}
+
+/// Finishes all queued walks, each of which finds moves to `classes`. Returns the number of walks.
+fn finish_walks(schedule: &mut Schedule, began: UnixMillis, classes: &[StorageClass]) -> usize {
+    let finish = || {
+        let order = schedule.next_walk()?;
+        let moves = classes.iter().map(|&class| DueMoves { class, since: DUE_SINCE, ..DueMoves::default() }).collect();
+        let (request, next_walk) = (order.request, Some(NEXT_WALK));
+        let state = WalkState { began, is_done: true, request, next_walk, oldest_action: None, moves };
+        schedule.walked(order, WalkReport { state: Some(state), ..WalkReport::default() }, began);
+        Some(())
+    };
+    from_fn(finish).count()
+}
+
+fn finish_moves(schedule: &mut Schedule) -> VersionCursor {
+    let order = schedule.next_moves().unwrap();
+    schedule.moved(&order, MoveReport { next: VersionCursor::end(), moved: 1, ..MoveReport::default() }, RETRY);
+    order.from
+}
+
+#[test]
+fn huge_buckets_delay_another_by_one_turn() {
+    let (mut schedule, last) = (Schedule::default(), WALKS_AT_ONCE as u64 + 1);
+    look(&mut schedule, last, None, NOW);
+    let running: Vec<_> = from_fn(|| schedule.next_walk()).collect();
+    assert_eq!(running.len(), WALKS_AT_ONCE);
+    for (ended, next) in [(0, last), (1, 1)] {
+        schedule.walked(running[ended], WalkReport { state: Some(WalkState::default()), ..WalkReport::default() }, NOW);
+        assert_eq!(schedule.next_walk().unwrap().bucket, BucketId(next));
+    }
+}
+
+#[test]
+fn a_walked_bucket_gets_no_turn_until_it_is_due_or_the_clock_is_set_back() {
+    let mut schedule = Schedule::default();
+    for (now, walks) in [(NOW, 1), (RETRY, 0), (NEXT_WALK, 1), (NOW, 1)] {
+        look(&mut schedule, 1, None, now);
+        assert_eq!(finish_walks(&mut schedule, now, &[]), walks);
+    }
+}
+
+#[test]
+fn moves_that_hang_delay_neither_walks_nor_other_classes() {
+    let mut schedule = Schedule::default();
+    look(&mut schedule, 9, None, NOW);
+    finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+    assert!((1..9).contains(&from_fn(|| schedule.next_moves()).count()));
+    look(&mut schedule, 9, None, NEXT_WALK);
+    assert_eq!(finish_walks(&mut schedule, NEXT_WALK, &[StorageClass::Glacier, StorageClass::DeepArchive]), 9);
+    assert_eq!(schedule.next_moves().unwrap().class, StorageClass::DeepArchive);
+}
+
+#[test]
+fn a_failed_move_is_passed_over_and_stays_visible_until_a_later_round_succeeds() {
+    let mut schedule = Schedule::default();
+    let shown = |schedule: &Schedule| (schedule.standing(BucketId(1)).unwrap().1, schedule.oldest_action());
+    look(&mut schedule, 1, None, NOW);
+    finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+    let (order, next) = (schedule.next_moves().unwrap(), VersionCursor { raw: "b".into() });
+    let failed = MoveReport { next: next.clone(), problem: Some("full".into()), ..MoveReport::default() };
+    schedule.moved(&order, failed, RETRY);
+    assert!(schedule.next_moves().is_none(), "a turn without any success is followed by a pause");
+    look(&mut schedule, 1, None, NOW);
+    assert_eq!(finish_moves(&mut schedule), next);
+    look(&mut schedule, 1, None, NOW);
+    assert!(schedule.next_moves().is_none());
+    look(&mut schedule, 1, None, RETRY);
+    assert_eq!(shown(&schedule), (Some("full".into()), Some(DUE_SINCE)));
+    assert_eq!(finish_moves(&mut schedule), VersionCursor::start());
+    assert_eq!(shown(&schedule), (None, None));
+}
+
+#[test]
+fn a_request_is_served_only_by_a_walk_and_moves_that_begin_after_it() {
+    let mut schedule = Schedule::default();
+    for request in [None, Some(5)] {
+        look(&mut schedule, 1, request, NOW);
+        assert_eq!(finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]), 1);
+    }
+    for is_served in [false, true] {
+        finish_moves(&mut schedule);
+        assert_eq!(schedule.has_served(5), is_served);
+        look(&mut schedule, 1, Some(5), NOW);
+    }
+}
