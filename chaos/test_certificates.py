@@ -72,6 +72,8 @@ def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
     # Two commands have a number as their body; all others have a record. The type must be correct, because a body of
     # the wrong type fails before the rights are checked.
     fields = 1 if name in ("RaiseFormat", "SetRegionNumber") else fields
+    if name == "ReportJob" and not fields:
+        fields = {1: "sweep"}  # the only job that a storage node may report
     return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
 
 

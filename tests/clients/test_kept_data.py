@@ -44,6 +44,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
 def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished(own_cluster):
     expected = restore(own_cluster, FOLDER / "format-1")
     assert_everything_works(own_cluster.start().s3(), expected)
+    assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("job", "list")
 
 
 def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):

@@ -144,7 +144,10 @@ fn a_recovery_does_not_fetch_back_a_version_whose_removal_it_has_lost() {
         finish_upgrade(&west).await;
         let lost = lost_version(&world, &east, &west, "lost").await;
         let removed = lost_version(&world, &east, &west, "removed").await;
-        west.objects().note_removal(&west.local().await.view, &arrival(&east, &removed), removed.order).await.unwrap();
+        west.objects()
+            .note_removal(&west.local().await.view, &arrival(&east, &removed), removed.order, false)
+            .await
+            .unwrap();
         fake_recovery(&east, &west).await;
         mend(&east, &west).await;
         assert!(east.row(&lost).await.is_some() && east.row(&removed).await.is_none());
