@@ -24,6 +24,9 @@ pub async fn unfinished_upgrade(model: &Model, format: FormatNumber) -> Result<O
     // Only the server's own node has registered since the new release first started.
     let began = members.nodes.iter().map(|member| member.row.release_since).max().unwrap_or_default();
     let minutes = finish_after.saturating_sub(clock.wall().since(began)).as_secs().div_ceil(60);
+    if minutes == 0 {
+        return Ok(Some("The server is finishing its upgrade: try again in a minute.".to_owned()));
+    }
     Ok(Some(format!(
         "The server finishes its upgrade in {} h {} min. To finish it now, restart the server with \
          `finish-upgrade-after=0s`.",
