@@ -10,9 +10,11 @@ use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::DiskState;
 use cairn_metadata::DiskHealth;
 use cairn_model::admin::{AdminError, Administrator, DiskAction, DiskOrder, Done, Entity, Perform};
+use cairn_placement::{ClusterMap, Narrowing};
 use cairn_types::{DiskId, NodeState};
 use serde::{Deserialize, Serialize};
 
+use super::class::{require_pools, store_change, try_change};
 use super::redundancy::{self, Loss};
 
 /// Creates a new disk in an empty directory of a running node.
@@ -67,6 +69,18 @@ pub struct DrainDisk {
 #[serde(deny_unknown_fields)]
 pub struct AdmitDisk {
     pub disk: u64,
+}
+
+/// Gives disks a label. The data of their former pools moves to other disks.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LabelDisks {
+    pub disks: Vec<u64>,
+    /// The empty text takes the labels away.
+    pub label: String,
+    /// Whether the pools that lose these disks may change to a geometry with fewer fragments.
+    #[serde(default)]
+    pub narrower: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -207,7 +221,7 @@ impl Perform for DrainDisk {
             }
         }
         if self.narrower {
-            redundancy::narrow_target(by)
+            redundancy::narrow_pools(by, &[disk.disk])
                 .await
                 .map_err(|error| error.after(format!("disk {} takes no new data", self.disk)))?;
         }
@@ -231,6 +245,35 @@ impl Perform for AdmitDisk {
         set_state(by, disk.disk, DiskState::Active, "admitted").await?;
         let admitted = site.order(DiskAction::Admit(self.disk)).await;
         admitted.map_err(|error| error.after(format!("disk {} is listed as active", self.disk)))?;
+        Ok(Done {})
+    }
+}
+
+#[async_trait]
+impl Perform for LabelDisks {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        format!("disks {:?}, label {:?}", self.disks, self.label)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        require_pools(by).await?;
+        let disks: Vec<DiskId> = self.disks.iter().copied().map(DiskId).collect();
+        let narrowing = if self.narrower { Narrowing::Allowed } else { Narrowing::Refused };
+        let change = |map: &mut ClusterMap| map.label_disks(&disks, &self.label, narrowing);
+        // A disk that was just added is on the map once the summary lists it.
+        let health = redundancy::health_of_working_disks(by).await?;
+        let map = redundancy::present_map(by).await?;
+        try_change(&map, &change)?;
+        // For the pools that lose these disks, the change is a drain.
+        let changes = |line: &&DiskHealth| disks.contains(&line.disk) && map.label_of(line.disk) != self.label;
+        let leaving: Vec<&DiskHealth> = health.disks.iter().filter(changes).collect();
+        if !leaving.is_empty() {
+            let numbers: Vec<String> = leaving.iter().map(|line| line.disk.0.to_string()).collect();
+            redundancy::check_drain(by, &Entity::Disk(numbers.join(" + ")), &leaving, self.narrower).await?;
+        }
+        store_change(by, &change).await?;
         Ok(Done {})
     }
 }

@@ -18,6 +18,7 @@
 //! (`cairn-regions`).
 
 pub mod account;
+pub mod class;
 pub mod disk;
 pub mod key;
 pub mod key_import;
@@ -25,4 +26,5 @@ pub mod kms;
 pub mod node;
 pub mod policy;
 mod redundancy;
+pub mod usage;
 pub mod user;

@@ -100,7 +100,9 @@ impl Perform for DrainNode {
             }
         }
         if self.narrower {
-            redundancy::narrow_target(by)
+            let disks: Vec<_> =
+                health.disks.iter().filter(|disk| disk.node == member.node).map(|disk| disk.disk).collect();
+            redundancy::narrow_pools(by, &disks)
                 .await
                 .map_err(|error| error.after(format!("node {} takes no new data", self.node)))?;
         }

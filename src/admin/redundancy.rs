@@ -11,9 +11,7 @@ use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskHealth, Health, MetadataError, Redundancy};
 use cairn_model::admin::{AdminError, Administrator, Entity};
 use cairn_model::limits::CATALOG_WAIT_MAX;
-use cairn_placement::{
-    ClusterMap, DiskLoad, FailureDomain, MappedDiskState, StuckPlace, StuckReason, evacuate, fitting_target,
-};
+use cairn_placement::{ClusterMap, DiskLoad, MappedDiskState, Pool, PoolRefusal, StuckPlace, StuckReason, evacuate};
 use cairn_runtime::Instant;
 use cairn_types::{DiskId, ErrorKind, Geometry, GroupCount, HasKind, NodeId, NodeState, ShardId, size_text};
 
@@ -66,7 +64,7 @@ pub(crate) async fn health(by: &Administrator, nodes: &BTreeSet<NodeId>) -> Resu
 }
 
 /// Returns a summary that lists each working disk as present, or the newest summary after `CATCH_UP_WAIT_MAX`.
-async fn health_of_working_disks(by: &Administrator) -> Result<Health, AdminError> {
+pub(crate) async fn health_of_working_disks(by: &Administrator) -> Result<Health, AdminError> {
     let working: BTreeSet<DiskId> = by.disks.working_disks().await.into_keys().collect();
     let clock = &by.model.context().clock;
     let deadline = clock.now() + CATCH_UP_WAIT_MAX;
@@ -169,24 +167,43 @@ pub(crate) async fn check_drain(
     for disk in map.disks.iter_mut().filter(|disk| leaving.iter().any(|line| line.disk == disk.id)) {
         disk.state = MappedDiskState::Draining;
     }
-    let reason = match fitting_target(&map) {
-        None => Some(format!("no disk would be left without {owner}: add one first")),
-        Some(_) if narrower => None,
-        Some(_) => missing_domains(&map),
-    };
-    let reason = reason.or_else(|| needs_failed_disk(&map, &health.disks));
-    if let Some(reason) = reason {
-        return Err(AdminError::Refused(reason));
+    let pools = map.pools_on(&leaving.iter().map(|line| line.disk).collect::<Vec<_>>());
+    for pool in pools.iter().copied() {
+        let reason = match map.fitting_target_of(pool) {
+            None if pool.is_default() => Some(format!("no disk would be left without {owner}: add one first")),
+            Some(_) if narrower && !pool.is_fixed => None,
+            None | Some(_) => missing_domains(&map, pool),
+        };
+        if let Some(reason) = reason.or_else(|| needs_failed_disk(&map, pool, &health.disks)) {
+            return Err(AdminError::Refused(reason));
+        }
     }
     // If a shard does not answer, go on without the blob counts, so that a failing disk can still be drained.
     // `missing_room` then only adds up the free space, and ignores which failure domain it is in.
     let counts = by.model.metadata().all_group_counts(deadline(by)).await.unwrap_or_default();
-    let reason = missing_room(owner, leaving, &health.disks, &map, &counts);
+    let reason = pools.iter().find_map(|pool| missing_room(owner, leaving, &health.disks, &map, *pool, &counts));
     reason.map_or(Ok(()), |reason| Err(AdminError::Refused(reason)))
 }
 
-pub(crate) async fn narrow_target(by: &Administrator) -> Result<(), AdminError> {
-    by.disks.narrow_target(deadline(by)).await.map_err(AdminError::Catalog)
+/// Lowers the target of each pool on `disks` to the best one that its active disks allow.
+pub(crate) async fn narrow_pools(by: &Administrator, disks: &[DiskId]) -> Result<(), AdminError> {
+    let narrow = |map: &mut ClusterMap| {
+        map.narrow_pools(disks);
+        Ok(())
+    };
+    super::class::store_change(by, &narrow).await.map(drop)
+}
+
+/// Returns how many more bytes fit on the active disks with `label`.
+pub(crate) async fn room_on(by: &Administrator, map: &ClusterMap, label: &str) -> Result<u64, AdminError> {
+    let loads = loads(&health_of_working_disks(by).await?.disks);
+    let own = loads.iter().filter(|(disk, _)| map.takes_writes(**disk) && map.label_of(**disk) == label);
+    Ok(own.map(|(_, load)| load.room_bytes()).sum())
+}
+
+/// Returns the bytes on the disks for each byte of a blob.
+pub(crate) fn overhead(geometry: Geometry) -> f64 {
+    f64::from(geometry.fragments()) / f64::from(geometry.data())
 }
 
 /// Returns the metadata node that keeps its files on `disk`, if any. Only `cairn server` puts metadata nodes on its
@@ -212,13 +229,13 @@ pub(crate) async fn members(by: &Administrator) -> Result<Members, AdminError> {
     by.ask(GetMembers).await.map_err(AdminError::Catalog)
 }
 
-fn deadline(by: &Administrator) -> Instant {
+pub(crate) fn deadline(by: &Administrator) -> Instant {
     by.model.context().clock.now() + CATALOG_WAIT_MAX
 }
 
 /// Returns the cluster map with the present states of disks and nodes. The stored map lags a few seconds behind,
 /// which matters when an operator removes several disks in quick succession.
-async fn present_map(by: &Administrator) -> Result<ClusterMap, AdminError> {
+pub(crate) async fn present_map(by: &Administrator) -> Result<ClusterMap, AdminError> {
     let found = by.model.metadata().cluster_map(deadline(by)).await.map_err(AdminError::Catalog)?;
     let (_, mut map) = found.ok_or(AdminError::Catalog(MetadataError::Unavailable { shard: ShardId::ROOT }))?;
     let members = members(by).await?;
@@ -274,35 +291,39 @@ fn loss(
 
 /// Returns an error message if the drain would have to move data to a missing or fenced disk. Returns `None` if the
 /// working disks are enough.
-fn needs_failed_disk(map: &ClusterMap, all: &[DiskHealth]) -> Option<String> {
+fn needs_failed_disk(map: &ClusterMap, mut pool: Pool<'_>, all: &[DiskHealth]) -> Option<String> {
     let has_failed = |disk: &&DiskHealth| disk.missing_since.is_some() || disk.state == DiskState::Fenced;
     let failed: Vec<&DiskHealth> = all.iter().filter(has_failed).collect();
-    let first = failed.iter().find(|disk| map.takes_writes(disk.disk))?;
+    let first = failed.iter().find(|disk| map.takes_writes(disk.disk) && map.label_of(disk.disk) == pool.label)?;
     let mut working = map.clone();
-    if missing_domains(map).is_some() {
+    if missing_domains(map, pool).is_some() {
         // The target geometry needs more failure domains than will be left. `check_drain` gets this far only if the
         // operator has accepted a narrower geometry, so check against that geometry.
-        working.target = fitting_target(map)?;
+        pool.target = map.fitting_target_of(pool)?;
     }
     working.disks.retain(|disk| failed.iter().all(|line| line.disk != disk.id));
     let problem = match first.missing_since {
         Some(_) => "missing: mount, replace or remove it",
         None => "fenced: admit or replace it",
     };
-    missing_domains(&working)
+    missing_domains(&working, pool)
         .map(|_| format!("too few working disks would be left, because disk {} is {problem}", first.disk.0))
 }
 
-/// Returns an error message if the active disks of `map` have too little free space for the data of `leaving`.
+/// Returns an error message if the active disks of `pool` have too little free space for the data of `leaving`.
 fn missing_room(
     owner: &Entity,
     leaving: &[&DiskHealth],
     all: &[DiskHealth],
     map: &ClusterMap,
+    pool: Pool<'_>,
     counts: &[GroupCount],
 ) -> Option<String> {
+    let is_in_pool = |disk: DiskId| map.label_of(disk) == pool.label;
+    let leaving: Vec<_> = leaving.iter().filter(|line| is_in_pool(line.disk)).collect();
     let loads = loads(all);
-    let others = || loads.iter().filter(|(disk, load)| load.takes_writes && map.takes_writes(**disk));
+    let others =
+        || loads.iter().filter(|(disk, load)| load.takes_writes && map.takes_writes(**disk) && is_in_pool(**disk));
     let held: u64 = leaving.iter().map(|disk| disk.used_bytes).sum();
     let mut room: u64 = others().map(|(_, load)| load.room_bytes()).sum();
     // A fragment cannot use free space in a failure domain that already holds another fragment of the same blob. So
@@ -317,8 +338,7 @@ fn missing_room(
         room = room.min(held.saturating_sub(left_over));
     }
     // A narrower geometry may take more space for all data: 2 + 2 takes a third more than 4 + 2.
-    let overhead = |geometry: Geometry| f64::from(geometry.fragments()) / f64::from(geometry.data());
-    let growth = (overhead(fitting_target(map)?.geometry) / overhead(map.target.geometry) - 1.0).max(0.0);
+    let growth = (overhead(map.fitting_target_of(pool)?.geometry) / overhead(pool.target.geometry) - 1.0).max(0.0);
     let more = ((held + others().map(|(_, load)| load.used_bytes).sum::<u64>()) as f64 * growth) as u64;
     let narrower =
         if more > 0 { format!(", the narrower geometry takes {} more", size_text(more)) } else { String::new() };
@@ -340,40 +360,24 @@ fn loads(all: &[DiskHealth]) -> BTreeMap<DiskId, DiskLoad> {
     here.map(|disk| (disk.disk, load(disk))).collect()
 }
 
-/// Returns an error message if the active disks of `map` are in too few failure domains for the target geometry.
-fn missing_domains(map: &ClusterMap) -> Option<String> {
-    let (geometry, domain) = (map.target.geometry, map.target.domain);
-    let domains: BTreeSet<String> = map
-        .disks
-        .iter()
-        .filter(|disk| disk.state == MappedDiskState::Active)
-        .filter_map(|disk| {
-            let node = map.node(disk.node).filter(|node| node.state == NodeState::Active)?;
-            Some(match domain {
-                FailureDomain::Disk => disk.id.to_string(),
-                FailureDomain::Node => node.id.to_string(),
-                FailureDomain::Zone => node.zone.clone(),
-            })
-        })
-        .collect();
-    let kind = match domain {
-        FailureDomain::Disk => "disks",
-        FailureDomain::Node => "nodes",
-        FailureDomain::Zone => "zones",
-    };
-    let (needed, left) = (usize::from(geometry.fragments()), domains.len());
-    (left < needed)
-        .then(|| format!("{geometry} needs {needed} {kind}, {left} would be left: add one or pass --narrower"))
+/// Returns an error message if the active disks of `pool` are in too few failure domains for its target geometry.
+fn missing_domains(map: &ClusterMap, pool: Pool<'_>) -> Option<String> {
+    let shortage = map.shortage(pool)?;
+    if !pool.is_default() || map.disks.iter().any(|disk| !disk.label.is_empty()) {
+        return Some(PoolRefusal::TooFewLeft(shortage).to_string());
+    }
+    let (geometry, kind, left) = (pool.target.geometry, pool.target.domain.plural(), shortage.found);
+    Some(format!("{geometry} needs {} {kind}, {left} would be left: add one or pass --narrower", geometry.fragments()))
 }
 
 #[cfg(test)]
 mod tests {
-    use cairn_placement::{MappedDisk, MappedNode, PlacementGroup, PlacementTarget, growth};
+    use cairn_placement::{FailureDomain, MappedDisk, MappedNode, PlacementGroup, PlacementTarget, growth};
     use cairn_types::{GIB, Geometry, UnixMillis};
 
     use super::{
-        ClusterMap, DiskHealth, DiskId, DiskState, Entity, FailureDomain, GroupCount, Loss, MappedDiskState, NodeId,
-        is_any_needed, loss, missing_domains, missing_room, needs_failed_disk,
+        ClusterMap, DiskHealth, DiskId, DiskState, Entity, GroupCount, Loss, MappedDiskState, NodeId, is_any_needed,
+        loss, missing_domains, missing_room, needs_failed_disk,
     };
 
     /// Returns a map with one disk in each node. Disk 4 is being drained.
@@ -391,8 +395,8 @@ mod tests {
 
     #[test]
     fn a_disk_can_leave_if_the_geometry_stays_possible() {
-        assert_eq!(missing_domains(&map(7)), None);
-        let reason = missing_domains(&map(6));
+        assert_eq!(missing_domains(&map(7), map(7).default_pool()), None);
+        let reason = missing_domains(&map(6), map(6).default_pool());
         assert_eq!(reason.as_deref(), Some("4+2 needs 6 nodes, 5 would be left: add one or pass --narrower"));
     }
 
@@ -414,7 +418,7 @@ mod tests {
             ..DiskHealth::default()
         };
         let all: Vec<_> = map.disks.iter().map(line).collect();
-        missing_room(&Entity::Disk("4".into()), &[&all[3]], &all, &map, &counts)
+        missing_room(&Entity::Disk("4".into()), &[&all[3]], &all, &map, map.default_pool(), &counts)
     }
 
     #[test]
@@ -443,7 +447,7 @@ mod tests {
         let reason = |nodes, disk| {
             let missing =
                 DiskHealth { disk: DiskId(disk), missing_since: Some(UnixMillis(1)), ..DiskHealth::default() };
-            needs_failed_disk(&map(nodes), &[missing])
+            needs_failed_disk(&map(nodes), map(nodes).default_pool(), &[missing])
         };
         assert!(reason(7, 2).unwrap().contains("because disk 2 is missing"));
         assert_eq!(reason(8, 2), None);
@@ -456,7 +460,7 @@ mod tests {
     fn a_drain_does_not_count_on_a_fenced_disk() {
         let reason = |nodes, disk| {
             let fenced = DiskHealth { disk: DiskId(disk), state: DiskState::Fenced, ..DiskHealth::default() };
-            needs_failed_disk(&map(nodes), &[fenced])
+            needs_failed_disk(&map(nodes), map(nodes).default_pool(), &[fenced])
         };
         assert!(reason(7, 2).unwrap().contains("because disk 2 is fenced"));
         assert_eq!(reason(8, 2), None);

@@ -104,10 +104,9 @@ mod tests {
     use cairn_catalog::query::{Answer, MemberNode};
     use cairn_catalog::reply::Refusal;
     use cairn_http_server::limits::REFUSALS_LOGGED_MAX;
-    use cairn_metadata::MetadataError;
     use cairn_model::admin::{DiskControl, DiskOrder, Perform, SignatureRules};
     use cairn_model::fake_root::FakeRoot;
-    use cairn_runtime::{Instant, sim};
+    use cairn_runtime::sim;
     use cairn_s3::address::Addressing;
     use cairn_s3::auth::{AuthSettings, Regions, SigV2};
     use cairn_types::DiskId;
@@ -128,10 +127,6 @@ mod tests {
         }
 
         async fn working_disks(&self) -> std::collections::BTreeMap<DiskId, u64> {
-            unreachable!("no request of these tests is an administrator's")
-        }
-
-        async fn narrow_target(&self, _: Instant) -> Result<(), MetadataError> {
             unreachable!("no request of these tests is an administrator's")
         }
     }

@@ -73,6 +73,12 @@ pub struct DiskSummary {
     /// Whether a restore or recovery is unfinished. The disk may then hold fragments beyond its places.
     #[serde(default)]
     pub awaits_restore: bool,
+    /// Empty if the disk has no label.
+    #[serde(default)]
+    pub label: String,
+    /// Places that the disk still has to hand over because its label has changed.
+    #[serde(default)]
+    pub foreign_places: u64,
 }
 
 /// A node, as the healer sees it.
@@ -182,6 +188,8 @@ fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
         unchecked: disk.is_unchecked,
         holds_metadata: disk.holds_metadata,
         awaits_restore: false,
+        label: disk.label.clone(),
+        foreign_places: disk.foreign_places,
     }
 }
 
@@ -208,6 +216,10 @@ fn minutes(since: UnixMillis, now: UnixMillis) -> u64 {
 pub fn obstacles(health: &Health) -> Vec<String> {
     let is_obstacle = |notice: &&Notice| matches!(notice, Notice::DomainNeeded(_) | Notice::RoomNeeded(_));
     health.notices.iter().filter(is_obstacle).map(notice).collect()
+}
+
+fn labels_note(labels: &str) -> String {
+    if labels.is_empty() { String::new() } else { format!(" (label {labels})") }
 }
 
 fn wait(wait: &Wait) -> String {
@@ -247,16 +259,18 @@ fn notice(notice: &Notice) -> String {
             };
             format!(
                 "geometry {} needs {} {domains}, but only {} can take data: add {addition}, or bring the missing \
-                 disks back",
+                 disks back{}",
                 needed.geometry,
                 needed.geometry.fragments(),
-                needed.usable
+                needed.usable,
+                labels_note(&needed.label)
             )
         }
         Notice::RoomNeeded(needed) => format!(
-            "{} of data must move, but the eligible disks have room for only {}: add a disk, or delete objects",
+            "{} of data must move, but the eligible disks have room for only {}: add a disk, or delete objects{}",
             size_text(needed.needed_bytes),
-            size_text(needed.free_bytes)
+            size_text(needed.free_bytes),
+            labels_note(&needed.labels.join(", "))
         ),
         Notice::VoterNeeded(needed) => {
             let advice = if needed.is_coming {

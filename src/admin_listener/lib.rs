@@ -44,5 +44,6 @@ pub use procedures::{
 };
 pub use route::AdminOperation;
 pub use status::{
-    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, StatusPage, StatusSource, UpgradeLine,
+    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ShardLine, StatusPage, StatusSource,
+    UpgradeLine,
 };

@@ -44,6 +44,9 @@ pub struct StatusPage {
     pub nodes: Vec<NodeLine>,
     pub disks: Vec<DiskLine>,
     pub shards: Vec<ShardLine>,
+    /// Empty unless a disk has a label or a class has its own pool.
+    #[serde(default)]
+    pub pools: Vec<PoolLine>,
     /// How many placement groups exist, and how many are impaired. `None` while the cluster map cannot be read.
     pub groups: Option<GroupCounts>,
     /// The exact number of versions and parts whose rows list a fragment as missing.
@@ -115,6 +118,22 @@ pub struct DiskLine {
     /// Whether writes have recently waited for the device for seconds.
     #[serde(default)]
     pub is_slow: bool,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub struct PoolLine {
+    /// `STANDARD` for the default pool.
+    pub class: String,
+    /// Pools with the same label share their disks, and so their free bytes.
+    pub label: String,
+    pub geometry: String,
+    /// `disks`, `nodes` or `zones`: no two fragments of a blob share one.
+    pub across: String,
+    pub disks: Vec<u64>,
+    /// Free space of the disks that take writes.
+    pub free_bytes: u64,
+    /// Whether enough disks work and have room for a new blob.
+    pub takes_writes: bool,
 }
 
 #[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]

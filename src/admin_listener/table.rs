@@ -1,7 +1,7 @@
 //! Every route of the admin port. The router, the check of rights, the clients and `docs/reference/admin-api.md` all
 //! come from this table. [`crate::route`] explains the columns.
 
-use cairn_admin::{account, disk, key, key_import, kms, node, policy, user};
+use cairn_admin::{account, class, disk, key, key_import, kms, node, policy, user};
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
 
@@ -102,6 +102,16 @@ routes! {
         POST "/admin/v1/disk/drain", Administrator, Perform(disk::DrainDisk);
         /// Tests a disk and puts it back into service.
         POST "/admin/v1/disk/admit", Administrator, Perform(disk::AdmitDisk);
+        /// Gives disks a label, or takes it away.
+        POST "/admin/v1/disk/label", Administrator, Perform(disk::LabelDisks);
+    }
+    "Storage classes" {
+        /// Maps a storage class to a pool or a tier.
+        POST "/admin/v1/class/set", Administrator, Perform(class::SetClass);
+        /// Removes the settings of a storage class.
+        POST "/admin/v1/class/unset", Administrator, Perform(class::UnsetClass);
+        /// Lists the storage classes with their mappings and bytes.
+        POST "/admin/v1/class/list", Administrator, Perform(class::ListClasses);
     }
     "Nodes" {
         /// Announces a maintenance window for a node.

@@ -14,10 +14,7 @@ use async_trait::async_trait;
 use cairn_catalog::query::MemberNode;
 use cairn_directories as directories;
 use cairn_fragments::{DiskIdentity, OnFence};
-use cairn_metadata::{MetadataClient, MetadataError};
 use cairn_model::admin::{DiskAction, DiskControl, DiskOrder};
-use cairn_placement::fitting_target;
-use cairn_repair::change_map;
 use cairn_rpc::{CallError, Caller, Failure, Handler, HttpTransport, Message, Peer, Security, Transport};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_storage::FragmentService;
@@ -48,7 +45,6 @@ const REMEMBER_WAIT_MAX: Duration = Duration::from_secs(3);
 pub(super) struct OrderSender {
     pub(super) context: Context,
     pub(super) security: Security,
-    pub(super) client: MetadataClient,
     pub(super) status: Arc<ClusterStatus>,
     /// The disks of this process. Set only in `cairn server`.
     pub(super) local: Option<Arc<LocalDisks>>,
@@ -66,17 +62,6 @@ impl DiskControl for OrderSender {
 
     async fn working_disks(&self) -> BTreeMap<DiskId, u64> {
         self.status.working_disks().await
-    }
-
-    async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError> {
-        let narrowed = change_map(&self.client, deadline, |map| {
-            map.target = fitting_target(map).unwrap_or(map.target);
-            if let Some(growth) = cairn_placement::growth(map) {
-                map.grow(growth);
-            }
-            Ok(())
-        });
-        narrowed.await.map(drop)
     }
 }
 

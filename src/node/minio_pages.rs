@@ -1,18 +1,18 @@
 //! Serves the health checks and the cluster's status on the S3 port, in the form that MinIO's tools expect.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_admin::usage::{ClusterUsage, cluster_usage};
 use cairn_admin_listener::{AdminAnswer, DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
-use cairn_catalog::query::{BucketUsage, GetMembers, ListAccounts, ListBuckets, Members};
+use cairn_catalog::query::{GetMembers, Members};
 use cairn_gateway::{MinioPage, MinioPages};
 use cairn_metadata::{MetadataClient, Route};
 use cairn_runtime::{Clock, Instant};
-use cairn_types::{BucketId, NodeId};
+use cairn_types::NodeId;
 use http::{Response, StatusCode};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -21,9 +21,6 @@ use super::status::ClusterStatus;
 
 /// Longest time for the queries of `mc admin info`. To count the objects, the command needs one query for each bucket.
 const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
-
-/// Maximum number of accounts or buckets that one query returns.
-const PAGE_ENTRIES: u32 = 1_000;
 
 pub(super) struct ProcessPages {
     pub(super) clock: Clock,
@@ -34,15 +31,6 @@ pub(super) struct ProcessPages {
     pub(super) status: Mutex<Arc<ClusterStatus>>,
     pub(super) node: NodeId,
     pub(super) started: Instant,
-}
-
-#[derive(Default)]
-struct Totals {
-    buckets: u64,
-    objects: u64,
-    versions: u64,
-    markers: u64,
-    bytes: u64,
 }
 
 #[async_trait]
@@ -83,9 +71,9 @@ impl ProcessPages {
         let processes = status.nodes.iter().filter(|node| !node.address.is_empty());
         let online = status.disks.iter().filter(|disk| is_online(disk)).count();
         // If the totals cannot be counted because a shard is down, still show the nodes and disks.
-        let (totals, error) = match self.totals(deadline).await {
+        let (totals, error) = match cluster_usage(&self.client, deadline).await {
             Ok(totals) => (totals, String::new()),
-            Err(error) => (Totals::default(), format!("{error:#}")),
+            Err(error) => (ClusterUsage::default(), format!("{:#}", anyhow::Error::from(error))),
         };
         Ok(json!({
             "mode": "online",
@@ -102,7 +90,7 @@ impl ProcessPages {
             "objects": { "count": totals.objects, "error": error },
             "versions": { "count": totals.versions, "error": error },
             "deletemarkers": { "count": totals.markers, "error": error },
-            "usage": { "size": totals.bytes, "error": error },
+            "usage": { "size": totals.bytes.values().sum::<u64>(), "error": error },
         }))
     }
 
@@ -115,49 +103,6 @@ impl ProcessPages {
             "uptime": (node.node == self.node.0).then(|| (self.clock.now() - self.started).as_secs()),
             "drives": disks.iter().filter(|disk| disk.node == node.node).map(drive).collect::<Vec<_>>(),
         })
-    }
-
-    async fn totals(&self, deadline: Instant) -> Result<Totals> {
-        let mut totals = Totals::default();
-        for namespace in self.namespaces(deadline).await? {
-            let mut next = Some(String::new());
-            while let Some(after) = next {
-                let list =
-                    ListBuckets { namespace: namespace.clone(), after, max: PAGE_ENTRIES, ..ListBuckets::default() };
-                let page = self.client.query(Route::ROOT, list, deadline).await?;
-                for entry in page.entries {
-                    self.add_bucket(entry.bucket, &mut totals, deadline).await?;
-                }
-                next = page.next;
-            }
-        }
-        Ok(totals)
-    }
-
-    async fn namespaces(&self, deadline: Instant) -> Result<BTreeSet<String>> {
-        let (mut namespaces, mut next) = (BTreeSet::new(), Some(String::new()));
-        while let Some(after) = next {
-            let list = ListAccounts { after, max: PAGE_ENTRIES, ..ListAccounts::default() };
-            let page = self.client.query(Route::ROOT, list, deadline).await?;
-            next = page.entries.last().filter(|_| page.more).map(|account| account.row.name.clone());
-            namespaces.extend(page.entries.into_iter().map(|account| account.row.namespace));
-        }
-        Ok(namespaces)
-    }
-
-    async fn add_bucket(&self, bucket: BucketId, totals: &mut Totals, deadline: Instant) -> Result<()> {
-        totals.buckets += 1;
-        let shards: Vec<_> = self.client.shard_map(deadline).await?.shards_of(bucket).map(|shard| shard.id).collect();
-        for shard in shards {
-            let query = BucketUsage { bucket };
-            let found = self.client.query(Route::Shard(shard), query, deadline).await?;
-            let usage = found.share.unwrap_or_default().usage;
-            totals.objects += usage.objects;
-            totals.versions += usage.versions;
-            totals.markers += usage.markers;
-            totals.bytes += usage.bytes.values().sum::<u64>();
-        }
-        Ok(())
     }
 }
 

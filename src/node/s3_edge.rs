@@ -252,7 +252,6 @@ impl Edge {
             status: Arc::clone(status),
             context: process.context.clone(),
             security: process.security(),
-            client: self.client.clone(),
             local: self.local.clone(),
         }
     }

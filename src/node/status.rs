@@ -206,6 +206,7 @@ impl StatusSource for ClusterStatus {
         // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
         let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
         let degraded_blobs = summary.as_ref().and_then(endangered_blobs).filter(|blobs| *blobs > 0 || is_map_trusted);
+        let map = map.ok().flatten().map(|(_, map)| map);
         StatusPage {
             cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
             unfinished_restore: cluster
@@ -213,7 +214,8 @@ impl StatusSource for ClusterStatus {
                 .and_then(|row| Some(row.unfinished_restore()?.backup_taken.to_string())),
             region: cluster.map(|row| row.region_name),
             nodes: lines::nodes(&members, &responses),
-            groups: map.ok().flatten().map(|(_, map)| lines::groups(&map, &disks)),
+            groups: map.as_ref().map(|map| lines::groups(map, &disks)),
+            pools: map.map(|map| lines::pools(map, &disks, &responses)).unwrap_or_default(),
             disks,
             shards: lines::shards(&responses),
             degraded_versions,

@@ -49,7 +49,7 @@ pub enum PoolRefusal {
     NoParity(Geometry),
     #[error("{}, and has only {}: add some, or choose a narrower geometry", .0.need(), .0.found)]
     TooFewDomains(Shortage),
-    #[error("the {} are all in one node, whose failure would stop the class: label disks of other nodes", disks_text(.0))]
+    #[error("the {} are all in one node, which may fail: label disks of other nodes too", disks_text(.0))]
     OneNode(String),
     #[error("{}, {} would be left: {}", .0.need(), .0.found, .0.advice())]
     TooFewLeft(Shortage),

@@ -1,10 +1,12 @@
 //! The commands of `cairn admin disk`.
 
 use anyhow::Result;
-use cairn_admin::disk::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, RemoveDisk, ReplaceDisk};
+use cairn_admin::disk::{AddDisk, AdmitDisk, DiskAdded, DrainDisk, LabelDisks, RemoveDisk, ReplaceDisk};
 use cairn_admin_listener::DiskSummary;
+use cairn_placement::disks_text;
 use cairn_text::output::{OutputFormat, gib, table};
 use cairn_types::size_text;
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument, narrower_argument, required};
@@ -28,11 +30,17 @@ pub(super) fn command() -> Command {
         .arg(unmounted.clone())
         .arg(lose_argument());
     let drain = of_disk("drain", "Moves the data of a disk to other disks, so that it can be removed");
+    let label = Arg::new("label").value_name("LABEL").required(true).value_parser(NonEmptyStringValueParser::new());
+    let label =
+        api_command("label", "Reserves disks for the classes that are mapped to a label. Other data moves away")
+            .arg(label.help("a name of your choice, such as hdd"));
+    let unlabel = api_command("unlabel", "Returns labelled disks to the default pool");
     Command::new("disk")
         .about("Manages the disks of the cluster")
         .subcommand_required(true)
         .subcommand(api_command("list", "Lists all disks, and how full they are"))
         .subcommands([add.arg(unmounted), replace, drain.arg(narrower_argument())])
+        .subcommands([label, unlabel].map(|command| command.args([disk().num_args(1..), narrower_argument()])))
         .subcommand(of_disk("admit", "Tests a disk that is fenced, removed or being drained, and uses it again"))
         .subcommand(of_disk("remove", remove).arg(lose_argument()))
 }
@@ -52,7 +60,18 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
                 state(disk),
             ]
         };
-        table(["DISK", "NODE", "DIRECTORY", "GIB", "USED", "STATE"], &disks.iter().map(row).collect::<Vec<_>>())
+        if disks.iter().all(|disk| disk.label.is_empty()) {
+            return table(
+                ["DISK", "NODE", "DIRECTORY", "GIB", "USED", "STATE"],
+                &disks.iter().map(row).collect::<Vec<_>>(),
+            );
+        }
+        let rows = disks.iter().map(|disk| {
+            let [number, node, directory, size, used, state] = row(disk);
+            let label = if disk.label.is_empty() { "-" } else { &disk.label };
+            [number, node, directory, size, used, label.to_owned(), state]
+        });
+        table(["DISK", "NODE", "DIRECTORY", "GIB", "USED", "LABEL", "STATE"], &rows.collect::<Vec<_>>())
     })
 }
 
@@ -67,6 +86,7 @@ fn state(disk: &DiskSummary) -> String {
         (None, "draining") if is_empty => "drained: it can be removed".to_owned(),
         (None, "draining") => "draining".to_owned(),
         (None, "fenced") => "fenced".to_owned(),
+        (None, _) if disk.foreign_places > 0 => "hands over the data of its former pool".to_owned(),
         (None, _) if disk.places_not_whole > 0 => format!("gets {}", size_text(disk.left_bytes)),
         (None, "active") if !disk.takes_writes => "takes no writes".to_owned(),
         (None, state) => state.to_owned(),
@@ -88,6 +108,14 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
                  the configuration: until then, only the other disks know where it is\n",
                 name(new)
             )
+        });
+    }
+    if matches!(verb, "label" | "unlabel") {
+        let label = if verb == "label" { required(matches, "label") } else { "" };
+        let disks = matches.get_many("disk").into_iter().flatten().copied().collect();
+        let request = LabelDisks { disks, label: label.to_owned(), narrower: matches.get_flag("narrower") };
+        return output.print(&client.call(&request)?, |_| {
+            format!("these are now {}: `cairn admin disk list` shows which still hand over data\n", disks_text(label))
         });
     }
     let disk = number("disk");
@@ -135,6 +163,8 @@ mod tests {
             unchecked: false,
             holds_metadata: false,
             awaits_restore: false,
+            label: String::new(),
+            foreign_places: 0,
         }
     }
 

@@ -4,6 +4,7 @@
 mod account;
 mod arguments;
 mod backup;
+mod class;
 mod collect;
 mod convert;
 mod disk;
@@ -67,6 +68,7 @@ pub(crate) fn command() -> Command {
         .subcommand(kms::command())
         .subcommand(lifecycle::command())
         .subcommand(disk::command())
+        .subcommand(class::command())
         .subcommand(node::command())
         .subcommand(region::command())
         .subcommand(replication::command())
@@ -160,6 +162,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "lifecycle" => lifecycle::preview(client, output, matches),
                 "region" => region::run(client, output, verb, matches),
                 "replication" => replication::run(client, output, verb, matches),
+                "class" => class::run(client, output, verb, matches),
                 "disk" if verb == "list" => disk::list(client, output),
                 "node" if verb == "list" => node::list(client, output),
                 "disk" => disk::run(client, output, verb, matches),

@@ -3,7 +3,8 @@
 use std::fmt::{self, Write as _};
 
 use anyhow::{Result, bail};
-use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, ShardLine, ShowStatus, StatusPage, problems};
+use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, PoolLine, ShardLine, ShowStatus, StatusPage, problems};
+use cairn_placement::disks_text;
 use cairn_text::output::{OutputFormat, gib};
 
 use super::signed_client::SignedClient;
@@ -49,6 +50,7 @@ fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
     }
     page.nodes.iter().try_for_each(|line| node(line, to))?;
     page.disks.iter().try_for_each(|line| disk(line, to))?;
+    page.pools.iter().try_for_each(|line| pool(line, to))?;
     page.shards.iter().try_for_each(|line| shard(line, to))?;
     if let Some(groups) = &page.groups {
         writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;
@@ -79,6 +81,13 @@ fn disk(line: &DiskLine, to: &mut String) -> fmt::Result {
             writeln!(to, ", {used} of {capacity} GiB, {} GiB in {} fragments", gib(line.live_bytes), line.fragments)
         }
     }
+}
+
+fn pool(line: &PoolLine, to: &mut String) -> fmt::Result {
+    let PoolLine { class, geometry, across, .. } = line;
+    let (count, disks, free) = (line.disks.len(), disks_text(&line.label), gib(line.free_bytes));
+    let closed = if line.takes_writes { "" } else { ", takes no writes" };
+    writeln!(to, "pool {class}: {geometry} across {across}, on {count} {disks}, {free} GiB free{closed}")
 }
 
 fn shard(line: &ShardLine, to: &mut String) -> fmt::Result {
@@ -134,6 +143,7 @@ mod tests {
         let members = members.map(member);
         let page = StatusPage {
             unfinished_restore: None,
+            pools: Vec::new(),
             cluster: Some("c1".to_owned()),
             region: Some("us-east-1".to_owned()),
             nodes: vec![NodeLine {

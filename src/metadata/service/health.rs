@@ -197,6 +197,9 @@ record! {
         17 => pub awaits_audit: bool,
         /// As in the disk's report.
         18 => pub opening: u64,
+        19 => pub label: String,
+        /// Places of pools with another label whose fragments the disk still has to hand over.
+        20 => pub foreign_places: u64,
     }
 }
 
@@ -255,6 +258,8 @@ record! {
         2 => pub domain: FailureDomain,
         /// Number of domains with a disk that can take fragments.
         3 => pub usable: u64,
+        /// The label that the disks need.
+        4 => pub label: String,
     }
 }
 
@@ -266,6 +271,8 @@ record! {
         1 => pub needed_bytes: u64,
         /// Bytes that still fit on the eligible disks.
         2 => pub free_bytes: u64,
+        /// The labels of the full disks, without the empty one.
+        3 => pub labels: Vec<String>,
     }
 }
 

@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use cairn_catalog::query::MemberNode;
-use cairn_metadata::MetadataError;
-use cairn_runtime::Instant;
 use cairn_types::DiskId;
 use serde::{Deserialize, Serialize};
 
-/// Gives access to the data directories of storage nodes and to the cluster map. The `cairn` binary implements this
-/// trait.
+/// Gives access to the data directories of storage nodes. The `cairn` binary implements this trait.
 #[async_trait]
 pub trait DiskControl: Send + Sync + 'static {
     /// Tells a storage node to perform `order` on one of its directories. Returns the disk that is open in the
@@ -23,9 +20,6 @@ pub trait DiskControl: Send + Sync + 'static {
     /// Asks all storage nodes, and returns the disks that can be read right now, each with its opening (see
     /// [`cairn_metadata::DiskHealth::may_be_old_copy`]).
     async fn working_disks(&self) -> BTreeMap<DiskId, u64>;
-
-    /// Lowers the target geometry to the best one that the active disks allow.
-    async fn narrow_target(&self, deadline: Instant) -> Result<(), MetadataError>;
 }
 
 /// An order about one directory of a storage node.

@@ -77,6 +77,9 @@ pub enum AdminError {
     /// The operation would do harm in the present state of the cluster. The text says what to do first.
     #[error("{0}")]
     Refused(String),
+    /// The operation needs a format that the cluster has not reached. The text says how to finish the upgrade.
+    #[error("{0}")]
+    NeedsUpgrade(String),
     /// The operation has made its first change, and a later step has failed.
     #[error("{done}, but the command could not be finished: {cause}. Repeat the command when that is fixed")]
     Unfinished { done: String, cause: Box<AdminError> },
@@ -204,6 +207,7 @@ impl AdminError {
         match self {
             Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::NoSuchOperation(_) | Self::NotFound(_) | Self::NoSuchRegion { .. } => StatusCode::NOT_FOUND,
+            Self::NeedsUpgrade(_) => StatusCode::NOT_IMPLEMENTED,
             Self::BadBody | Self::Malformed(_) | Self::BadPolicy(_) | Self::BadKeyPair(_) => StatusCode::BAD_REQUEST,
             Self::Exists(_)
             | Self::KeyDiffers { .. }
@@ -231,6 +235,7 @@ impl AdminError {
             Self::Denied(_) => "AccessDenied",
             Self::KeyLookupFailed(_) | Self::Replication(_) => "Unavailable",
             Self::NoSuchOperation(_) => "NoSuchOperation",
+            Self::NeedsUpgrade(_) => "NotImplemented",
             Self::BadBody => "BadBody",
             Self::Malformed(_) => "MalformedRequest",
             Self::NotFound(_) | Self::NoSuchRegion { .. } => "NoSuchEntity",

@@ -1,14 +1,15 @@
 //! Turns the responses of the nodes into the lines of the status page, which `cairn admin status` prints.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use cairn_admin_listener::{DiskLine, GroupCounts, MemberLine, NodeLine, ShardLine, UpgradeLine};
+use cairn_admin_listener::{DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ShardLine, UpgradeLine};
 use cairn_catalog::query::{MemberDisk, MemberNode, Members, OpenSessions};
 use cairn_catalog::rows;
 use cairn_directories::release;
 use cairn_metadata::{MemberStatus, NodeStatus, ShardStatus};
-use cairn_placement::ClusterMap;
-use cairn_storage::DiskStatus;
+use cairn_placement::{ClusterMap, PlacementTable, Pool};
+use cairn_storage::{DiskStatus, WritePace};
 use cairn_types::{DiskId, NodeId, NodeState, ShardId};
 
 use crate::replicator;
@@ -152,6 +153,31 @@ pub(super) fn groups(map: &ClusterMap, disks: &[DiskLine]) -> GroupCounts {
         .collect();
     let impaired = map.groups.iter().filter(|group| !group.disks.iter().all(|disk| there.contains(disk))).count();
     GroupCounts { all: map.groups.len() as u64, impaired: impaired as u64 }
+}
+
+/// Returns a line for every pool, or nothing if all disks form a single pool.
+pub(super) fn pools(map: ClusterMap, disks: &[DiskLine], responses: &Responses) -> Vec<PoolLine> {
+    if map.pools().all(|pool| pool.is_default()) && disks.iter().all(|line| map.label_of(DiskId(line.disk)).is_empty())
+    {
+        return Vec::new();
+    }
+    let table = PlacementTable::new(Arc::new(map));
+    let map = table.map();
+    let writable = responses.working_disks().filter(|disk| disk.write_pace() <= WritePace::Stalled);
+    let writable: BTreeSet<DiskId> = writable.map(|disk| disk.disk).filter(|disk| map.takes_writes(*disk)).collect();
+    let line = |pool: Pool<'_>| {
+        let own = || disks.iter().filter(|line| map.label_of(DiskId(line.disk)) == pool.label);
+        PoolLine {
+            class: pool.class.as_str().to_owned(),
+            label: pool.label.to_owned(),
+            geometry: pool.target.geometry.to_string(),
+            across: pool.target.domain.plural().to_owned(),
+            disks: own().map(|line| line.disk).filter(|disk| !map.is_gone(DiskId(*disk))).collect(),
+            free_bytes: own().filter(|line| writable.contains(&DiskId(line.disk))).map(|line| line.free_bytes).sum(),
+            takes_writes: table.choose(pool.class, &|disk| writable.contains(&disk), &|_| 0, 0, &[]).is_some(),
+        }
+    };
+    map.pools().map(line).collect()
 }
 
 /// Returns a line for every shard, based on the leader's report. If there is no leader, prefers a report that includes

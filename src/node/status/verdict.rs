@@ -125,13 +125,22 @@ impl Survey {
         if let Some(shard) = self.shards.iter().find(|shard| !self.has_majority(**shard, without)) {
             return Some(format!("shard {} lacks a leader with a majority", shard.0));
         }
+        if !self.takes_writes(StorageClass::Standard, without) {
+            return Some("too few disks take writes".to_owned());
+        }
+        // Another pool that is full or down must not take the cluster out of service. But it needs its nodes too.
+        let mut classes = self.table.map().pools().map(|pool| pool.class);
+        let stopped = classes.find(|class| self.takes_writes(*class, None) && !self.takes_writes(*class, without))?;
+        Some(format!("too few disks take writes for {}", stopped.as_str()))
+    }
+
+    fn takes_writes(&self, class: StorageClass, without: Option<NodeId>) -> bool {
         // Uploads wait for stalled disks if they must. But no node should stop while uploads would then have to wait.
         let slowest = if without.is_some() { WritePace::Slow } else { WritePace::Stalled };
         let writable = self.responses.working_disks().filter(|disk| disk.write_pace() <= slowest).map(|disk| disk.disk);
         let writable: BTreeSet<DiskId> = writable.filter(|disk| self.owner(*disk) != without).collect();
         // Ask the question that an upload would ask: is there a placement group with enough writable disks?
-        let choice = self.table.choose(StorageClass::Standard, &|disk| writable.contains(&disk), &|_| 0, 0, &[]);
-        choice.is_none().then(|| "too few disks take writes".to_owned())
+        self.table.choose(class, &|disk| writable.contains(&disk), &|_| 0, 0, &[]).is_some()
     }
 
     /// Returns whether a shard has a leader, and more than half of its voters can store log entries right now. The node

@@ -97,6 +97,8 @@ impl Summary<'_> {
             opening: report.map_or(0, |report| report.opening),
             hangs_briefly: self.disks.hangs_briefly(disk.disk),
             holds_metadata: self.map.is_draining(disk.disk) && self.holds_metadata(disk),
+            label: self.map.label_of(disk.disk).to_owned(),
+            foreign_places: self.foreign_places(disk.disk),
             ..DiskHealth::default()
         }
     }
@@ -116,6 +118,16 @@ impl Summary<'_> {
         };
         let counts = |group: &&PlacementGroup| !self.released.contains(&AbandonedPlace { group: group.id, disk });
         self.map.groups.iter().filter(counts).filter_map(place).collect()
+    }
+
+    /// Counts the groups of other labels that still need a relabelled disk.
+    fn foreign_places(&self, disk: DiskId) -> u64 {
+        let label = self.map.label_of(disk);
+        let needs_disk = |group: &&PlacementGroup| {
+            group.disks.contains(&disk) && !self.released.contains(&AbandonedPlace { group: group.id, disk })
+                || group.filling.iter().any(|filling| filling.former.contains(&disk))
+        };
+        self.map.groups.iter().filter(|group| group.label != label).filter(needs_disk).count() as u64
     }
 
     /// Returns the number of disks that are taking over places of `disk`.
@@ -182,6 +194,7 @@ impl Summary<'_> {
             geometry: group.geometry,
             domain: group.domain,
             usable: usable.len() as u64,
+            label: group.label.clone(),
             ..DomainNeeded::default()
         })
     }
@@ -197,8 +210,15 @@ impl Summary<'_> {
 
     fn room_needed(&self) -> Notice {
         let stuck = self.stuck.iter().filter(|stuck| stuck.reason == StuckReason::NeedsRoom);
+        let groups = stuck.clone().filter_map(|stuck| self.map.group(stuck.group));
+        let labels: BTreeSet<&String> = groups.map(|group| &group.label).filter(|label| !label.is_empty()).collect();
         let needed = stuck.map(|stuck| stuck.bytes).sum();
-        Notice::RoomNeeded(RoomNeeded { needed_bytes: needed, free_bytes: self.room_bytes, ..RoomNeeded::default() })
+        Notice::RoomNeeded(RoomNeeded {
+            needed_bytes: needed,
+            free_bytes: self.room_bytes,
+            labels: labels.into_iter().cloned().collect(),
+            ..RoomNeeded::default()
+        })
     }
 
     fn stuck_blobs(&self) -> Vec<StuckBlob> {
