@@ -23,6 +23,7 @@ NPM_DIRECTORY = CACHE / "npm"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
+SEAWEEDFS_DIRECTORY = CACHE / "seaweedfs"
 DUCKDB_DIRECTORY = CACHE / "duckdb"
 OPENTOFU_DIRECTORY = CACHE / "opentofu"
 OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
@@ -85,6 +86,7 @@ def main(parts):
     # Compiling mc would take too long for `core`.
     failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
+    failed += install_seaweedfs() if "faults" in parts else []
     failed += install_kubernetes() if "kubernetes" in parts else []
     for failure in failed:
         print(f"install: {failure}", file=sys.stderr)
@@ -134,6 +136,14 @@ def become_root():
     if sudo and subprocess.run([sudo, "-n", "true"], check=False, capture_output=True).returncode == 0:
         return [sudo, "-n"]
     return None
+
+
+def install_seaweedfs():
+    """Installs SeaweedFS from conda-forge. Without micromamba, its one test is skipped. Returns error texts."""
+    if (SEAWEEDFS_DIRECTORY / "bin" / "weed").exists() or not shutil.which("micromamba"):
+        return []
+    create = ["micromamba", "create", "-q", "-y", "-p", SEAWEEDFS_DIRECTORY, "--override-channels", "-c", "conda-forge"]
+    return [] if succeeds([*create, "seaweedfs"], HERE) else ["SeaweedFS could not be installed"]
 
 
 def install_python_packages(requirements, directory):

@@ -5,7 +5,7 @@ The tests read them with this build, and with the stand-in: a build for tests th
 import pytest
 
 from harness.errors import refused
-from harness.kept_data import FOLDER, LARGE, complete_upload, describe, restore
+from harness.kept_data import FOLDER, LARGE, complete_upload, describe, kept_tier, restore
 from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
 from harness.waiting import wait_until
 
@@ -38,7 +38,8 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
         own_server.start()
     newest = FORMATS[-1] + (release is STAND_IN)
     wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}")
-    assert_everything_works(own_server.s3(), expected)
+    with kept_tier(own_server):
+        assert_everything_works(own_server.s3(), expected)
 
 
 def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished(own_cluster):

@@ -178,7 +178,7 @@ def unsupported_configuration_of_a_bucket(arena, name):
     101,
     501,
     "NotImplemented",
-    each={"restore": [("restore", None)], "select": [("select", None), ("select-type", "2")]},
+    each={"select": [("select", None), ("select-type", "2")]},
 )
 def unsupported_operation_on_a_key(arena, query):
     return arena.signed("POST", query=query, body=b"<Request/>")

@@ -10,16 +10,19 @@ import datetime
 import json
 import shutil
 import tempfile
+from contextlib import contextmanager
 from pathlib import Path
 
 from .deployment import Cluster, Server
 from .processes import run
 from .releases import format_of
 from .signing import sha256_hex
+from .tiers import add_tier, fill_bucket, objects_in, small_server, wait_for_counts
 from .waiting import wait_until
 
 FOLDER = Path(__file__).parent.parent / "kept_data"
 DISK_COUNT = 4  # the fewest disks on which objects are cut into several data fragments
+TIER_FILE = "tier.json"  # in the archive: the objects on the store's tier
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
 ENCRYPTIONS = {
     "plain": {},
@@ -32,7 +35,7 @@ ENCRYPTIONS = {
 SMALL, LARGE, FULL_PART = b"small " * 20, b"large " * 2_800, b"part" * (5 * 1024 * 256)
 POLICY = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::versions/denied"}
 OBJECT_FIELDS = """ETag LastModified ContentType Metadata TagCount ChecksumCRC32 ServerSideEncryption SSEKMSKeyId
-    SSECustomerKeyMD5 ObjectLockMode ObjectLockRetainUntilDate ObjectLockLegalHoldStatus""".split()
+    SSECustomerKeyMD5 ObjectLockMode ObjectLockRetainUntilDate ObjectLockLegalHoldStatus StorageClass Expiration""".split()
 
 
 def fill(s3):
@@ -102,6 +105,60 @@ def protect_by_default(store):
     complete_upload(s3, at, begin_upload(s3, at, [LARGE]))
     for key in ("small", "parts"):
         wait_for_replica(store, {"Bucket": "originals", "Key": key})
+
+
+def age(store, tier):
+    """Stores lifecycle rules, a pool with a version, and a tier. In a single server, the rules then move one version to
+    the pool and two to the tier. The cluster has no replicator, so there the rules stay due."""
+    s3 = store.s3()
+    add_tier(store, "cold", tier.endpoint, "tier")
+    store.admin.command("class", "set", "STANDARD_IA", "--geometry", "2+1")
+    store.admin.command("class", "set", "GLACIER_IR", "--tier", "cold")
+    s3.create_bucket(Bucket="aging")
+    s3.put_object(Bucket="aging", Key="born cold", Body=LARGE, StorageClass="STANDARD_IA")
+    for key in ("pool/moved", "tier/whole"):
+        s3.put_object(Bucket="aging", Key=key, Body=LARGE)
+    at = {"Bucket": "aging", "Key": "tier/parts"}
+    complete_upload(s3, at, begin_upload(s3, at, [LARGE], **ENCRYPTIONS["kms"]))
+    rules = [
+        {
+            "ID": name,
+            "Status": "Enabled",
+            "Filter": {"And": {"Prefix": f"{name}/", "ObjectSizeGreaterThan": 1}},
+            "Transitions": [{"Date": "2020-01-01T00:00:00Z", "StorageClass": target}],
+            "Expiration": {"Date": "2100-01-01T00:00:00Z"},
+        }
+        for name, target in {"pool": "STANDARD_IA", "tier": "GLACIER_IR"}.items()
+    ]
+    s3.put_bucket_lifecycle_configuration(Bucket="aging", LifecycleConfiguration={"Rules": rules})
+    if store.kind == "server":
+        wait_for_counts(store, "cold", versions=2)
+        wait_until(lambda: s3.head_object(Bucket="aging", Key="pool/moved")["StorageClass"], "the version has moved")
+    # Otherwise the unpacked store would call the tier's old port, which another program may have by then.
+    store.admin.command("job", "pause", "tiers")
+    objects = {name: body.hex() for name, body in objects_in(tier.s3(), "tier").items()}
+    (store.directory / TIER_FILE).write_text(json.dumps(objects))
+
+
+@contextmanager
+def empty_tier(store):
+    with small_server(store.directory / "tier") as tier:
+        tier.s3().create_bucket(Bucket="tier")
+        yield tier
+
+
+@contextmanager
+def kept_tier(store):
+    """Serves the tier of a store that was unpacked and started. The tier gets a new port, and keeps its stored secret."""
+    if not (file := store.directory / TIER_FILE).exists():  # format 1 has no tiers
+        yield
+        return
+    with empty_tier(store) as tier:
+        objects = {name: bytes.fromhex(body) for name, body in json.loads(file.read_text()).items()}
+        fill_bucket(tier.s3(), "tier", objects)
+        store.admin.command("tier", "set", "cold", "--url", tier.endpoint)
+        store.admin.command("job", "resume", "tiers")
+        yield
 
 
 def set_rule(s3, source, destination):
@@ -181,11 +238,12 @@ def restore(store, folder):
     return json.loads((folder / f"{store.kind}.json").read_text())
 
 
-def keep(store):
+def keep(store, tier):
     """Fills a new store, and writes its archive and its description."""
     fill(shrink(store).start().s3())
     replicate(store)
     protect_by_default(store)
+    age(store, tier)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()
@@ -202,7 +260,7 @@ def keep(store):
     (folder / f"{store.kind}.json").write_text(json.dumps(seen, indent=1) + "\n")
     # Leave out the ballast files, which only reserve disk space, and RocksDB's text logs.
     options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--directory", store.directory]
-    names = [path.relative_to(store.directory) for path in paths]
+    names = [path.relative_to(store.directory) for path in paths] + [TIER_FILE]
     run(["tar", "--create", "--file", folder / f"{store.kind}.tar.xz", *options, *names])
     print(f"wrote the {store.kind} in {folder}")
 
@@ -212,7 +270,8 @@ def main():
         with tempfile.TemporaryDirectory() as directory:
             store = kind(Path(directory).resolve())
             try:
-                keep(store)
+                with empty_tier(store) as tier:
+                    keep(store, tier)
             finally:
                 store.close()
 

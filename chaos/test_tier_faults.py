@@ -1,0 +1,164 @@
+"""Kills a tier and its cluster during moves, and restores a backup that is older than the moves."""
+
+import json
+import os
+from contextlib import closing
+
+import pytest
+from botocore.exceptions import BotoCoreError, ClientError
+from harness.deployment import Deployment
+from harness.load import body_of
+from harness.places import CACHE
+from harness.processes import Daemon, clean_environment, free_port
+from harness.steady_load import MIB
+from harness.tiers import (
+    add_tier,
+    counter,
+    names_in,
+    objects_in,
+    small_server,
+    tier_info,
+    wait_for_counts,
+    wait_until_disks_are_empty,
+)
+from harness.waiting import wait_until
+from test_restore import lose_metadata, restore_server
+
+pytestmark = [
+    pytest.mark.faults,
+    pytest.mark.timeout(600),
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
+]
+
+WEED = CACHE / "seaweedfs" / "bin" / "weed"
+COLD = "GLACIER_IR"
+
+
+class SeaweedFs(Deployment):
+    """All parts of SeaweedFS in one process, with the bucket `tier`."""
+
+    def __init__(self, directory):
+        self.directory, self.daemon = directory, None
+        parts = ("master", "volume", "filer", "s3")
+        self.ports = {f"{part}.{kind}": free_port() for part in parts for kind in ("port", "port.grpc")}
+        self.endpoints = [f"http://127.0.0.1:{self.ports['s3.port']}"]
+        key = {"accessKey": self.access_key, "secretKey": self.secret_key}
+        identity = {"name": "cairn", "credentials": [key], "actions": ["Admin", "Read", "Write", "List"]}
+        (directory / "s3.json").write_text(json.dumps({"identities": [identity]}))
+
+    def start(self):
+        flags = """-dir=. -ip=127.0.0.1 -master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=64
+            -volume.max=100 -volume.minFreeSpace=0 -filer.localSocket=filer.sock
+            -s3 -s3.config=s3.json -s3.port.iceberg=0 -s3.localSocket=s3.sock""".split()
+        flags += [f"-{name}={port}" for name, port in self.ports.items()]
+        self.daemon = Daemon([WEED, "server", *flags], self.directory / "log", clean_environment(), self.directory)
+        wait_until(lambda: self.daemon.require_running() and self._takes_writes(), "SeaweedFS takes writes")
+
+    def _takes_writes(self):
+        s3 = self.s3()
+        try:
+            if not s3.list_buckets()["Buckets"]:
+                s3.create_bucket(Bucket="tier")
+            s3.put_object(Bucket="tier", Key="ready", Body=bytes(10_000))
+            return s3.delete_object(Bucket="tier", Key="ready")
+        except (BotoCoreError, ClientError) as error:
+            raise ValueError from error
+
+    def close(self):
+        if self.daemon:
+            self.daemon.kill()
+
+
+def start(server):
+    server.disk_count = 1
+    server.start().s3().create_bucket(Bucket="photos")
+    return server
+
+
+def put(server, sizes):
+    bodies, s3 = {key: body_of(key, size) for key, size in sizes.items()}, server.s3()
+    for key, body in bodies.items():
+        s3.put_object(Bucket="photos", Key=key, Body=body, StorageClass=COLD)
+    return bodies
+
+
+def assert_holds(server, bodies):
+    found = objects_in(server.s3(retries=3), "photos")
+    assert [key for key in found | bodies if found.get(key) != bodies.get(key)] == []
+
+
+def wait_for_uploads(server):
+    """Returns while bytes are on their way to the tier."""
+    goal = counter(server, "cairn_tier_sent_bytes_total") + 2 * MIB
+
+    def has_sent():
+        server.admin.command("job", "run", "walk")
+        return counter(server, "cairn_tier_sent_bytes_total") > goal
+
+    wait_until(has_sent, "the server uploads")
+    assert tier_info(server, "cold")["moving"]
+
+
+@pytest.mark.skipif(not WEED.exists(), reason="needs SeaweedFS, which install.py gets with micromamba")
+def test_killing_seaweedfs_or_the_server_during_moves_loses_nothing_and_leaves_no_orphan(own_server, tmp_path):
+    server = start(own_server)
+    with closing(SeaweedFs(tmp_path)) as weed:
+        weed.start()
+        add_tier(server, "cold", weed.endpoint, "tier", "--bandwidth", "2MiB", "--keep-deleted", "0s")
+        bodies = put(
+            server, {"large": 17 * MIB} | {f"small/{number}": 140_000 + 9_999 * number for number in range(20)}
+        )
+        server.admin.command("class", "set", COLD, "--tier", "cold")
+        for victim in (weed, server, weed):
+            wait_for_uploads(server)
+            victim.daemon.kill()
+            victim.start()
+        server.admin.command("tier", "set", "cold", "--bandwidth", "0")
+        wait_for_counts(server, "cold", versions=len(bodies), moving=0, unused=0)
+        wait_until_disks_are_empty(server)
+        assert_holds(server, bodies)
+        assert server.admin.show("tier", "check", "cold")["checked"] == len(bodies)
+        assert len(names_in(weed.s3(), "tier")) == len(bodies)
+        assert "Uploads" not in weed.s3().list_multipart_uploads(Bucket="tier")
+
+        server.s3().delete_objects(Bucket="photos", Delete={"Objects": [{"Key": key} for key in bodies]})
+        wait_for_counts(server, "cold", versions=0, unused=0)
+        assert names_in(weed.s3(), "tier") == []
+
+
+@pytest.mark.parametrize("backup_knows_the_tier", [True, False])
+def test_a_restored_backup_finds_versions_that_moved_or_were_deleted_later(own_server, tmp_path, backup_knows_the_tier):
+    server, bodies = start(own_server), {}
+    with small_server(tmp_path) as tier:
+        tier.s3().create_bucket(Bucket="tier")
+
+        def move_all(versions):
+            server.admin.command("class", "set", COLD, "--tier", "cold")
+            wait_for_counts(server, "cold", versions=versions)
+            server.admin.command("class", "unset", COLD)
+
+        bodies |= put(server, {"deleted later": 200_000})
+        if backup_knows_the_tier:
+            add_tier(server, "cold", tier.endpoint, "tier")
+            move_all(1)
+        bodies |= put(server, {"moved later": 200_000})
+        server.admin.command("metadata", "backup", server.directory / "cairn.backup")
+        if not backup_knows_the_tier:
+            add_tier(server, "cold", tier.endpoint, "tier")
+        put(server, {"written later": 200_000})
+        move_all(3)
+        server.s3().delete_object(Bucket="photos", Key="deleted later")
+        server.admin.command("job", "run", "tiers", "--wait")
+        wait_until_disks_are_empty(server)
+
+        assert server.stop() == 0
+        lose_metadata(server.disks())
+        restore_server(server)
+        if not backup_knows_the_tier:
+            add_tier(server, "cold", tier.endpoint, "tier")
+        assert server.admin.show("metadata", "check-restore")["lost"] == []
+        server.admin.command("metadata", "finish-restore")
+        server.admin.command("tier", "set", "cold", "--keep-deleted", "0s")
+        wait_for_counts(server, "cold", versions=2, unused=0)
+        assert len(names_in(tier.s3(), "tier")) == 2
+        assert_holds(server, bodies)
