@@ -26,5 +26,6 @@ pub mod kms;
 pub mod node;
 pub mod policy;
 mod redundancy;
+pub mod tier;
 pub mod usage;
 pub mod user;

@@ -1,7 +1,7 @@
 //! Every route of the admin port. The router, the check of rights, the clients and `docs/reference/admin-api.md` all
 //! come from this table. [`crate::route`] explains the columns.
 
-use cairn_admin::{account, class, disk, key, key_import, kms, node, policy, user};
+use cairn_admin::{account, class, disk, key, key_import, kms, node, policy, tier, user};
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
 
@@ -122,6 +122,20 @@ routes! {
         POST "/admin/v1/node/admit", Administrator, Perform(node::AdmitNode);
         /// Removes a node and its disks for good.
         POST "/admin/v1/node/remove", Administrator, Perform(node::RemoveNode);
+    }
+    "Tiers" {
+        /// Adds a bucket on another S3 server as a tier.
+        POST "/admin/v1/tier/add", Administrator, Perform(tier::AddTier);
+        /// Lists the tiers with their contents, without calling them.
+        POST "/admin/v1/tier/list", Administrator, Perform(tier::ListTiers);
+        /// Changes the endpoint, key, limits or state of a tier.
+        POST "/admin/v1/tier/set", Administrator, Perform(tier::SetTier);
+        /// Does one step of checking that a tier has the objects of all its versions.
+        POST "/admin/v1/tier/check", Administrator, Perform(tier::CheckTier);
+        /// Begins to bring all versions back from a tier.
+        POST "/admin/v1/tier/recall", Administrator, Perform(tier::RecallTier);
+        /// Removes a tier that nothing uses.
+        POST "/admin/v1/tier/remove", Administrator, Perform(tier::RemoveTier);
     }
     "Stored data" {
         /// Runs one pass of the garbage collector.

@@ -40,6 +40,7 @@ mod query;
 pub mod range;
 pub mod replication;
 pub mod response;
+pub mod restore;
 pub mod tagging;
 pub mod xml;
 

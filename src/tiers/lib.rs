@@ -21,4 +21,7 @@ mod versions;
 
 pub use error::{SourceError, TierError};
 pub use store::{ObjectLabel, Probe, Purpose, Source, Tier, TierRead, TierStore, TierStoreParts};
-pub use versions::{CheckPosition, LostVersion, MoveError, Mover, TierCheck, TierJob, read_through, usage};
+pub use versions::{
+    CheckPosition, LostObject, LostVersion, MoveError, Mover, TierCheck, TierJob, Verified, VerifyDepth, read_through,
+    usage,
+};

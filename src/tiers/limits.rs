@@ -53,6 +53,9 @@ pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 * MIB as usize;
 /// Most pages without a useful entry in one listing, so that a server that repeats itself cannot hold a job for good.
 pub(crate) const EMPTY_PAGES_MAX: usize = 1_000;
 
+/// Lost objects that one step of a verification reports.
+pub(crate) const VERIFIED_LOSSES_MAX: usize = 100;
+
 /// Longest wait for a shard. It covers an election.
 pub(crate) const SHARD_CALL_MAX: Duration = Duration::from_secs(30);
 
@@ -86,5 +89,5 @@ pub(crate) const AUDIT_PAUSE: Duration = Duration::from_secs(24 * 3_600);
 /// The same after a listing that failed or showed a loss.
 pub(crate) const AUDIT_RETRY_PAUSE: Duration = Duration::from_secs(3_600);
 
-/// A step of `check-restore` takes no further objects once it has lasted this long.
+/// A step of `check-restore` or `tier check` takes no further objects once it has lasted this long.
 pub(crate) const CHECK_STEP_TIME: Duration = Duration::from_secs(60);

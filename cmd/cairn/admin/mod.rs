@@ -25,6 +25,7 @@ mod restore;
 mod root_key;
 mod signed_client;
 mod status;
+mod tier;
 mod user;
 
 use anyhow::Result;
@@ -70,6 +71,7 @@ pub(crate) fn command() -> Command {
         .subcommand(disk::command())
         .subcommand(class::command())
         .subcommand(node::command())
+        .subcommand(tier::command())
         .subcommand(region::command())
         .subcommand(replication::command())
         .subcommand(root_key::command())
@@ -160,6 +162,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),
                 "lifecycle" => lifecycle::preview(client, output, matches),
+                "tier" => tier::run(client, output, verb, matches),
                 "region" => region::run(client, output, verb, matches),
                 "replication" => replication::run(client, output, verb, matches),
                 "class" => class::run(client, output, verb, matches),

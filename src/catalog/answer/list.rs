@@ -105,6 +105,7 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
         reserved_id: version.reserved_id,
         latest,
         kind: version.kind,
+        restore: version.restore().cloned().map(Box::new),
         facts: version.facts,
         class: version.meta.class,
         owner: version.meta.owner,

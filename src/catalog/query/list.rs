@@ -14,7 +14,7 @@ use cairn_types::s3::StorageClass;
 use cairn_types::{BucketId, CanonicalId, ObjectKey, UnixMillis, UploadId, VersionOrder};
 
 use crate::command::BucketScope;
-use crate::rows::{BodyFacts, ChecksumForm, HeadSummary, VersionKind};
+use crate::rows::{BodyFacts, ChecksumForm, HeadSummary, RestoreState, VersionKind};
 
 record! {
     /// A position in a listing of versions.
@@ -132,6 +132,8 @@ record! {
         8 => pub owner: CanonicalId,
         /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
         9 => pub reserved_id: Option<VersionOrder>,
+        /// The temporary copy of an archived version.
+        10 => pub restore: Option<Box<RestoreState>>,
     }
 }
 

@@ -44,9 +44,11 @@ record! {
 }
 
 impl TierRow {
-    /// Returns whether both rows name the same bucket on the same server.
+    /// Returns whether both rows surely name the same bucket. With another access key, a name can mean the bucket of
+    /// another account.
     pub fn has_location_of(&self, other: &Self) -> bool {
-        (&self.endpoint, &self.bucket, self.virtual_hosted) == (&other.endpoint, &other.bucket, other.virtual_hosted)
+        (&self.endpoint, &self.bucket, self.virtual_hosted, &self.access_key)
+            == (&other.endpoint, &other.bucket, other.virtual_hosted, &other.access_key)
     }
 }
 

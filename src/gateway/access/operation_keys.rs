@@ -101,6 +101,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         | Operation::DeleteObjectTagging(_)
         | Operation::GetObjectRetention(_)
         | Operation::GetObjectLegalHold(_)
+        | Operation::RestoreObject(_)
         | Operation::HeadBucket(_)
         | Operation::DeleteBucket(_)
         | Operation::GetBucketLocation(_)

@@ -5,13 +5,16 @@ use cairn_catalog::query::{ListPosition, ListedVersion, VersionPosition};
 use cairn_catalog::rows::VersionKind;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
-use cairn_s3::operation::{ListObjectVersions, ListObjectVersionsOutput, PageStart, VersionEntry, VersionListEntry};
+use cairn_s3::operation::{
+    ListObjectVersions, ListObjectVersionsOutput, ListScope, PageStart, VersionEntry, VersionListEntry,
+};
 use cairn_s3::response::ObjectEntry;
 use cairn_types::{UnixMillis, VersionId};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
+use crate::steps::facts::restore_status;
 use crate::steps::listed_metadata::{ListedObject, add_metadata};
 use crate::steps::listing;
 
@@ -43,7 +46,7 @@ impl Serve for ListObjectVersions {
             page.entries,
             page.prefixes,
             |version| version.key.as_bytes(),
-            |version| VersionListEntry::Version(entry(version, &owners)),
+            |version| VersionListEntry::Version(entry(version, &self.scope, &owners)),
             VersionListEntry::CommonPrefix,
         );
         if self.with_metadata {
@@ -68,7 +71,7 @@ fn position(list: &ListObjectVersions) -> ListPosition {
     }
 }
 
-fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
+fn entry(listed: ListedVersion, scope: &ListScope, owners: &Owners) -> VersionEntry {
     let version_id = VersionId::of(listed.order, listed.null, listed.reserved_id);
     let is_latest = listed.latest;
     let last_modified = UnixMillis(listed.order.time);
@@ -86,6 +89,7 @@ fn entry(listed: ListedVersion, owners: &Owners) -> VersionEntry {
         owner,
         checksum,
         storage_class: listed.class,
+        restore: listed.restore.as_deref().filter(|_| scope.with_restore_status).map(restore_status),
         metadata: None,
     };
     VersionEntry::Object { version_id, is_latest, object }

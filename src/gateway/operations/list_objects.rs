@@ -33,7 +33,7 @@ impl Serve for ListObjects {
         let page = retry_on_change!(bucket, |view| objects.list_objects(&view, query.clone()))?;
         let is_truncated = page.next.is_some();
         let owners = listing::owners_of(exchange, &page).await;
-        let entries = listing::object_entries(page, Some(&owners));
+        let entries = listing::object_entries(page, &self.scope, Some(&owners));
         Ok(ListObjectsOutput { request: self, entries, is_truncated }.into())
     }
 }

@@ -35,7 +35,7 @@ impl Serve for ListObjectsV2 {
         let page = retry_on_change!(bucket, |view| objects.list_objects(&view, query.clone()))?;
         let mut is_truncated = page.next.is_some();
         let owners = if self.fetch_owner { Some(listing::owners_of(exchange, &page).await) } else { None };
-        let mut entries = listing::object_entries(page, owners.as_ref());
+        let mut entries = listing::object_entries(page, &self.scope, owners.as_ref());
         if self.with_metadata {
             is_truncated |= add_metadata(exchange, &self.bucket, &mut entries, object_of).await?;
         }

@@ -44,6 +44,7 @@ mod put_object_legal_hold;
 mod put_object_retention;
 mod put_object_tagging;
 mod rename_object;
+mod restore_object;
 mod sts;
 mod tag_resource;
 mod untag_resource;

@@ -107,6 +107,7 @@ impl From<StreamError> for CallFailure {
         Self::Final(match error {
             // The version was replaced while it was read. The client's next attempt reads the new one.
             StreamError::VersionGone => S3ErrorCode::ServiceUnavailable.into(),
+            StreamError::Archived(class) => cairn_s3::restore::archived(class),
             other => log_and_convert(&other),
         })
     }

@@ -8,6 +8,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::facts::object_facts;
 use crate::access::{Admitted, AuthorisedBucket, WhenFound};
+use crate::request::CallFailure;
 
 /// Finds the version that a copy reads, and checks the source conditions.
 pub(crate) async fn find_source(
@@ -25,6 +26,8 @@ pub(crate) async fn find_source(
     })?;
     let facts = object_facts(bucket.configuration(), &found);
     conditions.evaluate_copy_source(&facts.etag, facts.last_modified)?;
+    // As on AWS, this also refuses a copy that would change only the metadata.
+    found.check_readable().map_err(CallFailure::from)?;
     Ok(found)
 }
 

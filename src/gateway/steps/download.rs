@@ -17,7 +17,7 @@ use cairn_s3::response::{PartFacts, ShownSettings};
 use cairn_types::ObjectKey;
 use futures::StreamExt;
 
-use super::facts::object_facts;
+use super::facts::{object_facts, restore_status};
 use crate::access::{Admitted, AuthorisedBucket, READ_TAGS, Right, WhenFound, retry_on_change};
 use crate::request::CallFailure;
 
@@ -91,6 +91,7 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
         encryption: shown_encryption(meta.encryption.as_ref(), read.customer_key.as_ref()),
         replication: shown_replication(bucket.configuration().routes(), key, version, found.deliveries()),
         storage_class: meta.class,
+        restore: version.restore().map(restore_status),
         website_redirect: redirect.and_then(|text| WebsiteRedirect::parse(text).ok()),
         tag_count: if !meta.tags.is_empty() && may_read_tags() { meta.tags.len() } else { 0 },
         retention: lock_if_allowed(Action::GetObjectRetention).and_then(|lock| lock.retention),

@@ -1,11 +1,12 @@
 //! Turns a stored version into the facts that answers show.
 
-use cairn_catalog::rows::{BodyFacts, ChecksumForm, VersionRow};
+use cairn_catalog::rows::{BodyFacts, ChecksumForm, RestoreState, VersionRow};
 use cairn_model::buckets::Bucket;
 use cairn_objects::checksum_value;
 use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
 use cairn_s3::header::UserMetadata;
 use cairn_s3::response::{ObjectFacts, ShownSettings};
+use cairn_s3::restore::RestoreStatus;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 
 use crate::access::Admitted;
@@ -38,6 +39,10 @@ pub(crate) fn object_checksum(facts: &BodyFacts, parts_count: Option<u32>) -> Op
         ChecksumType::FullObject => ObjectChecksum::FullObject(value),
         ChecksumType::Composite => ObjectChecksum::Composite { value, parts: parts_count.unwrap_or(1) },
     })
+}
+
+pub(crate) fn restore_status(state: &RestoreState) -> RestoreStatus {
+    if state.ongoing { RestoreStatus::InProgress } else { RestoreStatus::Restored { until: state.expires } }
 }
 
 pub(crate) fn listed_checksum(form: Option<&ChecksumForm>) -> Option<(ChecksumAlgorithm, ChecksumType)> {

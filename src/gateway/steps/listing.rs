@@ -8,7 +8,7 @@ use cairn_s3::operation::{ListScope, PageStart};
 use cairn_s3::response::{ListEntry, ObjectEntry};
 use cairn_types::UnixMillis;
 
-use super::facts::listed_checksum;
+use super::facts::{listed_checksum, restore_status};
 use crate::request::{Exchange, Owners};
 
 /// Returns whether a listing may use the bucket's cached configuration. A request for zero entries (`max-keys=0`)
@@ -62,12 +62,16 @@ pub(crate) async fn owners_of(exchange: &Exchange, page: &ListPage<ListedObject>
 }
 
 /// Returns the objects and common prefixes of a page. The objects name their owners only if `owners` is given.
-pub(crate) fn object_entries(page: ListPage<ListedObject>, owners: Option<&Owners>) -> Vec<ListEntry> {
-    let entry = |listed| ListEntry::Object(object_entry(listed, owners));
+pub(crate) fn object_entries(
+    page: ListPage<ListedObject>,
+    scope: &ListScope,
+    owners: Option<&Owners>,
+) -> Vec<ListEntry> {
+    let entry = |listed| ListEntry::Object(object_entry(listed, scope, owners));
     merged(page.entries, page.prefixes, |listed| listed.key.as_bytes(), entry, ListEntry::CommonPrefix)
 }
 
-fn object_entry(listed: ListedObject, owners: Option<&Owners>) -> ObjectEntry {
+fn object_entry(listed: ListedObject, scope: &ListScope, owners: Option<&Owners>) -> ObjectEntry {
     let summary = listed.summary;
     ObjectEntry {
         key: listed.key.as_str().to_owned(),
@@ -77,6 +81,7 @@ fn object_entry(listed: ListedObject, owners: Option<&Owners>) -> ObjectEntry {
         owner: owners.map(|owners| owners.show(&summary.owner)),
         checksum: listed_checksum(summary.checksums.first()),
         storage_class: summary.class,
+        restore: summary.restore.as_deref().filter(|_| scope.with_restore_status).map(restore_status),
         metadata: None,
     }
 }

@@ -108,6 +108,7 @@ pub enum Entity {
     Disk(String),
     Node(String),
     Region(String),
+    Tier(String),
     Bucket(String),
 }
 
@@ -116,6 +117,7 @@ impl Entity {
         match self {
             Self::Disk(_) => ": see `cairn admin disk list`",
             Self::Node(_) => ": see `cairn admin node list`",
+            Self::Tier(_) => ": see `cairn admin tier list`",
             _ => "",
         }
     }
@@ -138,6 +140,7 @@ impl fmt::Display for Entity {
             Self::Policy(name) => ("policy", name),
             Self::KmsKey(name) => ("key", name),
             Self::Region(name) => ("region", name),
+            Self::Tier(name) => ("tier", name),
             Self::Bucket(name) => ("bucket", name),
             Self::Disk(id) => return write!(f, "disk {id}"),
             Self::Node(id) => return write!(f, "node {id}"),

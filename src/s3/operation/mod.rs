@@ -64,6 +64,7 @@ mod put_object_legal_hold;
 mod put_object_retention;
 mod put_object_tagging;
 mod rename_object;
+mod restore_object;
 mod sts;
 mod tag_resource;
 mod untag_resource;
@@ -129,6 +130,7 @@ macro_rules! with_operations {
             put_object_retention::{PutObjectRetention},
             get_object_legal_hold::{GetObjectLegalHold, GetObjectLegalHoldOutput},
             put_object_legal_hold::{PutObjectLegalHold},
+            restore_object::{RestoreObject, RestoreObjectOutput},
             // Buckets
             create_bucket::{CreateBucket, CreateBucketConfiguration, CreateBucketOutput},
             head_bucket::{HeadBucket, HeadBucketOutput},

@@ -5,6 +5,7 @@ use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, StorageClass};
 
 use super::{ListedMetadata, Owner};
 use crate::operation::{KeyEncoding, ListScope, PageStart};
+use crate::restore::RestoreStatus;
 use crate::xml::XmlWriter;
 
 /// Approximate size of one entry's XML, used to allocate the buffer for a page up front.
@@ -28,6 +29,8 @@ pub struct ObjectEntry {
     pub owner: Option<Owner>,
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     pub storage_class: StorageClass,
+    /// `None` unless the client has asked for it, and the object is restored or being restored.
+    pub restore: Option<RestoreStatus>,
     /// `None` unless the client has asked for metadata, and may read the object.
     pub metadata: Option<Box<ListedMetadata>>,
 }
@@ -70,6 +73,9 @@ pub(crate) fn write_object(xml: &mut XmlWriter, object: &ObjectEntry) {
         owner.write(xml, "Owner");
     }
     xml.text("StorageClass", object.storage_class.as_str());
+    if let Some(restore) = object.restore {
+        restore.write(xml);
+    }
     if let Some(metadata) = &object.metadata {
         metadata.write(xml);
     }
@@ -99,6 +105,7 @@ pub(crate) fn example(key: &str) -> ObjectEntry {
         owner: None,
         checksum: None,
         storage_class: StorageClass::Standard,
+        restore: None,
         metadata: None,
     }
 }

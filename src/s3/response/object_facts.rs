@@ -11,6 +11,7 @@ use crate::lifecycle::RemovalNotice;
 use crate::lock::LegalHold;
 use crate::range::ByteRange;
 use crate::replication::ShownReplication;
+use crate::restore::RestoreStatus;
 
 /// Metadata of one version of an object.
 #[derive(Clone, PartialEq, Debug)]
@@ -41,6 +42,8 @@ pub struct PartFacts {
 pub struct ShownSettings {
     /// `Standard` gets no header.
     pub storage_class: StorageClass,
+    /// The temporary copy of an archived object.
+    pub restore: Option<RestoreStatus>,
     /// Redirect target for website requests to this object.
     pub website_redirect: Option<WebsiteRedirect>,
     /// `None` if no lifecycle rule expires the version, or if the version is noncurrent.
@@ -66,6 +69,7 @@ impl ShownSettings {
             "x-amz-website-redirect-location",
             self.website_redirect.as_ref().map(|location| location.as_str().to_owned()),
         );
+        head.optional("x-amz-restore", self.restore.map(RestoreStatus::header));
         head.show_encryption(self.encryption.as_ref());
         head.show_expiration(self.expiration.as_ref());
         if let Some(Retention { mode, until }) = self.retention {
@@ -125,6 +129,7 @@ mod tests {
         let settings = ShownSettings {
             expiration: None,
             storage_class: StorageClass::GlacierIr,
+            restore: Some(super::RestoreStatus::InProgress),
             website_redirect: Some(WebsiteRedirect::parse("/x").expect("good")),
             encryption: Some(ShownEncryption::Managed),
             retention: Some(Retention { mode: RetentionMode::Governance, until: UnixMillis(0) }),
@@ -138,6 +143,7 @@ mod tests {
         head.show_version(Some(VersionId::Null));
         for (name, value) in [
             ("x-amz-storage-class", "GLACIER_IR"),
+            ("x-amz-restore", r#"ongoing-request="true""#),
             ("x-amz-website-redirect-location", "/x"),
             ("x-amz-server-side-encryption", "AES256"),
             ("x-amz-object-lock-mode", "GOVERNANCE"),

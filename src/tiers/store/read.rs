@@ -66,7 +66,7 @@ impl Tier {
     }
 
     /// Reads and checks the label of an object and a range of its body.
-    pub(super) async fn authenticate(&self, id: TierObjectId, length: u64, range: Range<u64>) -> Result<(), TierError> {
+    pub(crate) async fn authenticate(&self, id: TierObjectId, length: u64, range: Range<u64>) -> Result<(), TierError> {
         if self.label(id).await?.length != length {
             return Err(self.damaged(id));
         }

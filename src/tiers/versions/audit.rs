@@ -65,11 +65,11 @@ impl fmt::Display for LostVersion {
 }
 
 /// A range of ids, as the tier and the shards see it.
-struct Page {
-    listed: BTreeSet<TierObjectId>,
-    rows: Vec<TierObjectRow>,
+pub(super) struct Page {
+    pub(super) listed: BTreeSet<TierObjectId>,
+    pub(super) rows: Vec<TierObjectRow>,
     /// The last id of the range; `None` for the last range.
-    end: Option<TierObjectId>,
+    pub(super) end: Option<TierObjectId>,
     is_frozen: bool,
 }
 
@@ -120,7 +120,7 @@ impl Mover {
         Ok(check)
     }
 
-    async fn page(&self, tier: &Tier, after: Option<TierObjectId>) -> Result<Page, MoveError> {
+    pub(super) async fn page(&self, tier: &Tier, after: Option<TierObjectId>) -> Result<Page, MoveError> {
         let listed: BTreeSet<_> = tier.list(after).await?.into_iter().collect();
         let mut page =
             Page { end: listed.last().copied(), listed, rows: Vec::new(), is_frozen: self.is_frozen().await? };
@@ -243,18 +243,23 @@ impl Mover {
             if error.kind() != ErrorKind::Corrupt {
                 return Err(error.into());
             }
-            if let Some(version) = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?
-                && version.body.tier().is_some_and(|place| place.object == row.object)
-            {
-                let find = FindBucket { bucket: row.bucket, ..FindBucket::default() };
-                let bucket = self.metadata().query(Route::ROOT, find, self.deadline()).await?.row;
-                let (namespace, bucket) = (bucket.namespace, bucket.name.to_string());
-                let version = LostVersion { namespace, bucket, key: row.key.clone(), version: version.id() };
+            if let Some(version) = self.user_of(row).await? {
                 error.raise_alarm(&version.to_string());
                 lost.push(version);
             }
         }
         Ok(lost)
+    }
+
+    /// Names the version that uses the object of `row`. Returns `None` if the version has gone or moved meanwhile.
+    pub(super) async fn user_of(&self, row: &TierObjectRow) -> Result<Option<LostVersion>, MoveError> {
+        let uses_object = |version: &VersionRow| version.body.tier().is_some_and(|place| place.object == row.object);
+        let found = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?;
+        let Some(version) = found.filter(uses_object) else { return Ok(None) };
+        let find = FindBucket { bucket: row.bucket, ..FindBucket::default() };
+        let bucket = self.metadata().query(Route::ROOT, find, self.deadline()).await?.row;
+        let (namespace, bucket) = (bucket.namespace, bucket.name.to_string());
+        Ok(Some(LostVersion { namespace, bucket, key: row.key.clone(), version: version.id() }))
     }
 }
 

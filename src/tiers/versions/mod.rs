@@ -10,6 +10,7 @@ mod mover;
 mod reader;
 mod rows;
 mod transition;
+mod verify;
 
 pub use audit::{CheckPosition, LostVersion, TierCheck};
 pub use error::MoveError;
@@ -17,6 +18,7 @@ pub use job::TierJob;
 pub use mover::Mover;
 pub use reader::read_through;
 pub use rows::usage;
+pub use verify::{LostObject, Verified, VerifyDepth};
 
 #[cfg(test)]
 mod tests;

@@ -24,6 +24,8 @@ pub struct ListScope {
     /// the one entry `a/`, their *common prefix*. The delimiter is never an empty string.
     pub delimiter: Option<String>,
     pub encoding: KeyEncoding,
+    /// Whether entries show the temporary copies of archived objects.
+    pub with_restore_status: bool,
 }
 
 impl ListScope {
@@ -36,10 +38,13 @@ impl ListScope {
                 return Err(S3Error::invalid_argument("encoding-type", other, message));
             }
         };
+        // The header is optional in every sense: an unknown or malformed value is ignored.
+        let attributes = request.headers.nonempty("x-amz-optional-object-attributes").ok().flatten().unwrap_or("");
         Ok(Self {
             prefix: request.query.get("prefix").unwrap_or("").to_owned(),
             delimiter: request.query.nonempty("delimiter").map(str::to_owned),
             encoding,
+            with_restore_status: attributes.split(',').any(|name| name.trim() == "RestoreStatus"),
         })
     }
 
@@ -140,7 +145,7 @@ fn check(kind: u8, context: &str, text: &[u8]) -> [u8; CHECK_BYTES] {
 mod tests {
     use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 
-    use super::{KeyEncoding, ListScope, PageStart};
+    use super::{ListScope, PageStart};
     use crate::error::S3ErrorCode;
 
     #[test]
@@ -148,7 +153,7 @@ mod tests {
         let scope = |prefix: &str, delimiter: Option<&str>| ListScope {
             prefix: prefix.to_owned(),
             delimiter: delimiter.map(str::to_owned),
-            encoding: KeyEncoding::Plain,
+            ..ListScope::default()
         };
         for (prefix, delimiter, key, expected) in [
             ("", Some("/"), "a/b/c", Some("a/")),
@@ -192,7 +197,7 @@ mod tests {
 
     #[test]
     fn a_marker_in_a_common_prefix_skips_it() {
-        let scope = ListScope { prefix: "a/".into(), delimiter: Some("/".into()), encoding: KeyEncoding::Plain };
+        let scope = ListScope { prefix: "a/".into(), delimiter: Some("/".into()), ..ListScope::default() };
         let after_key = |text: &str| Some(PageStart::AfterKey(text.to_owned()));
         assert_eq!(PageStart::from_marker("", &scope), None);
         for marker in ["a/b/", "a/b/c", "a/b/c/d"] {

@@ -1,0 +1,167 @@
+//! The commands of `cairn admin tier`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use cairn_admin::key::ShownSecret;
+use cairn_admin::tier::{
+    AddTier, CheckTier, ListTiers, LostOnTier, RecallTier, RemoveTier, SetTier, TierChecked, TierInfo, TierKey,
+    TierSettings,
+};
+use cairn_s3::auth::SecretKey;
+use cairn_text::output::{OutputFormat, table};
+use cairn_text::text_file;
+use cairn_types::size_text;
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+use super::arguments::{api_command, lose_argument, name_argument, required};
+use super::signed_client::{GivenPair, SignedClient, pair_from_environment};
+
+const KEY_HELP: &str = "\
+The key pair for the tier's server comes from CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY.
+CAIRN_TIER_ACCESS_KEY_FILE and CAIRN_TIER_SECRET_KEY_FILE name files that contain the values instead.";
+
+pub(super) fn command() -> Command {
+    let about = |name, about| api_command(name, about).arg(name_argument("name of the tier"));
+    let flag = |name: &'static str, help: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue).help(help);
+    let add = about("add", "Adds a bucket on another S3 server as a tier, after a write, a read and a delete there")
+        .args(location_arguments().map(|argument| argument.required(true)))
+        .arg(flag("archive", "clients must restore an object before they can read it"));
+    let set = about("set", "Changes the endpoint, key, limits or state of a tier").args(location_arguments()).args([
+        flag("new-key", "take the key pair in CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY"),
+        option("state", "STATE", "whether versions move to the tier; also ends a recall")
+            .value_parser(["open", "closed"]),
+        lose_argument().value_name("OBJECTS").help("accept a new location that lacks this number of objects"),
+    ]);
+    Command::new("tier")
+        .about("Manages tiers: buckets on other S3 servers that hold cold data")
+        .subcommand_required(true)
+        .subcommands([add, set].map(|command| command.args(setting_arguments()).after_help(KEY_HELP)))
+        .subcommand(api_command("list", "Lists the tiers, and how much each holds"))
+        .subcommand(
+            about("check", "Tests a tier, and names the versions whose objects it has lost")
+                .arg(flag("read", "download and verify every byte, instead of comparing names")),
+        )
+        .subcommand(about("recall", "Begins to bring all versions back from a tier"))
+        .subcommand(about("remove", "Removes a tier that nothing uses"))
+}
+
+fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).value_name(value).help(help)
+}
+
+fn location_arguments() -> [Arg; 2] {
+    [
+        option("url", "URL", "the S3 server, such as https://s3.example.com"),
+        option("bucket", "BUCKET", "an existing bucket on that server"),
+    ]
+}
+
+fn setting_arguments() -> [Arg; 6] {
+    [
+        option("region", "REGION", "region of the bucket, if the server does not name it"),
+        option("authority", "FILE", "PEM file of the server's certificate authority; '' for those of the system"),
+        option("addressing", "STYLE", "where requests name the bucket; a new tier uses the path")
+            .value_parser(["path", "host"]),
+        option("remote-class", "CLASS", "storage class to ask the server for; it must be readable at once"),
+        option("keep-deleted", "DURATION", "how long deleted versions stay on the tier; a new tier keeps them for 7d")
+            .value_parser(|text: &str| cairn_config::duration(text, Duration::ZERO)),
+        option("bandwidth", "SIZE", "bytes per second for moves in each direction, such as 50MiB; 0 for no limit")
+            .value_parser(|text: &str| cairn_config::size(text, 0, u64::MAX)),
+    ]
+}
+
+pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
+    if verb == "list" {
+        return output.print(&client.call(&ListTiers {})?, |listed| list(&listed.tiers));
+    }
+    let name = required(matches, "name").to_owned();
+    let one = |tier: &TierInfo| list(std::slice::from_ref(tier));
+    match verb {
+        "add" => {
+            let settings = settings(matches, Some(key()?))?;
+            output.print(&client.call(&AddTier { name, archive: matches.get_flag("archive"), settings })?, one)
+        }
+        "set" => {
+            let settings = settings(matches, matches.get_flag("new-key").then(key).transpose()?)?;
+            let open = matches.get_one::<String>("state").map(|state| state == "open");
+            let lose = *matches.get_one("lose").expect("the argument has a default");
+            output.print(&client.call(&SetTier { name, settings, open, lose })?, one)
+        }
+        "check" => check(client, output, CheckTier { name, read: matches.get_flag("read"), after: None }),
+        "recall" => output.print(&client.call(&RecallTier { name })?, |tier| {
+            one(tier) + "The recall is done when `cairn admin tier list` shows 0 versions.\n"
+        }),
+        "remove" => {
+            output.print(&client.call(&RemoveTier { name: name.clone() })?, |_| format!("tier '{name}' is removed\n"))
+        }
+        other => unreachable!("clap knows no admin tier {other}"),
+    }
+}
+
+fn key() -> Result<TierKey> {
+    let GivenPair { access_key, secret_key } = pair_from_environment("TIER")?.ok_or_else(|| {
+        anyhow::anyhow!("set CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY to a key pair of the tier's server")
+    })?;
+    Ok(TierKey { access_key, secret_key: ShownSecret::new(SecretKey::new(secret_key)) })
+}
+
+fn settings(matches: &ArgMatches, key: Option<TierKey>) -> Result<TierSettings> {
+    let text = |name| matches.get_one::<String>(name).cloned();
+    let read = |path: String| if path.is_empty() { Ok(path) } else { text_file::read(Path::new(&path)) };
+    Ok(TierSettings {
+        url: text("url"),
+        bucket: text("bucket"),
+        region: text("region"),
+        key,
+        authority: text("authority").map(read).transpose()?,
+        virtual_hosted: text("addressing").map(|style| style == "host"),
+        remote_class: text("remote-class"),
+        keep_deleted_seconds: matches.get_one("keep-deleted").map(Duration::as_secs),
+        bytes_per_second: matches.get_one("bandwidth").copied(),
+    })
+}
+
+fn check(client: &SignedClient, output: OutputFormat, mut request: CheckTier) -> Result<()> {
+    let mut all = TierChecked::default();
+    loop {
+        let step = client.call(&request)?;
+        all.checked += step.checked;
+        all.lost.extend(step.lost);
+        request.after = step.next;
+        if request.after.is_none() {
+            break;
+        }
+    }
+    output.print(&all, checked)?;
+    ensure!(all.lost.is_empty(), "tier '{}' has lost the objects of {} versions", request.name, all.lost.len());
+    Ok(())
+}
+
+fn checked(all: &TierChecked) -> String {
+    let summary =
+        format!("Write, read and delete work. Versions checked: {}. Lost: {}.\n", all.checked, all.lost.len());
+    let row =
+        |lost: &LostOnTier| [&lost.bucket, &lost.key, &lost.version, &lost.problem, &lost.object].map(String::clone);
+    let rows: Vec<_> = all.lost.iter().map(row).collect();
+    if rows.is_empty() { summary } else { summary + &table(["BUCKET", "KEY", "VERSION", "PROBLEM", "OBJECT"], &rows) }
+}
+
+fn list(tiers: &[TierInfo]) -> String {
+    let row = |tier: &TierInfo| {
+        [
+            tier.name.clone(),
+            tier.state.clone(),
+            if tier.archive { "yes" } else { "no" }.to_owned(),
+            if tier.classes.is_empty() { "-".to_owned() } else { tier.classes.join(",") },
+            tier.versions.to_string(),
+            size_text(tier.bytes),
+            tier.unused.to_string(),
+            if tier.bytes_per_second == 0 { "-".to_owned() } else { format!("{}/s", size_text(tier.bytes_per_second)) },
+            format!("{}/{}", tier.url, tier.bucket),
+        ]
+    };
+    let titles = ["NAME", "STATE", "ARCHIVE", "CLASSES", "VERSIONS", "SIZE", "UNUSED", "BANDWIDTH", "BUCKET"];
+    table(titles, &tiers.iter().map(row).collect::<Vec<_>>())
+}

@@ -1,0 +1,141 @@
+//! Tests the server of a tier, and looks for the objects that it has lost.
+
+use async_trait::async_trait;
+use cairn_catalog::query::{BodyRange, FindBucket, LookupTarget};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::TierRow;
+use cairn_metadata::MetadataError;
+use cairn_model::admin::{AdminError, Administrator, Perform};
+use cairn_model::buckets::Bucket;
+use cairn_objects::{ObjectError, ReadRequest};
+use cairn_tiers::{LostObject, TierError, VerifyDepth};
+use cairn_types::{ObjectKey, TierObjectId};
+use serde::{Deserialize, Serialize};
+
+use super::{Edit, about};
+
+/// The first step also tries a write, a read and a delete.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CheckTier {
+    pub name: String,
+    /// Whether to read every byte. Otherwise the step compares the tier's listing.
+    #[serde(default)]
+    pub read: bool,
+    /// `next` of the previous step.
+    pub after: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, Default)]
+pub struct TierChecked {
+    /// Number of versions that were checked.
+    pub checked: u64,
+    pub lost: Vec<LostOnTier>,
+    /// `None` after the last step.
+    pub next: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct LostOnTier {
+    pub namespace: String,
+    pub bucket: String,
+    pub key: String,
+    pub version: String,
+    /// The key in the tier's bucket.
+    pub object: String,
+    /// `missing` or `damaged`.
+    pub problem: String,
+}
+
+#[async_trait]
+impl Perform for CheckTier {
+    type Answer = TierChecked;
+
+    fn about(&self) -> String {
+        about(&self.name)
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<TierChecked, AdminError> {
+        let row = Edit::begin(by, &self.name).await?.row;
+        let bad_place = || AdminError::Refused("`after` must be the `next` of an earlier step".to_owned());
+        let after = self.after.map(|after| TierObjectId::parse(&after).ok_or_else(bad_place)).transpose()?;
+        let tier = by.model.tier_store().candidate(if after.is_none() { probed(by, row).await? } else { row });
+        let depth = if self.read { VerifyDepth::Bytes } else { VerifyDepth::Names };
+        let step = by.model.tier_mover().verify(&tier, after, depth).await.map_err(|error| failed(&error))?;
+        let lost = step.lost.into_iter().map(report).collect();
+        Ok(TierChecked { checked: step.checked, lost, next: step.next.map(|id| id.to_string()) })
+    }
+}
+
+/// Raises the alarm for a lost object, and describes it.
+fn report(LostObject { name, version, error }: LostObject) -> LostOnTier {
+    error.raise_alarm(&version.to_string());
+    LostOnTier {
+        namespace: version.namespace,
+        bucket: version.bucket,
+        key: version.key.as_str().to_owned(),
+        version: version.version.to_string(),
+        object: name,
+        problem: if matches!(error, TierError::Missing { .. }) { "missing" } else { "damaged" }.to_owned(),
+    }
+}
+
+/// Tries a write, a read and a delete. Returns `row` with the region that the server has accepted.
+pub(super) async fn probed(by: &Administrator, row: TierRow) -> Result<TierRow, AdminError> {
+    let probe = by.model.tier_store().probe(row.clone());
+    probe.write().await.map_err(AdminError::Refused)?;
+    let is_here = is_stored_here(by, &row, probe.object_name()).await;
+    probe.finish().await.map_err(AdminError::Refused)?;
+    if is_here? {
+        // Such a tier could move its own objects to itself without end, and a restored backup would forget them.
+        return Err(AdminError::Protected(
+            "the bucket is in this cluster itself. For cheaper storage here, use `cairn admin class set --disks`",
+        ));
+    }
+    Ok(TierRow { region: probe.region(), ..row })
+}
+
+/// Returns whether an object of the tier is in this cluster. Comparing addresses would miss a load balancer.
+async fn is_stored_here(by: &Administrator, row: &TierRow, object: String) -> Result<bool, AdminError> {
+    let namespace = match by.key(&row.access_key).await {
+        Err(AdminError::NotFound(_)) => return Ok(false),
+        key => key?.account.namespace,
+    };
+    let bucket = match by.ask(FindBucket { namespace, name: row.bucket.clone(), ..FindBucket::default() }).await {
+        Err(MetadataError::Refused(Refusal::NoSuchBucket)) => return Ok(false),
+        found => Bucket::of(*found?),
+    };
+    let key = ObjectKey::parse(object).expect("the name of a tier's object is short ASCII");
+    let request = ReadRequest { key, target: LookupTarget::Latest, body: BodyRange::Nothing };
+    match by.model.objects().open(&bucket.view(), request).await {
+        Ok(_) => Ok(true),
+        Err(ObjectError::NoSuchKey) => Ok(false),
+        Err(error) => Err(failed(&error)),
+    }
+}
+
+/// Fails if the bucket of `row` lacks the objects of more than `losses_max` versions.
+pub(super) async fn require_objects(by: &Administrator, row: &TierRow, losses_max: u64) -> Result<(), AdminError> {
+    let tier = by.model.tier_store().candidate(row.clone());
+    let (mut after, mut losses) = (None, 0);
+    loop {
+        let step =
+            by.model.tier_mover().verify(&tier, after, VerifyDepth::Names).await.map_err(|error| failed(&error))?;
+        losses += step.lost.len() as u64;
+        if let Some(lost) = step.lost.first().filter(|_| losses > losses_max) {
+            return Err(AdminError::Refused(format!(
+                "the bucket '{}' at {} lacks {losses} or more of the tier's objects, such as {}: copy all objects \
+                 there first. If some are lost for good, accept that with --lose",
+                row.bucket, row.endpoint, lost.name,
+            )));
+        }
+        after = step.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+fn failed(error: &dyn std::error::Error) -> AdminError {
+    AdminError::Refused(format!("the tier cannot be checked now: {error}"))
+}

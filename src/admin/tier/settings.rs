@@ -1,0 +1,97 @@
+//! The settings of a tier, as an administrator gives them.
+
+use cairn_catalog::limits::TIER_ROW_BYTES_MAX;
+use cairn_catalog::rows::TierRow;
+use cairn_model::admin::AdminError;
+use cairn_tiers::TierStore;
+use cairn_tiers::limits::BANDWIDTH_MIN;
+use cairn_types::record::Record;
+use http::Uri;
+use serde::{Deserialize, Serialize};
+
+use crate::key::ShownSecret;
+
+/// Settings that are left out keep their values.
+#[derive(Serialize, Deserialize, Default)]
+#[serde(deny_unknown_fields)]
+pub struct TierSettings {
+    /// Scheme, host and port of the S3 server, such as `https://s3.example.com`.
+    pub url: Option<String>,
+    pub bucket: Option<String>,
+    /// The region in the signatures. A server that names another region is obeyed.
+    pub region: Option<String>,
+    pub key: Option<TierKey>,
+    /// The certificate authorities of the server as PEM; empty for those of the system.
+    pub authority: Option<String>,
+    /// Whether requests name the bucket in the host instead of the path.
+    pub virtual_hosted: Option<bool>,
+    /// The storage class that uploads ask the server for; empty for its default.
+    pub remote_class: Option<String>,
+    /// How long the objects of deleted versions stay on the tier. A new tier keeps them for 7 days.
+    pub keep_deleted_seconds: Option<u64>,
+    /// Bound for the transfers of all replicators together, in each direction; 0 for none.
+    pub bytes_per_second: Option<u64>,
+}
+
+/// A key pair of the tier's server.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TierKey {
+    pub access_key: String,
+    pub secret_key: ShownSecret,
+}
+
+impl TierSettings {
+    /// Returns `row` with these settings, if the result is valid.
+    pub(super) fn applied_to(self, row: TierRow, store: &TierStore) -> Result<TierRow, AdminError> {
+        let mut row = TierRow {
+            endpoint: origin(&self.url.unwrap_or(row.endpoint))?,
+            bucket: self.bucket.unwrap_or(row.bucket),
+            region: self.region.unwrap_or(row.region),
+            authority: self.authority.unwrap_or(row.authority),
+            virtual_hosted: self.virtual_hosted.unwrap_or(row.virtual_hosted),
+            remote_class: self.remote_class.unwrap_or(row.remote_class),
+            keep_deleted_millis: self.keep_deleted_seconds.map_or(row.keep_deleted_millis, |s| s.saturating_mul(1_000)),
+            bandwidth: self.bytes_per_second.unwrap_or(row.bandwidth),
+            ..row
+        };
+        if let Some(key) = self.key {
+            row.access_key = key.access_key;
+            row.wrapped_secret = store.wrap_secret(&row, key.secret_key.expose());
+        }
+        fault(&row).map_or(Ok(row), |fault| Err(AdminError::Refused(fault.to_owned())))
+    }
+}
+
+fn fault(row: &TierRow) -> Option<&'static str> {
+    let is_word = |text: &str, marks: &str| {
+        (1..=63).contains(&text.len())
+            && text.starts_with(|letter: char| letter.is_ascii_alphanumeric())
+            && text.chars().all(|letter| letter.is_ascii_alphanumeric() || marks.contains(letter))
+    };
+    let rules = [
+        (is_word(&row.name, "-_"), "the name of a tier has 1 to 63 letters, digits, '-' and '_'"),
+        (is_word(&row.bucket, "-_."), "the bucket must be a name alone, such as cold-data"),
+        (is_word(&row.region, "-_."), "the region must be a name such as eu-west-1"),
+        (!row.access_key.is_empty(), "a tier needs an access key and a secret key"),
+        (!row.authority.contains("PRIVATE KEY"), "the authority contains a private key: give only certificates"),
+        (
+            row.bandwidth == 0 || row.bandwidth >= BANDWIDTH_MIN,
+            "the bandwidth must be at least 64KiB, or 0 for no limit",
+        ),
+        (row.encode().len() <= TIER_ROW_BYTES_MAX, "the settings exceed 16 KiB: give only this server's authority"),
+    ];
+    rules.into_iter().find(|(holds, _)| !holds).map(|(_, fault)| fault)
+}
+
+/// Returns scheme, host and port. The error leaves the URL out, because it may contain a password.
+fn origin(url: &str) -> Result<String, AdminError> {
+    let url = url.trim_end_matches('/').to_ascii_lowercase();
+    let rebuilt = url.parse::<Uri>().ok().and_then(|parsed| {
+        let scheme = parsed.scheme_str().filter(|scheme| matches!(*scheme, "http" | "https"))?;
+        let port = parsed.port_u16().map(|port| format!(":{port}")).unwrap_or_default();
+        Some(format!("{scheme}://{}{port}", parsed.host()?))
+    });
+    let fault = "the URL must have only a scheme, a host and perhaps a port, such as https://s3.example.com";
+    rebuilt.filter(|rebuilt| *rebuilt == url).ok_or_else(|| AdminError::Refused(fault.to_owned()))
+}

@@ -1,0 +1,65 @@
+//! `RestoreObject`: `POST /b/k?restore`
+
+use cairn_types::{BucketName, ObjectKey, VersionId};
+use http::StatusCode;
+
+use super::arguments::{DocumentChecksums, ObjectTarget, RequestParameters};
+use super::routing::{GuardedHeaders, ObjectName, S3Route};
+use super::{BodyKind, OperationName, S3Operation};
+use crate::error::S3Error;
+use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
+use crate::response::{IntoResponse, Response};
+
+/// Asks for a temporary copy of an archived version. The body says how long the copy stays.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RestoreObject {
+    pub object: ObjectTarget,
+    pub checksums: DocumentChecksums,
+}
+
+impl S3Operation for RestoreObject {
+    const NAME: OperationName<Self> = OperationName::Api("RestoreObject");
+    const ROUTE: S3Route = S3Route::POST.sub_resource("restore").parameters(&["versionId"]);
+    const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
+    const IS_WRITE: bool = true;
+
+    type Resource = ObjectName;
+    type Output = RestoreObjectOutput;
+
+    fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
+        let object = ObjectTarget::parse(request, name)?;
+        Ok(Self { object, checksums: DocumentChecksums::parse(request)? })
+    }
+
+    fn bucket(&self) -> Option<&BucketName> {
+        Some(&self.object.bucket)
+    }
+
+    fn key(&self) -> Option<&ObjectKey> {
+        Some(&self.object.key)
+    }
+
+    fn body(&self) -> BodyKind {
+        BodyKind::Document { bytes_max: CONFIGURATION_BODY_BYTES_MAX }
+    }
+
+    fn has_customer_key(&self) -> bool {
+        false
+    }
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct RestoreObjectOutput {
+    /// False if the copy exists already, and has only got a new date.
+    pub has_started: bool,
+    /// `None` in a bucket without versioning.
+    pub version_id: Option<VersionId>,
+}
+
+impl IntoResponse for RestoreObjectOutput {
+    fn into_response(self) -> Response {
+        let mut response = Response::empty(if self.has_started { StatusCode::ACCEPTED } else { StatusCode::OK });
+        response.head.show_version(self.version_id);
+        response
+    }
+}

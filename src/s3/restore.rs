@@ -1,0 +1,100 @@
+//! Temporary copies of archived objects: the document that asks for one, and the ways in which answers show one.
+
+use cairn_types::UnixMillis;
+use cairn_types::s3::StorageClass;
+
+use crate::error::{S3Error, S3ErrorCode};
+use crate::header::format_http_date;
+use crate::limits::RESTORE_DAYS_MAX;
+use crate::xml::{Document, XmlWriter, missing, unexpected};
+
+/// The body of `RestoreObject`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RestoreRequest {
+    /// How long the copy stays.
+    pub days: u32,
+}
+
+impl RestoreRequest {
+    /// # Errors
+    ///
+    /// `MalformedXML`; `InvalidArgument` for `Days` out of range; `NotImplemented` for a query on the archived object.
+    pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
+        let mut document = Document::open(body, "RestoreRequest")?;
+        let mut days = None;
+        while let Some(element) = document.next_child()? {
+            match element.as_str() {
+                "Days" if days.is_none() => days = Some(document.value(|text| text.trim().parse::<i64>().ok())?),
+                "Tier" => check_speed(&mut document)?,
+                "GlacierJobParameters" => check_job_parameters(&mut document)?,
+                "Description" => document.skip()?,
+                "Type" | "SelectParameters" | "OutputLocation" => {
+                    let message = format!("A restore with {element} is not implemented.");
+                    return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
+                }
+                other => return Err(unexpected(other)),
+            }
+        }
+        document.finish()?;
+        let days = days.ok_or_else(|| missing("Days"))?;
+        match u32::try_from(days) {
+            Ok(days @ 1..=RESTORE_DAYS_MAX) => Ok(Self { days }),
+            _ => {
+                let message = format!("Days must be between 1 and {RESTORE_DAYS_MAX}.");
+                Err(S3Error::invalid_argument("Days", &days.to_string(), message))
+            }
+        }
+    }
+}
+
+fn check_job_parameters(document: &mut Document<'_>) -> Result<(), S3Error> {
+    while let Some(element) = document.next_child()? {
+        if element != "Tier" {
+            return Err(unexpected(&element));
+        }
+        check_speed(document)?;
+    }
+    Ok(())
+}
+
+/// Reads the element `Tier`. All three speeds get the same treatment.
+fn check_speed(document: &mut Document<'_>) -> Result<(), S3Error> {
+    document.value(|text| matches!(text.trim(), "Standard" | "Bulk" | "Expedited").then_some(()))
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RestoreStatus {
+    InProgress,
+    Restored { until: UnixMillis },
+}
+
+impl RestoreStatus {
+    /// Returns the value of `x-amz-restore`.
+    pub(crate) fn header(self) -> String {
+        match self {
+            Self::InProgress => r#"ongoing-request="true""#.to_owned(),
+            Self::Restored { until } => {
+                format!(r#"ongoing-request="false", expiry-date="{}""#, format_http_date(until))
+            }
+        }
+    }
+
+    pub(crate) fn write(self, xml: &mut XmlWriter) {
+        xml.open("RestoreStatus").value("IsRestoreInProgress", self == Self::InProgress);
+        if let Self::Restored { until } = self {
+            xml.value("RestoreExpiryDate", until);
+        }
+        xml.close();
+    }
+}
+
+/// Returns the error for reading an archived object that has no temporary copy.
+pub fn archived(class: StorageClass) -> S3Error {
+    S3Error::new(S3ErrorCode::InvalidObjectState).element("StorageClass", class.as_str())
+}
+
+/// Returns the error for restoring an object that can be read as it is.
+pub fn not_archived(class: StorageClass) -> S3Error {
+    let message = "Restore is not allowed, because the object is not archived. It can be read as it is.";
+    S3Error::with_message(S3ErrorCode::InvalidObjectState, message).element("StorageClass", class.as_str())
+}
