@@ -16,7 +16,9 @@ from harness.clients.aws_cli import AwsCli
 from harness.default_class import default_class_of, put_default_class
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
+from harness.lifecycle import set_rules
 from harness.raw_http import send
+from harness.tiers import add_tier, small_server
 from harness.waiting import wait_until
 from test_archives import END, entry, unpack
 
@@ -37,10 +39,6 @@ def rule(name, **fields):
 
 def expiry(name, days, **conditions):
     return rule(name, Filter=conditions, Expiration={"Days": days})
-
-
-def set_rules(s3, bucket, *rules, **more):
-    return s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules}, **more)
 
 
 def rules_of(s3, bucket):
@@ -210,6 +208,17 @@ def test_every_write_without_a_class_gets_the_default_class(store, s3, bucket):
     expected = dict.fromkeys([*write_in_every_way(store, s3, bucket), "unpacked", "other gateway"], "ONEZONE_IA")
     listed = {found["Key"]: found["StorageClass"] for found in s3.list_objects_v2(Bucket=bucket)["Contents"]}
     assert listed == {**expected, "before": "STANDARD", "named": "STANDARD"}
+
+
+def test_a_class_on_an_archive_tier_cannot_be_the_default(store, bucket, tmp_path):
+    with small_server(tmp_path) as server:
+        server.s3().create_bucket(Bucket="files")
+        for name, storage_class, *flags in (("near", "STANDARD_IA"), ("vault", "GLACIER_IR", "--archive")):
+            add_tier(server, name, store.endpoint, bucket, *flags)
+            server.admin.command("class", "set", storage_class, "--tier", name)
+        assert put_default_class(server, "files", "STANDARD_IA").status == 200
+        assert put_default_class(server, "files", "GLACIER_IR").error_code() == "InvalidStorageClass"
+        assert default_class_of(server, "files") == "STANDARD_IA"
 
 
 def refusal_before_format_2(store):

@@ -6,9 +6,10 @@ import shlex
 import pytest
 
 from harness.errors import refused
+from harness.lifecycle import keys_of, set_rules
 from harness.processes import clean_environment, run
 from harness.waiting import wait_until
-from test_lifecycle_rules import ALL_ACTIONS, FUTURE, MINIMUM, TAG, expiry, rule, rules_of, set_rules
+from test_lifecycle_rules import ALL_ACTIONS, FUTURE, MINIMUM, TAG, expiry, rule, rules_of
 from test_minio_tools import MC
 
 needs_real_mc = pytest.mark.skipif(not MC.exists(), reason="needs MinIO's mc: run `tests/clients/install.py sdks`")
@@ -73,6 +74,14 @@ def test_mc_adds_lists_exports_imports_and_removes_rules(ilm, s3, bucket):
         assert rules_of(s3, bucket) == expected
 
 
+def test_mc_sets_transitions_after_0_days(ilm, s3, bucket):
+    noncurrent = "--noncurrent-transition-days 0 --noncurrent-transition-tier GLACIER"
+    ilm(f"rule add c/{bucket} --transition-days 0 --transition-tier STANDARD_IA {noncurrent}")
+    [found] = rules_of(s3, bucket)
+    assert found["Transitions"] == [{"Days": 0, "StorageClass": "STANDARD_IA"}]
+    assert found["NoncurrentVersionTransitions"] == [{"NoncurrentDays": 0, "StorageClass": "GLACIER"}]
+
+
 def test_cairns_mc_keeps_other_rules_and_adds_an_equal_rule_once(own_ilm, s3, bucket):
     kept = [rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS), rule("date", Prefix="a", Expiration={"Date": FUTURE})]
     set_rules(s3, bucket, *kept, **{MINIMUM: "varies_by_storage_class"})
@@ -92,6 +101,8 @@ def test_cairns_mc_sets_no_rule_after_a_mistake(own_ilm, s3, bucket):
         "--expire-days 1 --size-gt 1XB": "write a size",
         "--expire-days 1 --prefix other/": "lies outside",
         "--transition-days 1 --transition-tier WARM": "must be one of STANDARD_IA",
+        "--transition-tier GLACIER": "--transition-days",
+        "--noncurrent-transition-tier GLACIER": "--noncurrent-transition-days",
         "--noncurrent-expire-newer 3": "--noncurrent-expire-days",
     }.items():
         assert reason in own_ilm(f"rule add c/{bucket}/tmp/ {flags}", fails=True)
@@ -109,9 +120,5 @@ def test_a_rule_of_the_real_mc_expires_exactly_the_objects_that_it_names(own_ser
     for key, tags in {"kept/tagged": "kind=scratch", "tmp/other": "kind=other", "tmp/tagged": "kind=scratch"}.items():
         s3.put_object(Bucket="files", Key=key, Tagging=tags)
     ilm_of(MC, own_server, tmp_path)("rule add c/files --prefix tmp/ --tags kind=scratch --expire-days 1")
-
-    def keys():
-        return [found["Key"] for found in s3.list_objects_v2(Bucket="files")["Contents"]]
-
-    wait_until(lambda: "tmp/tagged" not in keys(), "the object expires")
-    assert keys() == ["kept/tagged", "tmp/other"]
+    wait_until(lambda: "tmp/tagged" not in keys_of(s3, "files"), "the object expires")
+    assert keys_of(s3, "files") == ["kept/tagged", "tmp/other"]

@@ -94,11 +94,6 @@ impl Lifecycle {
         self.prefixes(|clause| clause.target == Target::Upload)
     }
 
-    /// Returns whether a plan can depend on the tags of a version.
-    pub fn reads_tags(&self) -> bool {
-        self.groups.iter().any(|group| !group.by_tag.is_empty())
-    }
-
     /// Returns the selections whose prefix fits `key`, except for some that need other tags.
     pub(super) fn candidates<'a>(&'a self, key: &str, tags: &'a [Tag]) -> impl Iterator<Item = &'a Selection> {
         self.ancestry(self.longest_prefix_of(key)).flat_map(move |index| {

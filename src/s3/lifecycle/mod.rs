@@ -8,7 +8,8 @@
 //! call it, so they cannot disagree.
 //!
 //! A client gets back the XML elements that it sent, because Terraform compares them with its own. A rule without an
-//! id gets one. An unknown element is refused: ignoring a condition would widen a rule that deletes data.
+//! id gets one, and a transition without a time gets 0 days. An unknown element is refused: ignoring a condition would
+//! widen a rule that deletes data.
 //!
 //! # Not here
 //!

@@ -136,19 +136,21 @@ fn read_expiration(document: &mut Document<'_>) -> Result<Expiration, S3Error> {
     expiration.ok_or_else(not_one)
 }
 
+/// Reads a transition. Without a time it has 0 days, because MinIO's SDK for Go leaves out a zero.
 fn read_transition(document: &mut Document<'_>) -> Result<Transition, S3Error> {
-    let not_one = || malformed("Transition", "must have exactly one of Days and Date");
     let (mut when, mut class) = (None, None);
     while let Some(name) = document.next_child()? {
         match name.as_str() {
-            "Days" | "Date" if when.is_some() => return Err(not_one()),
+            "Days" | "Date" if when.is_some() => {
+                return Err(malformed("Transition", "may have only one of Days and Date"));
+            }
             "Days" => when = Some(When::Days(number(document, "Days", 0..=LIFECYCLE_DAYS_MAX)?)),
             "Date" => when = Some(When::Date(read_date(document)?)),
             "StorageClass" if class.is_none() => class = Some(read_class(document)?),
             _ => return Err(unknown(&name)),
         }
     }
-    Ok(Transition { when: when.ok_or_else(not_one)?, class: class.ok_or_else(|| missing("StorageClass"))? })
+    Ok(Transition { when: when.unwrap_or(When::Days(0)), class: class.ok_or_else(|| missing("StorageClass"))? })
 }
 
 fn read_noncurrent(
@@ -168,7 +170,9 @@ fn read_noncurrent(
             _ => return Err(unknown(&name)),
         }
     }
-    Ok((NoncurrentAge { days: days.ok_or_else(|| missing("NoncurrentDays"))?, kept }, class))
+    // A transition may leave out 0 days, as in `read_transition`. An expiration must name its days.
+    let days = days.or((days_min == 0).then_some(0)).ok_or_else(|| missing("NoncurrentDays"))?;
+    Ok((NoncurrentAge { days, kept }, class))
 }
 
 fn read_abort(document: &mut Document<'_>) -> Result<u32, S3Error> {

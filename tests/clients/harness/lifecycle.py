@@ -10,8 +10,8 @@ def rule(name, where="", **actions):
     return {"ID": name, "Status": "Enabled", "Filter": {"Prefix": where} if isinstance(where, str) else where} | actions
 
 
-def set_rules(s3, bucket, *rules):
-    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": list(rules)})
+def set_rules(s3, bucket, *rules, **more):
+    return s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": list(rules)}, **more)
 
 
 def set_versioning(s3, bucket, status="Enabled"):

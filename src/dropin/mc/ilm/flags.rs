@@ -47,7 +47,7 @@ pub(super) struct RuleFlags {
     /// Leave this many noncurrent versions in their class
     #[arg(long, value_name = "COUNT", alias = "newer-noncurrentversions-transition")]
     noncurrent_transition_newer: Option<u32>,
-    #[arg(long, value_name = "CLASS")]
+    #[arg(long, value_name = "CLASS", requires = "noncurrent_transition_days")]
     #[arg(aliases = ["noncurrentversion-tier", "noncurrentversion-transition-storage-class"])]
     noncurrent_transition_tier: Option<String>,
     /// Add the rule, but switched off
@@ -61,6 +61,9 @@ pub(super) struct RuleFlags {
 impl RuleFlags {
     /// Returns the checked rule. `folder` is the part of the target after the bucket.
     pub(super) fn rule(&self, folder: &str) -> Result<LifecycleRule> {
+        if self.transition_tier.is_some() && self.transition_days.is_none() && self.transition_date.is_none() {
+            bail!("--transition-tier needs --transition-days or --transition-date");
+        }
         let class = |name: Option<&String>| name.map(|name| name.to_uppercase());
         let rule = without_absent(json!({
             "Status": if self.disable { "Disabled" } else { "Enabled" },
