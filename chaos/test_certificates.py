@@ -210,6 +210,8 @@ def test_a_node_cannot_pose_as_another(cluster):
     wait_for_refusal("storage-1", lambda node: submit(node, "RegisterDisk", {4: victim}, ROOT_SHARD), "register a disk")
     wait_for_refusal("storage-1", lambda node: node.call("metadata/report", encode({1: victim})), "act as node")
     wait_for_refusal("gateway-1", lambda node: submit(node, "OpenSession", {1: victim}), "act as node")
+    wait_for_refusal("storage-1", lambda node: submit(node, "ReportJob", {1: "sweep", 2: victim}), "act as node")
+    wait_for_refusal("storage-1", lambda node: submit(node, "ReportJob", {1: "walk"}), "report this job")
     for method in ("append", "vote", "pre-vote", "snapshot", "transfer", "hello"):
         wait_for_refusal("metadata-1", lambda node: node.call(f"metadata/{method}", encode({2: voter})), "act as node")
 

@@ -38,7 +38,7 @@ def test_jobs_are_listed_run_and_paused_across_a_restart(own_server):
 
     assert "fragments checked: 6" in follow(own_server, "Run a job now")
     follow(own_server, "Pause a job", "job pause")
-    own_server.kill()
+    own_server.stop()
     own_server.start()
     assert jobs(own_server)["collect"]["state"] == "paused"
     assert jobs(own_server)["sweep"]["last_success"]
