@@ -1,38 +1,44 @@
 """Sets lifecycle rules, and shows what they have left."""
 
+from collections.abc import Iterator
+
+from botocore.client import BaseClient
+
+from .deployment import Deployment
+
 PAST = "2020-01-01T00:00:00Z"
 # This many days do not pass during a test, even if a day lasts a second.
 NEVER = 100_000
 
 
-def rule(name, where="", **actions):
+def rule(name: str, where: str | dict = "", **actions: object) -> dict:
     """Returns an enabled rule. `where` is a prefix or a whole filter."""
     return {"ID": name, "Status": "Enabled", "Filter": {"Prefix": where} if isinstance(where, str) else where} | actions
 
 
-def set_rules(s3, bucket, *rules, **more):
+def set_rules(s3: BaseClient, bucket: str, *rules: dict, **more: str) -> dict:
     return s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": list(rules)}, **more)
 
 
-def set_versioning(s3, bucket, status="Enabled"):
+def set_versioning(s3: BaseClient, bucket: str, status: str = "Enabled") -> None:
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
 
 
-def keys_of(s3, bucket):
+def keys_of(s3: BaseClient, bucket: str) -> list[str]:
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket)
     return [entry["Key"] for page in pages for entry in page.get("Contents", [])]
 
 
-def entries_of(s3, bucket):
+def entries_of(s3: BaseClient, bucket: str) -> Iterator[dict]:
     """Yields all versions and delete markers. Only a version has a `Size`."""
     for page in s3.get_paginator("list_object_versions").paginate(Bucket=bucket):
         yield from page.get("DeleteMarkers", []) + page.get("Versions", [])
 
 
-def walk(store):
+def walk(store: Deployment) -> None:
     """Walks all buckets now, and waits for the end."""
     store.admin.command("job", "run", "walk", "--wait")
 
 
-def walk_job(store):
+def walk_job(store: Deployment) -> dict:
     return next(job for job in store.admin.show("job", "list")["jobs"] if job["name"] == "walk")
