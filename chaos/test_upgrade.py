@@ -133,6 +133,7 @@ def test_a_cluster_of_format_1_takes_a_lifecycle_rule_once_its_upgrade_is_finish
     assert "cairn cluster upgrade finish" in str(refusal.value)
     assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("lifecycle", "preview", "versions")
 
+    wait_until(lambda: not upgrade_status(own_cluster)["obstacles"], "the sessions of the old release have expired")
     upgrade_command(own_cluster, "finish")
     set_rules(s3, "versions", expiry)
     wait_until(lambda: doomed not in keys_of(s3, "versions"), "an object of the old release expires")

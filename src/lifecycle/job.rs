@@ -1,5 +1,8 @@
 //! The job `walk`. One pass lasts while any bucket is at work, and takes up other buckets as they become due.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -109,6 +109,6 @@ mod tests {
             assert_eq!(next(position), Some(prefix.into()), "{position}");
         }
         assert_eq!(next("tmp0"), None);
-        assert_eq!(Prefixes::new(vec!["a", ""]).0, ["".into()..vec![0xff].into()]);
+        assert_eq!(Prefixes::new(vec!["a", ""]).at_or_after(b"z"), Some(&("".into()..vec![0xff].into())));
     }
 }

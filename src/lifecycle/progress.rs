@@ -72,7 +72,9 @@ mod tests {
             reports: "r".into(),
             ..Progress::default()
         };
-        assert_eq!(format!("{:x}", progress.encode()), "GOLDEN");
+        let golden =
+            "0a051a030a016b10021a100000000000000000000000000000000320042805300638074209080612030a016b18084a0172";
+        assert_eq!(format!("{:x}", progress.encode()), golden);
         assert_eq!(Progress::decode(progress.encode()), Ok(progress));
     }
 }

@@ -3,6 +3,8 @@
 //! If the rules change, the walk goes on from its place with the new rules, and another walk follows at once. Starting
 //! over instead would never reach the last keys of a bucket whose rules are often edited.
 
+use std::sync::Arc;
+
 use cairn_catalog::command::DueUpload;
 use cairn_catalog::query::{ListPosition, VersionCursor, WalkedVersion};
 use cairn_catalog::reply::ActionOutcome;
@@ -68,7 +70,7 @@ impl<'a> Walk<'a> {
             tracing::warn!(bucket = loaded.name, %error, "the walk begins again, because its place cannot be read");
             Progress::default()
         });
-        let reports = turns.inventory.open(loaded.bucket.clone(), progress.reports.clone());
+        let reports = turns.inventory.open(Arc::clone(&loaded.bucket), progress.reports.clone());
         let rules = loaded.bucket.document(DOCUMENT).map(|document| Digest128::of(0, document));
         Self { turns, order, ruled: loaded.ruled(turns.model), rules, place, progress, reports }
     }
