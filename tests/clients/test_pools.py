@@ -43,7 +43,7 @@ def read(store, key, **options):
 def holders(store, body):
     """Returns the numbers of the disks whose files contain data of `body`."""
     disks = {disk["disk"]: disk["directory"] for disk in store.admin.status()["disks"] if disk["state"] == "active"}
-    files = ((number, file) for number, folder in disks.items() for file in Path(folder).glob("segments/*"))
+    files = ((number, file) for number, folder in disks.items() for file in Path(folder).rglob("segments/*"))
     found = {number for number, file in files if body[:64] in file.read_bytes()}
     assert found
     return found

@@ -1,6 +1,7 @@
 //! Versions move between pools. Disks 1 to 6 form the default pool, and disks 7 to 10 that of `STANDARD_IA`.
 
 use cairn_catalog::command::{ClassChange, Decision, HeadPosition};
+use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::reply::ActionOutcome;
 use cairn_catalog::rows::BlobPlace;
 use cairn_placement::{ClassRequest, ClusterMap, Narrowing};
@@ -20,6 +21,8 @@ fn stored() -> Vec<u8> {
 /// Runs a test on a cluster with two pools, in which the `STANDARD` object "key" has three blobs.
 fn on_two_pools<F: Future<Output = ()>>(test: impl FnOnce(Cluster) -> F) {
     on_cluster(10, |cluster| async move {
+        let shards = cluster.client.shard_map(cluster.deadline()).await.unwrap();
+        cluster.client.raise_format(&shards, LIFECYCLE_FORMAT, cluster.deadline()).await.unwrap();
         let split = |map: &mut ClusterMap| {
             map.label_disks(&COLD.map(DiskId), "hdd", Narrowing::Refused).unwrap();
             let pool = ClassRequest::Pool { label: "hdd".into(), geometry: Geometry::new(3, 1).ok() };
