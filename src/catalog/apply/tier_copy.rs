@@ -205,7 +205,7 @@ pub(super) fn free_local_bytes<S: CatalogRead>(
             bucket,
             key,
             upload,
-            bytes_only: true,
+            bytes_up_to: Some(place.parts.iter().last().map_or(0, |part| part.number)),
             ..Default::default()
         }));
     }

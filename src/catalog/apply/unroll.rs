@@ -49,7 +49,7 @@ fn unroll_upload<S: CatalogRead>(
         if !row.named.contains(u64::from(number)) {
             let part: PartRow = decode_row(&key, value)?;
             let holder = PartHolder { upload: row.upload, number };
-            if !row.bytes_only {
+            if row.bytes_up_to.is_none() {
                 discard_part_body(draft, &scope, holder, &part, None)?;
                 draft.delete(key);
             } else if part.copied_at < id.index && part.body != PartBody::Tier {

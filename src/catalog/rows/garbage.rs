@@ -31,9 +31,9 @@ record! {
         4 => pub named: NumberSet,
         /// Parts up to this number have already been processed.
         5 => pub done: u16,
-        /// If true, the version is on a tier: the part rows stay, and lose only their bytes. Bytes that were copied
-        /// back after this row was written are kept.
-        6 => pub bytes_only: bool,
+        /// If set, the version has moved to a tier: the part rows stay, and those up to this number lose their bytes.
+        /// Bytes that were copied back or appended after this row was written are kept.
+        6 => pub bytes_up_to: Option<u16>,
     }
 }
 
@@ -55,9 +55,9 @@ record! {
 
 impl UploadGarbage {
     /// Returns the highest part number that this row covers. Appends are covered only if no version uses the upload's
-    /// parts.
+    /// parts, or if they have moved to a tier.
     pub fn last_number(&self) -> u16 {
-        if self.named.is_empty() { PART_ROW_NUMBER_MAX } else { PART_NUMBER_MAX }
+        self.bytes_up_to.unwrap_or(if self.named.is_empty() { PART_ROW_NUMBER_MAX } else { PART_NUMBER_MAX })
     }
 }
 

@@ -719,7 +719,7 @@ fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
         part_key(bucket, key, upload, 1),
         PartRow { body: PartBody::Tier, copied_at: LogIndex(4), ..PartRow::default() },
     );
-    let parts = UploadGarbage { bucket, key: key.clone(), upload, bytes_only: true, ..UploadGarbage::default() };
+    let parts = UploadGarbage { bucket, key: key.clone(), upload, bytes_up_to: Some(2), ..UploadGarbage::default() };
     golden.row("garbage bytes of parts", garbage_key(shard, GarbageId::default()), GarbageRow::Upload(parts));
     let (state, time, session) = (TierObjectState::Intent, UnixMillis(5), SessionId(6));
     let row = TierObjectRow { object, state, time, bucket, key: key.clone(), order, session, ..Default::default() };

@@ -5,7 +5,8 @@
 //!
 //! # Invariants
 //! The tier is listed before the shards are asked. An intent is noted before its upload, so a running move never
-//! looks like an orphan. An object is touched only if its label opens with this cluster's key.
+//! looks like an orphan. An object without a record is touched only
+//! if its label opens with this cluster's key.
 
 use std::collections::BTreeSet;
 use std::fmt;

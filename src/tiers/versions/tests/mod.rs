@@ -142,12 +142,12 @@ fn an_archived_version_is_readable_while_its_copy_lasts_also_after_a_rename() {
         for (lengths, fragments) in [(&[1_020][..], 1), (PARTS, 2)] {
             cluster.write("old", lengths).await;
             cluster.move_to("old", "cold").await.unwrap();
-            assert_eq!(cluster.restore("old", 60).await, Restoring::NotArchived);
+            assert_eq!(cluster.restore("old", 600).await, Restoring::NotArchived);
             cluster.move_to("old", "deep").await.unwrap();
             assert_eq!(cluster.read("old").await, Err(ARCHIVED));
             assert_eq!(cluster.append("old", 1_020..1_021).await, Err(ObjectError::Tiered(ARCHIVED)));
-            assert_eq!(cluster.restore("old", 60).await, Restoring::Started);
-            assert_eq!(cluster.restore("old", 60).await, Restoring::InProgress);
+            assert_eq!(cluster.restore("old", 600).await, Restoring::Started);
+            assert_eq!(cluster.restore("old", 600).await, Restoring::InProgress);
             for (from, to) in [("old", "key"), ("key", "new")] {
                 let scope = cluster.bucket.key_scope(&key(to));
                 let rename = RenameObject { scope: scope.clone(), source: key(from), ..RenameObject::default() };
@@ -161,7 +161,7 @@ fn an_archived_version_is_readable_while_its_copy_lasts_also_after_a_rename() {
             cluster.sleep(2).await;
             assert_eq!(cluster.collect().await, (0, 1));
             assert_eq!(cluster.read("new").await, Err(ARCHIVED));
-            cluster.restore("new", 60).await;
+            cluster.restore("new", 600).await;
             cluster.run_job().await;
             cluster.delete("new").await;
             assert_eq!(cluster.collect().await, (0, 0));
@@ -198,8 +198,8 @@ fn a_hung_tier_and_a_lost_object_delay_no_other_restore() {
         let job = cluster.mover.context.clock.within(Duration::from_secs(5), cluster.run_job());
         let requests = async {
             cluster.mover.context.clock.sleep(Duration::from_millis(500)).await;
-            cluster.restore("lost", 60).await;
-            cluster.restore("good", 60).await;
+            cluster.restore("lost", 600).await;
+            cluster.restore("good", 600).await;
         };
         assert!(future::join(job, requests).await.0.is_err(), "the job still waits for the hung tier");
         cluster.read("good").await.unwrap();

@@ -101,6 +101,8 @@ impl Cluster {
             checked: Vec::new(),
         };
         let cluster = Self { base, services, mover, bucket, cold, deep };
+        // A new leader lets no garbage go until every session has had time to report its reads.
+        cluster.sleep(cairn_metadata::limits::LEASE.as_secs()).await;
         cluster.put_tier(cluster.cold_row()).await;
         cluster
             .put_tier(TierRow {
@@ -226,9 +228,9 @@ impl Cluster {
         self.run_job().await;
         self.run_job().await;
         self.mover.objects.session().raise_floors(self.mover.deadline()).await.unwrap();
-        let settings = CollectorSettings { reader_grace: Duration::ZERO, ..CollectorSettings::default() };
+        let settings = CollectorSettings::default();
         let collector = Collector::new(context.clone(), client.clone(), Arc::clone(&self.services), settings);
-        collector.collect_once(self.mover.deadline()).await;
+        assert_eq!(collector.collect_once(self.mover.deadline()).await.failures, 0);
         let mut objects = 0;
         for (name, fake) in [("cold", &self.cold), ("deep", &self.deep)] {
             let counts = usage(client, name, self.mover.deadline()).await.unwrap();

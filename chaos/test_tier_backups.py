@@ -1,0 +1,73 @@
+"""Restores a backup of the metadata that is older than renames, moves and expired copies of tiered versions."""
+
+import os
+
+import pytest
+from harness.errors import refused
+from harness.steady_load import MIB
+from harness.tiers import add_tier, names_in, small_server, tier_info, wait_for_counts, wait_until_disks_are_empty
+from harness.waiting import wait_until
+from test_restore import lose_metadata, restore_server
+from test_tier_faults import COLD, assert_holds, put, start
+
+pytestmark = [
+    pytest.mark.faults,
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can stop"),
+]
+
+
+def restore_object(server, key, days=1000):
+    s3 = server.s3()
+    s3.restore_object(Bucket="photos", Key=key, RestoreRequest={"Days": days})
+    wait_until(lambda: "true" not in s3.head_object(Bucket="photos", Key=key).get("Restore", ""), "the copy is made")
+
+
+def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(own_server, tmp_path):
+    own_server.extra = ["--lifecycle-day", "1s"]
+    server = start(own_server)
+    s3, admin = server.s3(), server.admin.command
+    with small_server(tmp_path) as tier:
+        tier.s3().create_bucket(Bucket="tier")
+        add_tier(server, "cold", tier.endpoint, "tier", "--archive")
+        admin("class", "set", COLD, "--tier", "cold")
+        bodies = put(server, {"restored": 200_000})
+        s3.create_bucket(Bucket="deleted")
+        s3.put_object(Bucket="deleted", Key="key", Body=bytes(MIB), StorageClass=COLD)
+        wait_for_counts(server, "cold", versions=2)
+        s3.delete_object(Bucket="deleted", Key="key")
+        s3.delete_bucket(Bucket="deleted")
+        restore_object(server, "restored")
+        admin("class", "unset", COLD)
+        bodies |= put(server, {"renamed": 200_000, "parts": 200_000})
+        s3.put_object(Bucket="photos", Key="parts", Body=b"tail", WriteOffsetBytes=200_000)
+        bodies["parts"] += b"tail"
+        admin("metadata", "backup", server.directory / "cairn.backup")
+
+        s3.rename_object(Bucket="photos", Key="renamed later", RenameSource="renamed")
+        restore_object(server, "restored", days=1)
+        admin("class", "set", COLD, "--tier", "cold")
+        wait_for_counts(server, "cold", versions=3)
+        wait_until_disks_are_empty(server)
+        assert b"3 versions are on tiers and were not checked" in admin("heal", "verify").stdout
+        assert server.stop() == 0
+        lose_metadata(server.disks())
+        restore_server(server)
+
+        admin, names = server.admin.command, names_in(tier.s3(), "tier")
+        report = server.admin.show("metadata", "check-restore")
+        assert (report["found_on_tiers"], report["lost"], report["unchecked_tiers"]) == (2, [], {})
+        admin("tier", "set", "cold", "--keep-deleted", "0s")
+        admin("class", "set", COLD, "--tier", "cold")
+        bodies |= put(server, {"new": 200_000})
+        admin("job", "run", "walk", "--wait", check=False)
+        admin("job", "run", "tiers", "--wait")
+        with refused(403, "InvalidObjectState"):
+            server.s3().get_object(Bucket="photos", Key="parts")
+        for key in ("renamed", "parts"):
+            restore_object(server, key)
+        assert_holds(server, bodies)
+        assert (names_in(tier.s3(), "tier"), tier_info(server, "cold")["unused"]) == (names, 1)
+
+        admin("metadata", "finish-restore")
+        wait_for_counts(server, "cold", versions=4, unused=0)
+        assert len(names_in(tier.s3(), "tier")) == 4
