@@ -6,6 +6,7 @@ from contextlib import closing
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
+
 from harness.deployment import Deployment
 from harness.load import body_of
 from harness.places import CACHE
@@ -47,9 +48,20 @@ class SeaweedFs(Deployment):
         (directory / "s3.json").write_text(json.dumps({"identities": [identity]}))
 
     def start(self):
-        flags = """-dir=. -ip=127.0.0.1 -master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=64
-            -volume.max=100 -volume.minFreeSpace=0 -filer.localSocket=filer.sock
-            -s3 -s3.config=s3.json -s3.port.iceberg=0 -s3.localSocket=s3.sock""".split()
+        flags = [
+            "-dir=.",
+            "-ip=127.0.0.1",
+            "-master.telemetry=false",
+            "-master.peers=none",
+            "-master.volumeSizeLimitMB=64",
+            "-volume.max=100",
+            "-volume.minFreeSpace=0",
+            "-filer.localSocket=filer.sock",
+            "-s3",
+            "-s3.config=s3.json",
+            "-s3.port.iceberg=0",
+            "-s3.localSocket=s3.sock",
+        ]
         flags += [f"-{name}={port}" for name, port in self.ports.items()]
         self.daemon = Daemon([WEED, "server", *flags], self.directory / "log", clean_environment(), self.directory)
         wait_until(lambda: self.daemon.require_running() and self._takes_writes(), "SeaweedFS takes writes")

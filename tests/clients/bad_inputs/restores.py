@@ -5,8 +5,9 @@ Each function with `@case(row, status, code)` builds a bad request, which must g
 """
 
 from harness.checksums import md5_base64
+from harness.raw_http import Request, Response
 
-from .table import case
+from .table import Arena, case
 
 ONE_DAY = "<Days>1</Days>"
 MALFORMED = {
@@ -19,40 +20,40 @@ MALFORMED = {
 }
 
 
-def restore(arena, content=ONE_DAY, **options):
+def restore(arena: Arena, content: str = ONE_DAY, **options: object) -> Request:
     body = f"<RestoreRequest>{content}</RestoreRequest>".encode()
     return arena.signed("POST", query=[("restore", None)], body=body, **options)
 
 
-def names_the_class(response, _):
+def names_the_class(response: Response, _: Arena) -> None:
     assert b"<StorageClass>STANDARD</StorageClass>" in response.body
 
 
 @case(0, 403, "InvalidObjectState", check=names_the_class)
-def restore_of_an_object_that_is_not_archived(arena):
+def restore_of_an_object_that_is_not_archived(arena: Arena) -> Request:
     return restore(arena)
 
 
 @case(0, 404, "NoSuchKey")
-def restore_of_a_missing_key(arena):
+def restore_of_a_missing_key(arena: Arena) -> Request:
     return restore(arena, key="never-written")
 
 
 @case(0, 400, "MalformedXML", each=MALFORMED)
-def restore_with_a_malformed_document(arena, content):
+def restore_with_a_malformed_document(arena: Arena, content: str) -> Request:
     return restore(arena, content)
 
 
 @case(0, 400, "InvalidArgument", each=["0", "-1", "36501", "4294967297"])
-def restore_with_days_out_of_range(arena, days):
+def restore_with_days_out_of_range(arena: Arena, days: str) -> Request:
     return restore(arena, f"<Days>{days}</Days>")
 
 
 @case(0, 400, "BadDigest")
-def restore_with_a_wrong_digest(arena):
+def restore_with_a_wrong_digest(arena: Arena) -> Request:
     return restore(arena, headers=[("Content-MD5", md5_base64(b"other"))])
 
 
 @case(101, 501, "NotImplemented")
-def restore_with_a_query(arena):
+def restore_with_a_query(arena: Arena) -> Request:
     return restore(arena, "<Type>SELECT</Type>")

@@ -149,7 +149,7 @@ def empty_tier(store):
 
 @contextmanager
 def kept_tier(store):
-    """Serves the tier of a store that was unpacked and started. The tier gets a new port, and keeps its stored secret."""
+    """Serves the tier of an unpacked, running store. The tier gets a new port, and keeps its stored secret."""
     if not (file := store.directory / TIER_FILE).exists():  # format 1 has no tiers
         yield
         return
