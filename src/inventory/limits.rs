@@ -6,11 +6,9 @@ pub const REPORTS_AT_ONCE_MAX: usize = 16;
 pub const BUFFERED_BYTES_MAX: usize = 16 << 20;
 /// Bytes of uncompressed rows that the Parquet reports of one walk collect for their next row groups.
 pub const ROW_GROUPS_BYTES_MAX: usize = 4 << 20;
-/// Versions until the first checkpoint after a start or a crash. The number doubles with each checkpoint. So a
-/// replicator that keeps crashing gets ahead, and a healthy one writes large files.
+/// Versions until the first checkpoint of a report. The number doubles with each data file. So a crash repeats at most
+/// about half of the work, and a large report gets large files.
 pub const FIRST_CHECKPOINT_VERSIONS: u64 = 10_000;
-/// Checkpoints that a slow walk makes in a day: one every 15 minutes.
-pub const CHECKPOINTS_A_DAY: u32 = 96;
 /// Attempts in a day for a report that keeps failing. An attempt can cost a whole walk.
 pub const ATTEMPTS_A_DAY: u32 = 24;
 /// Data files of all reports of one walk. Each takes up to 43 bytes of the state, which must stay below 1 MiB.

@@ -17,8 +17,8 @@ use crate::Inventory;
 use crate::columns::Row;
 use crate::layout::Layout;
 use crate::limits::{
-    ATTEMPTS_A_DAY, BUFFERED_BYTES_MAX, CHECKPOINTS_A_DAY, FAILURES_SHOWN_MAX, FILES_MAX, FIRST_CHECKPOINT_VERSIONS,
-    REASON_BYTES_MAX, REPORTS_AT_ONCE_MAX, ROW_GROUPS_BYTES_MAX,
+    ATTEMPTS_A_DAY, BUFFERED_BYTES_MAX, FAILURES_SHOWN_MAX, FILES_MAX, FIRST_CHECKPOINT_VERSIONS, REASON_BYTES_MAX,
+    REPORTS_AT_ONCE_MAX, ROW_GROUPS_BYTES_MAX,
 };
 use crate::report::{Report, ReportError};
 use crate::state::{NextReport, Progress, State, fingerprint, next_period};
@@ -38,10 +38,8 @@ pub struct Reports {
     schedule: BTreeMap<u64, NextReport>,
     running: Vec<Report>,
     last_current: String,
-    /// The number of versions since the last checkpoint. `None` while that checkpoint still fits the walk's place.
-    unsaved: Option<u64>,
-    versions_per_checkpoint: u64,
-    last_checkpoint: UnixMillis,
+    /// The number of versions since the last checkpoint.
+    unsaved: u64,
 }
 
 impl Reports {
@@ -52,7 +50,6 @@ impl Reports {
             State::default()
         });
         let mut reports = Self {
-            last_checkpoint: inventory.cluster.now(),
             inventory,
             bucket,
             configurations: BTreeMap::new(),
@@ -60,14 +57,12 @@ impl Reports {
             schedule: state.schedule,
             running: Vec::new(),
             last_current: state.last_current,
-            unsaved: None,
-            versions_per_checkpoint: FIRST_CHECKPOINT_VERSIONS,
+            unsaved: 0,
         };
         reports.read_configurations();
         for progress in state.running {
-            match reports.configurations.get(&progress.fingerprint) {
-                Some(configuration) => reports.running.push(Report::new(Arc::clone(configuration), progress)),
-                None => reports.unsaved = Some(0),
+            if let Some(configuration) = reports.configurations.get(&progress.fingerprint) {
+                reports.running.push(Report::new(Arc::clone(configuration), progress));
             }
         }
         reports
@@ -92,12 +87,8 @@ impl Reports {
         let began = self.inventory.cluster.now();
         let mut due: Vec<_> = self.due_times().filter(|(due, _)| *due <= began).collect();
         due.sort_unstable();
-        if !due.is_empty() || !self.running.is_empty() {
-            self.unsaved = Some(0);
-        }
         self.running.clear();
         self.last_current.clear();
-        self.last_checkpoint = began;
         for (_, fingerprint) in due {
             if self.running.len() == REPORTS_AT_ONCE_MAX {
                 break;
@@ -126,7 +117,7 @@ impl Reports {
         if self.running.is_empty() {
             return;
         }
-        *self.unsaved.get_or_insert(0) += page.len() as u64;
+        self.unsaved += page.len() as u64;
         let mut rows = Vec::with_capacity(page.len());
         for version in page {
             // If the latest version is deleted between two pages, the walk meets a second latest version of its key.
@@ -141,22 +132,14 @@ impl Reports {
         self.drop_failed(outcomes);
     }
 
-    /// Returns whether the walk needs a checkpoint before it may store its place.
-    pub fn has_unsaved_rows(&self) -> bool {
-        self.unsaved.is_some()
-    }
-
     /// Returns whether it is time for a checkpoint. Ask after each page, because checkpoints bound the memory.
     pub fn wants_checkpoint(&self) -> bool {
-        self.unsaved.is_some_and(|versions| {
-            self.running.is_empty()
-                || versions >= self.versions_per_checkpoint
-                || self.running.iter().map(Report::buffered_bytes).sum::<usize>() >= BUFFERED_BYTES_MAX
-                || self.inventory.cluster.now().since(self.last_checkpoint) >= self.inventory.day / CHECKPOINTS_A_DAY
-        })
+        let files = self.running.iter().map(|report| report.progress.files.len()).max().unwrap_or(0);
+        self.unsaved >= FIRST_CHECKPOINT_VERSIONS.saturating_mul(2_u64.saturating_pow(files as u32))
+            || self.running.iter().map(Report::buffered_bytes).sum::<usize>() >= BUFFERED_BYTES_MAX
     }
 
-    /// Writes all added rows. Returns the state, which the walk must store in one step with its place.
+    /// Writes all added rows. Returns the state. The walk must store its place only together with such a state.
     #[boxed]
     pub async fn checkpoint(&mut self) -> Bytes {
         self.follow_configuration().await;
@@ -167,9 +150,6 @@ impl Reports {
         while self.running.iter().map(|report| report.progress.files.len()).sum::<usize>() > FILES_MAX {
             let report = self.running.pop().expect("the files belong to a report");
             self.fail(&report, &ReportError::TooManyFiles);
-        }
-        if self.unsaved >= Some(self.versions_per_checkpoint) {
-            self.versions_per_checkpoint *= 2;
         }
         self.save()
     }
@@ -279,8 +259,7 @@ impl Reports {
     }
 
     fn save(&mut self) -> Bytes {
-        self.unsaved = None;
-        self.last_checkpoint = self.inventory.cluster.now();
+        self.unsaved = 0;
         let state = State {
             schedule: self.schedule.clone(),
             running: self.running.iter().map(|report| report.progress.clone()).collect(),

@@ -188,7 +188,7 @@ fn configurations_that_come_or_go_during_a_walk_get_no_partial_report() {
     let mut reports = fake.begin(&Bytes::new());
     let state = checkpoint(&mut reports, 0..1);
     fake.configure(&["kept", "new"]);
-    assert!(fake.open(&state).has_unsaved_rows());
+    assert_eq!(fake.open(&state).prefixes().len(), 1);
     let state = finish(reports, 1..2);
     assert_eq!(["kept", "deleted", "new"].map(|id| fake.report(id)), [Some(vec![0, 1]), None, None]);
     assert_eq!(fake.begin(&state).prefixes().len(), 1);
