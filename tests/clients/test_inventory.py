@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
@@ -16,6 +17,8 @@ from harness.fingerprint import keys_of
 from harness.inventory import all_fields, allow_reports, checksum_keys, listed_versions, put_inventory, wait_for_report
 from harness.kept_data import FOLDER, restore
 from harness.keys import AWKWARD_KEYS
+from harness.places import CHECKOUT
+from harness.processes import run
 from harness.raw_http import send
 from harness.regions import SmallServer, administer
 from harness.signing import plain
@@ -222,6 +225,18 @@ def test_a_refusing_destination_is_named_and_stops_nothing_else(server):
         s3.delete_bucket_inventory_configuration(Bucket=source, Id=name)
     assert source not in walk(server)
     assert [row["Key"] for row in wait_for_report(s3, closed, f"{source}/denied").rows()] == ["kept"]
+
+
+@pytest.mark.heavy
+def test_the_commands_of_the_reference_order_a_report(server):
+    s3 = server.s3()
+    for bucket in ("photos", "reports"):
+        s3.create_bucket(Bucket=bucket)
+    s3.put_object(Bucket="photos", Key="k")
+    [commands] = re.findall(r"```sh\n(.*?)```", (CHECKOUT / "docs/reference/s3-inventory.md").read_text(), re.DOTALL)
+    aws = f'aws() {{ "{sys.executable}" -m awscli --endpoint-url {server.endpoint} "$@"; }}\n'
+    run(["sh", "-ec", aws + commands], server.environment())
+    assert len(wait_for_report(s3, "reports", "photos/daily").files) == 1
 
 
 @pytest.mark.heavy
