@@ -6,11 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cairn_catalog::query::WalkedVersion;
 use cairn_catalog::rows::EncryptionMode;
-use cairn_model::buckets::Bucket;
+use cairn_model::buckets::{Bucket, subject_of};
 use cairn_policy::Acl;
 use cairn_replication::rules::shown_replication;
 use cairn_s3::inventory::{IncludedVersions, InventoryConfiguration, OptionalField};
-use cairn_s3::lifecycle::{Content, Standing, Subject};
 use cairn_types::record::Record;
 use cairn_types::s3::{Grant, Grantee};
 use cairn_types::{CanonicalId, UnixMillis, VersionId};
@@ -168,17 +167,7 @@ impl<'a> Row<'a> {
 
     fn expiration(self) -> Option<UnixMillis> {
         let rules = self.bucket.lifecycle().ok()??;
-        let WalkedVersion { key, row, .. } = self.version;
-        let (standing, since) = match self.version.successor {
-            Some(successor) => {
-                (Standing::Noncurrent { newer: self.version.newer_noncurrent }, UnixMillis(successor.time))
-            }
-            None if row.is_marker() && self.version.versions == 1 => (Standing::LoneMarker, row.last_modified()),
-            None => (Standing::Current, row.last_modified()),
-        };
-        let content = Content { size: row.facts.size, class: row.meta.class, tags: &row.meta.tags };
-        let subject = Subject { key: key.as_str(), standing, since, content: (!row.is_marker()).then_some(content) };
-        Some(rules.notice(&subject)?.date)
+        Some(rules.notice(&subject_of(self.version))?.date)
     }
 }
 

@@ -3,11 +3,11 @@
 use cairn_catalog::command::{BucketScope, Decision, HeadPosition};
 use cairn_catalog::query::{DeliveryState, ListedUpload, WalkedVersion};
 use cairn_model::Model;
-use cairn_model::buckets::Bucket;
+use cairn_model::buckets::{Bucket, subject_of};
 use cairn_objects::BucketView;
 use cairn_placement::ClusterMap;
 use cairn_replication::rules::exempt_readers;
-use cairn_s3::lifecycle::{Action, Content, Day, Lifecycle, Standing, Step, Subject, Terms};
+use cairn_s3::lifecycle::{Action, Day, Lifecycle, Standing, Step, Subject, Terms};
 use cairn_types::UnixMillis;
 use cairn_types::s3::StorageClass;
 
@@ -110,17 +110,6 @@ impl<'a> RuledBucket<'a> {
         version.deliveries.iter().any(|delivery| delivery.state != DeliveryState::Completed)
             && self.decision(version, UnixMillis(0)).awaits(&version.deliveries)
     }
-}
-
-fn subject_of(version: &WalkedVersion) -> Subject<'_> {
-    let row = &version.row;
-    let (standing, since) = match version.successor {
-        Some(successor) => (Standing::Noncurrent { newer: version.newer_noncurrent }, row.noncurrent_since(successor)),
-        None if row.is_marker() && version.versions == 1 => (Standing::LoneMarker, row.last_modified()),
-        None => (Standing::Current, row.last_modified()),
-    };
-    let content = Content { size: row.facts.size, class: row.meta.class, tags: &row.meta.tags };
-    Subject { key: version.key.as_str(), standing, since, content: (!row.is_marker()).then_some(content) }
 }
 
 fn is_locked(version: &WalkedVersion, now: UnixMillis) -> bool {
