@@ -225,6 +225,21 @@ fn many_reports_take_turns_and_share_one_buffer() {
 }
 
 #[test]
+fn each_data_file_may_hold_twice_the_versions_of_the_one_before() {
+    let fake = Fake::with(&["a"]);
+    let mut reports = fake.begin(&Bytes::new());
+    let page = vec![version("0".to_owned()); 1_000];
+    for pages in [10, 20] {
+        for _ in 0..pages {
+            assert!(!reports.wants_checkpoint());
+            reports.add(&page);
+        }
+        assert!(reports.wants_checkpoint());
+        reports = fake.open(&done(reports.checkpoint()));
+    }
+}
+
+#[test]
 fn reports_are_due_at_midnight_or_on_sunday() {
     let time = |text: &str| parse_iso_date(&format!("2026-{text}:00:00Z")).unwrap();
     assert_eq!(next_period(Frequency::Daily, time("03-04T17"), DAY), time("03-05T00"));

@@ -49,9 +49,9 @@ def fill(s3):
         s3.delete_object(Bucket="photos", Key=key)
 
 
-def order_reports(s3, name):
+def order_reports(s3, name, fields):
     for kind in FORMATS:
-        put_inventory(s3, "photos", f"{name}-{kind}", "reports", to={"Format": kind}, OptionalFields=all_fields(s3))
+        put_inventory(s3, "photos", f"{name}-{kind}", "reports", to={"Format": kind}, OptionalFields=fields)
 
 
 def download(report, folder):
@@ -70,7 +70,7 @@ def rows_of(duckdb, report, folder):
 def test_duckdb_finds_the_listed_versions_in_both_kinds_of_report(own_server, duckdb, tmp_path):
     s3 = own_server.start().s3()
     fill(s3)
-    order_reports(s3, "all")
+    order_reports(s3, "all", all_fields(s3))
     csv, parquet = (wait_for_report(s3, "reports", f"photos/all-{kind}") for kind in FORMATS)
     assert (
         rows_of(duckdb, csv, tmp_path) == rows_of(duckdb, parquet, tmp_path) == Counter(listed_versions(s3, "photos"))
@@ -98,7 +98,7 @@ def test_each_version_appears_once_although_the_replicator_is_killed(own_cluster
     def kill_during_walk(name):
         """Returns the time of the kill in milliseconds, or None if the reports were complete by then."""
         cluster.stop_processes(cluster.processes("replicator"))
-        order_reports(s3, name)
+        order_reports(s3, name, ["Size", "LastModifiedDate", "ETag", "StorageClass"])
         cluster.start_processes(cluster.processes("replicator"))
         folder = f"photos/{name}-CSV"
         wait_until(lambda: sum(f"{folder}/data" in key for key in keys_of(s3, "reports")) >= 2, "two files exist")
