@@ -13,6 +13,7 @@ mod client;
 mod cluster;
 mod faults;
 mod healing_seed;
+mod lifecycle;
 mod log_watch;
 mod one_seed;
 mod operator;

@@ -8,7 +8,7 @@ use cairn_types::planted::Bug;
 use crate::log_watch::LogWatch;
 use crate::operator::{Script, Step};
 use crate::runs::old_cache::a_policy_governs_where_a_cache_is_old;
-use crate::{healing_seed, operator_seed, regions, versioned_seed};
+use crate::{healing_seed, lifecycle, operator_seed, regions, versioned_seed};
 
 /// Number of seeds that are tried for a bug.
 const SEEDS_MAX: usize = 12;
@@ -130,4 +130,29 @@ fn the_oracle_detects_a_new_region_without_the_replicas_from_a_lost_one() {
 #[test]
 fn the_oracle_detects_a_takeover_that_hides_a_backfill() {
     is_found(Bug::GapsNotAnnounced, regions::watched_run, &["waiting\" is untrue"]);
+}
+
+#[test]
+fn detects_an_expiration_that_ignores_a_newer_version() {
+    is_found(Bug::NewerVersionIgnored, lifecycle::watched_run, &["D9 is broken: no rule hides race/overwritten"]);
+}
+
+#[test]
+fn detects_an_expiration_that_ignores_changed_tags() {
+    is_found(Bug::ChangedTagsIgnored, lifecycle::watched_run, &["D9 is broken: no rule removes race/retagged"]);
+}
+
+#[test]
+fn detects_an_expiration_under_a_deleted_rule() {
+    is_found(Bug::DeletedRuleObeyed, lifecycle::watched_run, &["D9 is broken: no rule removes race/unruled"]);
+}
+
+#[test]
+fn detects_local_bytes_that_are_freed_before_the_read_back() {
+    is_found(Bug::FreedBeforeReadBack, lifecycle::watched_run, &["D1 is broken"]);
+}
+
+#[test]
+fn detects_a_repair_that_brings_an_expired_version_back() {
+    is_found(Bug::ExpiredVersionRepaired, lifecycle::watched_run, &["G3 is broken"]);
 }

@@ -26,6 +26,7 @@ use parking_lot::Mutex;
 
 pub(crate) use self::answer::{Answer, unquoted};
 pub(crate) use self::request::{S3Request, encode};
+pub(crate) use self::versions::{version_query, with_digest};
 use crate::cluster::{ACCESS_KEY, REGION, SECRET_KEY};
 
 /// How long to wait for an answer. This exceeds the time that a gateway spends on its own retries.

@@ -137,10 +137,10 @@ impl S3Client {
 }
 
 /// Adds a body and its `Content-MD5` header, which S3 requires for DeleteObjects and for object lock requests.
-fn with_digest(request: S3Request, document: String) -> S3Request {
+pub(crate) fn with_digest(request: S3Request, document: String) -> S3Request {
     request.header("content-md5", STANDARD.encode(Md5::digest(&document))).body(Bytes::from(document))
 }
 
-fn version_query(id: &str) -> String {
+pub(crate) fn version_query(id: &str) -> String {
     format!("versionId={}", encode(id, b""))
 }

@@ -66,6 +66,7 @@ impl Installation {
             ("root-access-key", ACCESS_KEY.to_owned()),
             ("root-secret-key", SECRET_KEY.to_owned()),
             ("rebuild-after", format!("{}s", self.shape.rebuild_after.as_secs())),
+            ("lifecycle-day", format!("{}s", self.shape.day.as_secs())),
             ("disk-queue-size", "32MiB".to_owned()),
             // The defaults of these two keys depend on the machine that runs the test.
             ("memory", "4GiB".to_owned()),

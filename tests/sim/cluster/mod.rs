@@ -62,6 +62,8 @@ pub(crate) struct Shape {
     pub(crate) rebuild_after: Duration,
     /// A gateway's memory for incoming bodies.
     pub(crate) upload_bytes: u64,
+    /// The length of a day for lifecycle rules.
+    pub(crate) day: Duration,
 }
 
 impl Shape {
@@ -78,6 +80,7 @@ impl Shape {
         rebuilds: true,
         rebuild_after: Duration::from_secs(900),
         upload_bytes: 16 * MIB,
+        day: Duration::from_secs(24 * 3_600),
     };
 
     /// A cluster in which a lost fragment stays lost. So the losses of a bug add up, until a read fails.
@@ -115,7 +118,7 @@ pub(crate) struct SimCluster {
     /// The storage nodes that the cluster began with.
     pub(crate) storage: Vec<SimNode>,
     pub(crate) gateways: Vec<SimNode>,
-    replicators: Vec<SimNode>,
+    replicators: Vec<Machine>,
     /// A client of the metadata nodes. It runs on the same simulated node as the test itself.
     pub(crate) catalog: MetadataClient,
     collector: Collector,
@@ -155,7 +158,7 @@ impl SimCluster {
             metadata: hosts(&metadata),
             storage: hosts(&storage),
             gateways: hosts(&gateways),
-            replicators: hosts(&replicators),
+            replicators: replicators.clone(),
             collector: collector(&context, &catalog),
             catalog,
             installation,
@@ -200,7 +203,11 @@ impl SimCluster {
 
     /// Returns the machines that the cluster began with.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &SimNode> {
-        self.metadata.iter().chain(&self.storage).chain(&self.gateways).chain(&self.replicators)
+        self.metadata
+            .iter()
+            .chain(&self.storage)
+            .chain(&self.gateways)
+            .chain(self.replicators.iter().map(|machine| &machine.host))
     }
 
     /// Starts the process of a storage node, unless it runs.
@@ -211,6 +218,10 @@ impl SimCluster {
     /// Returns the storage node with this index.
     pub(crate) fn machine(&self, index: usize) -> Machine {
         self.machines.lock()[index].clone()
+    }
+
+    pub(crate) fn replicator(&self, index: usize) -> &Machine {
+        &self.replicators[index]
     }
 
     /// Returns all storage nodes, also those that are switched off for good.

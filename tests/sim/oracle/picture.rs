@@ -164,8 +164,8 @@ impl Camera {
 
 fn blob(map: &ClusterMap, key: &str, place: BlobPlace) -> Blob {
     let group = map.group(place.group).cloned().unwrap_or_default();
-    let is_outgrown = place.geometry.parity() < map.target_of(group).geometry.parity().min(2)
-        || (group.domain == FailureDomain::Disk && map.target_of(group).domain != FailureDomain::Disk);
+    let is_outgrown = place.geometry.parity() < map.target_of(&group).geometry.parity().min(2)
+        || (group.domain == FailureDomain::Disk && map.target_of(&group).domain != FailureDomain::Disk);
     Blob { key: key.to_owned(), place, group, is_outgrown, copies: BTreeMap::new() }
 }
 

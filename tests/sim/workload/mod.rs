@@ -8,6 +8,6 @@ pub(crate) mod versions;
 mod writers;
 
 pub(crate) use self::actor::{Actor, BUCKET, CONTESTED, KEYS, list_all, read};
-pub(crate) use self::bodies::{Bodies, ETag};
+pub(crate) use self::bodies::{Bodies, ETag, etag_of};
 pub(crate) use self::history::{Act, Entry, History, ListedPage, Outcome};
 pub(crate) use self::writers::{Ledger, SlowUpload, Writers};

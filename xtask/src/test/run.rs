@@ -18,8 +18,13 @@ const WORKERS: &str = "2";
 /// The pytest mark of load tests. Nothing runs beside them.
 const ALONE: &str = "alone";
 /// Name filters for the simulations that `make test` leaves out: the searches for planted bugs, and the repetition of
-/// the longest run.
-const SLOW_PROOFS: [&str; 3] = ["planted_seed::", "simulation::planted::", "one_seed_gives_one_log_while_all_disks"];
+/// the two longest runs.
+const SLOW_PROOFS: [&str; 4] = [
+    "planted_seed::",
+    "one_seed_gives_one_log_of_lifecycle",
+    "simulation::planted::",
+    "one_seed_gives_one_log_while_all_disks",
+];
 /// Name filters for the simulations of whole clusters and regions, which must hold with any seed.
 const WITH_ANY_SEED: [&str; 2] = ["one_seed_keeps_every_promise", "two_regions_keep_every_promise"];
 /// Number of seeds that these simulations run beyond their usual ones.
