@@ -3,6 +3,7 @@
 import os
 
 import pytest
+
 from harness.errors import refused
 from harness.steady_load import MIB
 from harness.tiers import add_tier, names_in, small_server, tier_info, wait_for_counts, wait_until_disks_are_empty
