@@ -1,6 +1,7 @@
 """Restores a backup of the metadata that is older than renames, moves and expired copies of tiered versions."""
 
 import os
+from contextlib import closing
 
 import pytest
 
@@ -8,6 +9,7 @@ from harness.errors import refused
 from harness.steady_load import MIB
 from harness.tiers import add_tier, names_in, small_server, tier_info, wait_for_counts, wait_until_disks_are_empty
 from harness.waiting import wait_until
+from harness.wire import Wire
 from test_restore import lose_metadata, restore_server
 from test_tier_faults import COLD, assert_holds, put, start
 
@@ -72,3 +74,47 @@ def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(o
         admin("metadata", "finish-restore")
         wait_for_counts(server, "cold", versions=4, unused=0)
         assert len(names_in(tier.s3(), "tier")) == 4
+
+
+@pytest.fixture
+def wire(own_server, tmp_path):
+    """Starts `own_server` with the archive `cold`, and returns the connection between them."""
+    own_server.extra = ["--lifecycle-day", "1s"]
+    with small_server(tmp_path) as tier, closing(Wire([tier.address])) as wire:
+        tier.s3().create_bucket(Bucket="tier")
+        add_tier(start(own_server), "cold", wire.url.replace("https", "http"), "tier", "--archive")
+        yield wire
+
+
+def move_the_only_version(server):
+    server.admin.command("class", "set", COLD, "--tier", "cold")
+    wait_for_counts(server, "cold", versions=1)
+    server.admin.command("class", "unset", COLD)
+
+
+def return_to_the_backup(server):
+    wait_until_disks_are_empty(server)
+    assert server.stop() == 0
+    lose_metadata(server.disks())
+    restore_server(server)
+
+
+def lose_a_restored_copy(server, wire):
+    """Finishes a restore while the tier is down. The backup names a copy that has expired since."""
+    bodies = put(server, {"cat": 200_000})
+    move_the_only_version(server)
+    restore_object(server, "cat")
+    server.admin.command("metadata", "backup", server.directory / "cairn.backup")
+    restore_object(server, "cat", days=1)
+    return_to_the_backup(server)
+    wire.cut()
+    server.admin.command("metadata", "finish-restore", "--lose", "1")
+    wire.restore()
+    return bodies
+
+
+def test_a_recall_replaces_a_restored_copy_that_has_lost_its_fragments(own_server, wire):
+    bodies = lose_a_restored_copy(own_server, wire)
+    own_server.admin.command("tier", "recall", "cold")
+    wait_for_counts(own_server, "cold", versions=0)
+    assert_holds(own_server, bodies)

@@ -127,7 +127,7 @@ impl Moves<'_> {
         }
         if row.body.tier().is_some() {
             objects.confirm_rules(view).await?;
-            objects.recall(view.id, &due.version.key, row.order, self.class).await?;
+            objects.recall(view.id, &due.version.key, row, self.class).await?;
         }
         Ok(objects.transition(view, due.change.clone()).await?)
     }

@@ -7,12 +7,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_catalog::command::{CopyFromTier, KeyScope, RecallVersion, RestoreVersion};
+use cairn_catalog::command::{CopyFromTier, DropTierCopy, KeyScope, RecallVersion, RestoreVersion};
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::Restoring;
+use cairn_catalog::rows::VersionRow;
 use cairn_runtime::boxed;
 use cairn_types::s3::StorageClass;
-use cairn_types::{BucketId, ConfigVersion, ObjectKey, VersionOrder};
+use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ObjectKey, VersionOrder};
+use futures::TryStreamExt;
 
 use crate::bucket_view::BucketView;
 use crate::error::{ObjectError, StageError, StreamError};
@@ -47,10 +49,20 @@ impl Objects {
         &self,
         bucket: BucketId,
         key: &ObjectKey,
-        order: VersionOrder,
+        version: &VersionRow,
         class: StorageClass,
     ) -> Result<(), ObjectError> {
-        let scope = KeyScope { bucket, key: key.clone(), ..KeyScope::default() };
+        let (scope, order) = (KeyScope { bucket, key: key.clone(), ..KeyScope::default() }, version.order);
+        // A restored copy may be months old, and is about to become the only copy. An incomplete one cannot be read.
+        if let Some(place) = version.body.tier().filter(|place| place.copied > 0 && !place.recalled)
+            && !(place.has_copy() && self.is_readable(bucket, key, order).await?)
+        {
+            let command = DropTierCopy { scope: scope.clone(), order, again: true, ..DropTierCopy::default() };
+            match self.0.submit(scope.clone(), command, None).await {
+                Ok(()) | Err(ObjectError::VersionChanged) => {}
+                Err(error) => return Err(error),
+            }
+        }
         match self.0.submit(scope.clone(), RecallVersion { scope, order, ..RecallVersion::default() }, None).await {
             Ok(()) => self.copy_back(bucket, key, order, Some(class)).await,
             Err(ObjectError::VersionChanged) => Ok(()),
@@ -95,6 +107,23 @@ impl Objects {
                 Ok(()) | Err(ObjectError::VersionChanged) => {}
                 Err(error) => return Err(error),
             }
+        }
+    }
+
+    /// Reads all bytes of a version. Fails if that leaves the question open.
+    #[boxed]
+    pub async fn is_readable(
+        &self,
+        bucket: BucketId,
+        key: &ObjectKey,
+        order: VersionOrder,
+    ) -> Result<bool, ObjectError> {
+        let found = self.open_for_move(bucket, key, order).await?;
+        match found.stream_stored(0..found.stored_length()).map_ok(drop).try_collect::<()>().await {
+            Ok(()) => Ok(true),
+            Err(StreamError::TooFewFragments { .. }) => Ok(false),
+            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(false),
+            Err(error) => Err(ObjectError::Tiered(error)),
         }
     }
 

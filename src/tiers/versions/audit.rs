@@ -16,11 +16,10 @@ use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{FindBucket, GetShard, ListTierObjects, LookupTarget};
 use cairn_catalog::rows::{TierObject, TierObjectRow, TierObjectState, TierState, VersionRow};
 use cairn_metadata::Route;
-use cairn_objects::{ObjectError, StreamError};
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ErrorKind, HasKind, ObjectKey, SessionId, TierObjectId, VersionId};
-use futures::{TryStreamExt, future};
+use futures::future;
 
 use super::error::MoveError;
 use super::label::VersionLabel;
@@ -172,7 +171,7 @@ impl Mover {
         let route = Route::Key(label.bucket, label.key.as_bytes());
         if self.may_have_lost_commands(route).await?
             && let Some((key, version)) = self.find_described(&label, object.length).await?
-            && !self.is_readable(label.bucket, key, &version).await?
+            && !self.objects.is_readable(label.bucket, key, version.order).await?
         {
             tier.read_back(id, object.length).await?;
             let (archive, class) = (tier.row().archive, label.class);
@@ -212,23 +211,13 @@ impl Mover {
         Ok(None)
     }
 
-    /// Reads all bytes of a version. Fails if that leaves the question open.
-    async fn is_readable(&self, bucket: BucketId, key: &ObjectKey, version: &VersionRow) -> Result<bool, MoveError> {
-        let found = self.objects.open_for_move(bucket, key, version.order).await?;
-        match found.stream_stored(0..found.stored_length()).map_ok(drop).try_collect::<()>().await {
-            Ok(()) => Ok(true),
-            Err(StreamError::TooFewFragments { .. }) => Ok(false),
-            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(false),
-            Err(error) => Err(ObjectError::Tiered(error).into()),
-        }
-    }
-
     /// Has a local copy made again if its fragments may have been deleted after the backup.
     async fn renew_copy(&self, row: &TierObjectRow) -> Result<(), MoveError> {
         if row.state.is_used()
             && row.state != TierObjectState::Used
             && let Some(version) = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?
-            && (row.state != TierObjectState::Restored || !self.is_readable(row.bucket, &row.key, &version).await?)
+            && (row.state != TierObjectState::Restored
+                || !self.objects.is_readable(row.bucket, &row.key, version.order).await?)
         {
             self.drop_copy(row.clone(), true).await?;
         }

@@ -123,7 +123,7 @@ impl TierWork<'_> {
         }
         let version = self.mover.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?;
         if let Some(version) = version.filter(|version| version.body.tier().is_some_and(|at| at.object == row.object)) {
-            self.mover.objects.recall(row.bucket, &row.key, row.order, version.meta.class).await?;
+            self.mover.objects.recall(row.bucket, &row.key, &version, version.meta.class).await?;
             self.pass.count("versions copied back", 1);
         }
         Ok(())

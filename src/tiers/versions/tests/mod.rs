@@ -60,9 +60,9 @@ fn a_crash_at_any_step_of_a_recall_is_finished_by_the_job() {
             let name = key(&format!("key {step}"));
             cluster.write(name.as_str(), PARTS).await;
             cluster.move_to(name.as_str(), "cold").await.unwrap();
-            let order = cluster.row(name.as_str()).await.order;
+            let row = cluster.row(name.as_str()).await;
             let result =
-                crash_at(step, cluster.mover.objects.recall(cluster.bucket.id, &name, order, StorageClass::Standard))
+                crash_at(step, cluster.mover.objects.recall(cluster.bucket.id, &name, &row, StorageClass::Standard))
                     .await;
             cluster.read(name.as_str()).await.unwrap();
             names.push(name);
