@@ -118,3 +118,11 @@ def test_a_recall_replaces_a_restored_copy_that_has_lost_its_fragments(own_serve
     own_server.admin.command("tier", "recall", "cold")
     wait_for_counts(own_server, "cold", versions=0)
     assert_holds(own_server, bodies)
+
+
+def test_a_check_after_the_finish_renews_the_copies_of_a_tier_that_was_down(own_server, wire):
+    bodies = lose_a_restored_copy(own_server, wire)
+    assert own_server.admin.show("metadata", "check-restore")["lost"] == []
+    s3 = own_server.s3()
+    wait_until(lambda: "false" in s3.head_object(Bucket="photos", Key="cat")["Restore"], "the copy is made")
+    assert_holds(own_server, bodies)

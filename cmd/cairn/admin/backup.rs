@@ -114,8 +114,8 @@ pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgM
     let lost = report.lost.len() as u64;
     ensure!(
         lost <= *matches.get_one::<u64>("lose").expect("it has a default"),
-        "{lost} objects are lost. If a disk or a storage node is missing, bring it back. Otherwise accept the loss \
-         with --lose {lost}"
+        "{lost} objects are lost. If a disk, a storage node or a tier is missing, bring it back. Otherwise accept the \
+         loss with --lose {lost}"
     );
     if client.call(&FinishRestore {})?.was_under_way {
         eprintln!("the restore is finished: data that no object uses is deleted from now on");

@@ -107,8 +107,11 @@ impl Mover {
                 check.adopted = self.adopt_all(tier, &mut page, &mut failures).await;
             } else {
                 check.lost = self.find_lost(tier, &page).await?;
-                for row in page.rows.iter().filter(|row| page.is_frozen && page.listed.contains(&row.object.id)) {
-                    failures.note(self.renew_copy(row).await);
+                for row in page.rows.iter().filter(|row| page.listed.contains(&row.object.id)) {
+                    // Once the restore is finished, an incomplete copy is most likely being made right now.
+                    if page.is_frozen || row.state == TierObjectState::Restored {
+                        failures.note(self.renew_copy(row).await);
+                    }
                 }
             }
             after = page.end;
