@@ -126,3 +126,16 @@ def test_a_check_after_the_finish_renews_the_copies_of_a_tier_that_was_down(own_
     s3 = own_server.s3()
     wait_until(lambda: "false" in s3.head_object(Bucket="photos", Key="cat")["Restore"], "the copy is made")
     assert_holds(own_server, bodies)
+
+
+def test_the_check_names_a_tier_that_is_closed_in_the_backup(own_server, wire):
+    server = own_server
+    put(server, {"cat": 200_000})
+    server.admin.command("tier", "set", "cold", "--state", "closed")
+    server.admin.command("metadata", "backup", server.directory / "cairn.backup")
+    server.admin.command("tier", "set", "cold", "--state", "open")
+    move_the_only_version(server)
+    return_to_the_backup(server)
+    assert "--state open" in server.admin.show("metadata", "check-restore")["unchecked_tiers"]["cold"]
+    server.admin.command("tier", "set", "cold", "--state", "open")
+    assert server.admin.show("metadata", "check-restore")["lost"] == []

@@ -170,12 +170,17 @@ impl Mover {
         let object = TierObject { tier: tier.row().name.clone(), id, length: found.length };
         // The test object of `tier check` names no version.
         let label = VersionLabel::decode(found.label).ok().filter(|label| label.bucket != BucketId::default());
-        let Some(label) = label.filter(|_| tier.row().state != TierState::Closed) else { return Ok(false) };
+        let Some(label) = label else { return Ok(false) };
+        // `tier remove` and a change of the endpoint rely on a closed tier getting no new rows.
+        let is_closed = tier.row().state == TierState::Closed;
         let route = Route::Key(label.bucket, label.key.as_bytes());
         if self.may_have_lost_commands(route).await?
             && let Some((key, version)) = self.find_described(&label, object.length).await?
             && !self.objects.is_readable(label.bucket, key, version.order).await?
         {
+            if is_closed {
+                return Err(MoveError::ClosedButNeeded(object.tier));
+            }
             tier.read_back(id, object.length).await?;
             let (archive, class) = (tier.row().archive, label.class);
             let switch = TierSwitch { object, archive, class, from: version.body, ..TierSwitch::default() };
@@ -183,7 +188,7 @@ impl Mover {
             self.submit(route, AdoptTierObject { scope, order, switch, ..AdoptTierObject::default() }).await?;
             return Ok(true);
         }
-        if !self.is_frozen().await? {
+        if !is_closed && !self.is_frozen().await? {
             self.advance(route, &object, TierStep::Keep).await?;
         }
         Ok(false)

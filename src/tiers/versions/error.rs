@@ -16,6 +16,10 @@ pub enum MoveError {
     Tier(#[from] TierError),
     #[error("tier '{0}' takes no objects, because it is being recalled or removed")]
     NotOpen(String),
+    #[error(
+        "the tier is closed, and has the bytes of unreadable versions: run `cairn admin tier set {0} --state open`"
+    )]
+    ClosedButNeeded(String),
     #[error("the tier has lost {count} objects, among them {first}; the log names them all")]
     Lost { count: usize, first: String },
 }
@@ -33,7 +37,7 @@ impl MoveError {
                     | ObjectError::Metadata(MetadataError::Refused(Refusal::ActionRefused(_)))
             ),
             Self::Tier(TierError::Source(source)) => source.downcast_ref() == Some(&StreamError::VersionGone),
-            Self::Tier(_) | Self::NotOpen(_) | Self::Lost { .. } => false,
+            Self::Tier(_) | Self::NotOpen(_) | Self::ClosedButNeeded(_) | Self::Lost { .. } => false,
         }
     }
 }
@@ -49,7 +53,7 @@ impl HasKind for MoveError {
         match self {
             Self::Object(error) => error.kind(),
             Self::Tier(error) => error.kind(),
-            Self::NotOpen(_) => ErrorKind::Unavailable,
+            Self::NotOpen(_) | Self::ClosedButNeeded(_) => ErrorKind::Unavailable,
             Self::Lost { .. } => ErrorKind::Corrupt,
         }
     }
