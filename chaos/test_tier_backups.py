@@ -139,3 +139,12 @@ def test_the_check_names_a_tier_that_is_closed_in_the_backup(own_server, wire):
     assert "--state open" in server.admin.show("metadata", "check-restore")["unchecked_tiers"]["cold"]
     server.admin.command("tier", "set", "cold", "--state", "open")
     assert server.admin.show("metadata", "check-restore")["lost"] == []
+
+
+@pytest.mark.usefixtures("wire")
+def test_a_tier_that_is_empty_in_the_backup_cannot_be_removed_before_the_finish(own_server):
+    put(own_server, {"cat": 200_000})
+    own_server.admin.command("metadata", "backup", own_server.directory / "cairn.backup")
+    move_the_only_version(own_server)
+    return_to_the_backup(own_server)
+    assert b"finish-restore" in own_server.admin.command("tier", "remove", "cold", check=False).stderr

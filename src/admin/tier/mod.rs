@@ -200,6 +200,13 @@ impl Perform for RemoveTier {
 
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
+        if by.model.metadata().has_unfinished_restore(deadline(by)).await? {
+            return Err(AdminError::Refused(format!(
+                "tier '{}' may hold versions that moved after the backup: run `cairn admin metadata \
+                 finish-restore` first",
+                self.name
+            )));
+        }
         // The first check keeps a mistaken command from disturbing the moves.
         require_unused(by, edit.row.clone()).await?;
         edit.close_if(require_unused(by, edit.row.clone())).await?;
