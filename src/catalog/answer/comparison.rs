@@ -197,7 +197,7 @@ impl<S: CatalogRead> Export<'_, S> {
 pub(super) struct Scan<'a> {
     rows: Rows<'a>,
     /// The end of the range, or the end of the shard if that comes first.
-    end: VersionCursor,
+    pub(super) end: VersionCursor,
     rows_left: usize,
     pub(super) bytes_left: usize,
 }

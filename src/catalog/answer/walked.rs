@@ -11,7 +11,9 @@ use crate::keys::{
     ObjectRowKey, ShardContext, Table, object_prefix, prefix_range, shard_prefix, share_key, version_key,
 };
 use crate::limits::{ENTRIES_PER_QUERY_MAX, NEWER_NONCURRENT_COUNTED_MAX, WALK_PAGE_BYTES_MAX};
-use crate::query::{CursorRange, ListSharesWithClasses, ListedShare, SharePage, WalkPage, WalkVersions, WalkedVersion};
+use crate::query::{
+    CursorRange, ListSharesWithClasses, ListedShare, SharePage, VersionCursor, WalkPage, WalkVersions, WalkedVersion,
+};
 use crate::rows::{ShareRow, VersionRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
@@ -45,7 +47,13 @@ pub(super) fn versions<S: CatalogRead>(
         let latest = versions[0].row.order;
         KeyFacts { latest, versions: versions.len() as u64, successor: None, newer: 0 }.fill_in(versions);
     }
-    Ok(WalkPage { entries, next: scan.reached()?, ..WalkPage::default() })
+    let end = scan.end.clone();
+    let next = match (scan.reached()?, entries.last()) {
+        // A client may overwrite the next key before the next page. Its new version sorts before the unread row.
+        (unread, Some(last)) if unread < end => unread.min(VersionCursor::after_key(&last.key)),
+        (reached, _) => reached,
+    };
+    Ok(WalkPage { entries, next, ..WalkPage::default() })
 }
 
 /// The facts about a key, as seen from its first version in a page.

@@ -45,6 +45,11 @@ impl VersionCursor {
         Self { raw: [key.as_bytes(), &[0]].concat().into() }
     }
 
+    /// Returns the position after all versions of a key, and before those of all later keys.
+    pub fn after_key(key: &ObjectKey) -> Self {
+        Self { raw: [key.as_bytes(), &[1]].concat().into() }
+    }
+
     pub fn is_end(&self) -> bool {
         *self >= Self::end()
     }

@@ -64,3 +64,16 @@ fn a_page_deep_in_a_key_reads_few_rows_and_large_rows_end_a_page() {
     assert!(counting.rows.get() <= 112 && counting.gets.get() <= 4);
     assert!(page(&shard, VersionCursor::start(), 1_000).entries.len() <= WALK_PAGE_BYTES_MAX / 1_000);
 }
+
+#[test]
+fn a_key_that_is_overwritten_between_two_pages_shows_its_latest_version() {
+    for name in ["b", "a\u{1}"] {
+        let mut shard = Shard::with_bucket();
+        write(&mut shard, "a", 1);
+        let old = write(&mut shard, name, 1);
+        let next = page(&shard, VersionCursor::start(), 1).next;
+        let new = write(&mut shard, name, 1);
+        let found: Vec<_> = page(&shard, next, 10).entries.iter().map(|entry| entry.row.order).collect();
+        assert_eq!(found, [new[0], old[0]]);
+    }
+}
