@@ -13,7 +13,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError
 
 from harness import manual
-from harness.accounts import new_account
+from harness.accounts import admin_cli, new_account
 from harness.errors import refused
 from harness.kept_data import CUSTOMER, ENCRYPTIONS, begin_upload, complete_upload, pick
 from harness.load import body_of
@@ -308,6 +308,17 @@ def test_a_new_location_must_hold_every_object_and_a_used_tier_stays(site, remot
     assert "still holds 3 versions" in site.refusal("remove", "cold")
     site.cli.text("tier", "recall", "cold")
     site.wait(versions=1)
+
+
+@pytest.mark.faults
+def test_the_key_of_a_tier_can_come_from_standard_input(site):
+    def tier(lines, *words):
+        return admin_cli(site.server).run("tier", *words, "--key-stdin", input="\n".join([*lines, ""]).encode())
+
+    access, secret = TIER_KEY.values()
+    assert tier([access, secret], "add", "cold", "--url", site.url, "--bucket", site.bucket).returncode == 0
+    assert b"two lines" in tier([secret], "set", "cold").stderr
+    assert b"SignatureDoesNotMatch" in tier([access, "mistyped"], "set", "cold").stderr
 
 
 @pytest.mark.faults

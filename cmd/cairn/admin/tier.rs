@@ -58,8 +58,12 @@ fn location_arguments() -> [Arg; 2] {
     ]
 }
 
-fn setting_arguments() -> [Arg; 6] {
+fn setting_arguments() -> [Arg; 7] {
     [
+        Arg::new("key-stdin")
+            .long("key-stdin")
+            .action(ArgAction::SetTrue)
+            .help("take the access key and the secret key from two lines of standard input"),
         option("region", "REGION", "region of the bucket, if the server does not name it"),
         option("authority", "FILE", "PEM file of the server's certificate authority; '' for those of the system"),
         option("addressing", "STYLE", "where requests name the bucket; a new tier uses the path")
@@ -80,11 +84,12 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     let one = |tier: &TierInfo| list(std::slice::from_ref(tier));
     match verb {
         "add" => {
-            let settings = settings(matches, Some(key()?))?;
+            let settings = settings(matches, Some(key(matches)?))?;
             output.print(&client.call(&AddTier { name, archive: matches.get_flag("archive"), settings })?, one)
         }
         "set" => {
-            let settings = settings(matches, matches.get_flag("new-key").then(key).transpose()?)?;
+            let has_key = matches.get_flag("new-key") || matches.get_flag("key-stdin");
+            let settings = settings(matches, has_key.then(|| key(matches)).transpose()?)?;
             let open = matches.get_one::<String>("state").map(|state| state == "open");
             let lose = *matches.get_one("lose").expect("the argument has a default");
             output.print(&client.call(&SetTier { name, settings, open, lose })?, one)
@@ -100,11 +105,19 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     }
 }
 
-fn key() -> Result<TierKey> {
-    let GivenPair { access_key, secret_key } = pair_from_environment("TIER")?.ok_or_else(|| {
+fn key(matches: &ArgMatches) -> Result<TierKey> {
+    let given = if matches.get_flag("key-stdin") { Some(pair_from_input()?) } else { pair_from_environment("TIER")? };
+    let GivenPair { access_key, secret_key } = given.ok_or_else(|| {
         anyhow::anyhow!("set CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY to a key pair of the tier's server")
     })?;
     Ok(TierKey { access_key, secret_key: ShownSecret::new(SecretKey::new(secret_key)) })
+}
+
+fn pair_from_input() -> Result<GivenPair> {
+    let text = text_file::read_standard_input()?;
+    let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
+    ensure!(lines.len() == 2, "standard input must have two lines: the access key, then the secret key");
+    Ok(GivenPair { access_key: lines[0].to_owned(), secret_key: lines[1].to_owned() })
 }
 
 fn settings(matches: &ArgMatches, key: Option<TierKey>) -> Result<TierSettings> {

@@ -104,7 +104,7 @@ class AdminCli:
         self.variables = variables or {}
         self.keys = keys or Keys(store.access_key, store.secret_key)
 
-    def run(self, *arguments):
+    def run(self, *arguments, **options):
         """Runs a command; returns the finished process, even if the command failed."""
         environment = clean_environment(
             CAIRN_ADMIN_ENDPOINT=self.url,
@@ -112,7 +112,7 @@ class AdminCli:
             CAIRN_ADMIN_SECRET_KEY=self.keys.secret_key,
             **self.variables,
         )
-        return run([cairn_binary(), "admin", *arguments], environment=environment, seconds=60, check=False)
+        return run([cairn_binary(), "admin", *arguments], environment=environment, seconds=60, check=False, **options)
 
     def text(self, *arguments):
         """Returns the human-readable output of a command."""
