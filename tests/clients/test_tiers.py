@@ -322,6 +322,18 @@ def test_the_key_of_a_tier_can_come_from_standard_input(site):
 
 
 @pytest.mark.faults
+def test_a_tier_that_refuses_writes_can_be_checked_and_get_a_new_key_once_it_is_closed(site):
+    site.add()
+    site.move("cat")
+    set_policy(site.remote, site.bucket, statement(site.bucket, "Deny", "*", "s3:PutObject", "/*"))
+    assert "cannot write" in site.refusal("check", "cold")
+    site.cli.text("tier", "set", "cold", "--new-key", "--state", "closed")
+    assert "SignatureDoesNotMatch" in site.refusal("set", "cold", "--new-key", CAIRN_TIER_SECRET_KEY="mistyped")
+    assert site.losses("--read") == {}
+    assert site.read("cat") == BODY
+
+
+@pytest.mark.faults
 def test_a_hung_tier_gives_503_for_its_own_objects_and_delays_nothing_else(site, remote):
     site.add()
     site.move("stuck")

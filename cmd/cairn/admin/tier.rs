@@ -153,8 +153,7 @@ fn check(client: &SignedClient, output: OutputFormat, mut request: CheckTier) ->
 }
 
 fn checked(all: &TierChecked) -> String {
-    let summary =
-        format!("Write, read and delete work. Versions checked: {}. Lost: {}.\n", all.checked, all.lost.len());
+    let summary = format!("Versions checked: {}. Lost: {}.\n", all.checked, all.lost.len());
     let row =
         |lost: &LostOnTier| [&lost.bucket, &lost.key, &lost.version, &lost.problem, &lost.object].map(String::clone);
     let rows: Vec<_> = all.lost.iter().map(row).collect();

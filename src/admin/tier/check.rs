@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use cairn_catalog::query::{BodyRange, FindBucket, LookupTarget};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::TierRow;
+use cairn_catalog::rows::{TierRow, TierState};
 use cairn_metadata::MetadataError;
 use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_model::buckets::Bucket;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Edit, about};
 
-/// The first step also tries a write, a read and a delete.
+/// On an open tier, the first step also tries a write, a read and a delete.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CheckTier {
@@ -59,7 +59,8 @@ impl Perform for CheckTier {
         let row = Edit::begin(by, &self.name).await?.row;
         let bad_place = || AdminError::Refused("`after` must be the `next` of an earlier step".to_owned());
         let after = self.after.map(|after| TierObjectId::parse(&after).ok_or_else(bad_place)).transpose()?;
-        let tier = by.model.tier_store().candidate(if after.is_none() { probed(by, row).await? } else { row });
+        let needs_probe = after.is_none() && row.state == TierState::Open;
+        let tier = by.model.tier_store().candidate(if needs_probe { probed(by, row).await? } else { row });
         let depth = if self.read { VerifyDepth::Bytes } else { VerifyDepth::Names };
         let step = by.model.tier_mover().verify(&tier, after, depth).await.map_err(|error| failed(&error))?;
         let lost = step.lost.into_iter().map(report).collect();
@@ -112,6 +113,13 @@ async fn is_stored_here(by: &Administrator, row: &TierRow, object: String) -> Re
         Err(ObjectError::NoSuchKey) => Ok(false),
         Err(error) => Err(failed(&error)),
     }
+}
+
+/// Tries a listing, and a read if the tier has objects.
+pub(super) async fn require_readable(by: &Administrator, row: &TierRow) -> Result<(), AdminError> {
+    let tier = by.model.tier_store().candidate(row.clone());
+    by.model.tier_mover().verify(&tier, None, VerifyDepth::Names).await.map_err(|error| failed(&error))?;
+    Ok(())
 }
 
 /// Fails if the bucket of `row` lacks the objects of more than `losses_max` versions.

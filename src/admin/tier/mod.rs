@@ -21,7 +21,7 @@ use cairn_runtime::Instant;
 use serde::{Deserialize, Serialize};
 
 pub use self::check::{CheckTier, LostOnTier, TierChecked};
-use self::check::{probed, require_objects};
+use self::check::{probed, require_objects, require_readable};
 pub use self::settings::{TierKey, TierSettings};
 
 const KEEP_DELETED_DEFAULT_MILLIS: u64 = 7 * 86_400_000;
@@ -143,10 +143,16 @@ impl Perform for SetTier {
     async fn perform(self, by: &Administrator) -> Result<TierInfo, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
         let mut row = self.settings.applied_to(edit.row.clone(), by.model.tier_store())?;
+        row.state = self.open.map_or(row.state, |open| if open { TierState::Open } else { TierState::Closed });
         // These two settings and the state can also be changed while the server is down.
-        let TierRow { keep_deleted_millis, bandwidth, .. } = row;
-        if row != (TierRow { keep_deleted_millis, bandwidth, ..edit.row.clone() }) {
-            row = probed(by, row).await?;
+        let TierRow { keep_deleted_millis, bandwidth, state, .. } = row;
+        if row != (TierRow { keep_deleted_millis, bandwidth, state, ..edit.row.clone() }) {
+            // A server that is full or read-only must still get a new key, or its objects could not be recalled.
+            if state != TierState::Open && row.endpoint == edit.row.endpoint && row.bucket == edit.row.bucket {
+                require_readable(by, &row).await?;
+            } else {
+                row = probed(by, row).await?;
+            }
         }
         if !row.has_location_of(&edit.row) {
             edit.close_if(async {
@@ -155,7 +161,6 @@ impl Perform for SetTier {
             })
             .await?;
         }
-        row.state = self.open.map_or(row.state, |open| if open { TierState::Open } else { TierState::Closed });
         edit.store(row).await?;
         describe(by, edit.row).await
     }
