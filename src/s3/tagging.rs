@@ -173,6 +173,11 @@ pub(crate) fn parse_tags(document: &mut Document<'_>) -> Result<Vec<(String, Str
 }
 
 pub(crate) fn parse_tag(document: &mut Document<'_>) -> Result<(String, String), S3Error> {
+    let (key, value) = parse_tag_with_optional_value(document)?;
+    Ok((key, value.ok_or_else(|| missing("Value"))?))
+}
+
+pub(crate) fn parse_tag_with_optional_value(document: &mut Document<'_>) -> Result<(String, Option<String>), S3Error> {
     let (mut key, mut value) = (None, None);
     while let Some(name) = document.next_child()? {
         match name.as_str() {
@@ -181,7 +186,7 @@ pub(crate) fn parse_tag(document: &mut Document<'_>) -> Result<(String, String),
             _ => return Err(unexpected(&name)),
         }
     }
-    Ok((key.ok_or_else(|| missing("Key"))?, value.ok_or_else(|| missing("Value"))?))
+    Ok((key.ok_or_else(|| missing("Key"))?, value))
 }
 
 const NAME: &str = "x-amz-tagging";

@@ -82,6 +82,11 @@ def test_mc_sets_transitions_after_0_days(ilm, s3, bucket):
     assert found["NoncurrentVersionTransitions"] == [{"NoncurrentDays": 0, "StorageClass": "GLACIER"}]
 
 
+def test_mc_selects_a_tag_with_an_empty_value(ilm, s3, bucket):
+    ilm(f"rule add c/{bucket} --expire-days 1 --tags scratch")
+    assert rules_of(s3, bucket)[0]["Filter"] == {"Tag": {"Key": "scratch", "Value": ""}}
+
+
 def test_cairns_mc_keeps_other_rules_and_adds_an_equal_rule_once(own_ilm, s3, bucket):
     kept = [rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS), rule("date", Prefix="a", Expiration={"Date": FUTURE})]
     set_rules(s3, bucket, *kept, **{MINIMUM: "varies_by_storage_class"})

@@ -4,7 +4,7 @@ use super::read::number;
 use crate::error::S3Error;
 use crate::limits::OBJECT_TAGS_MAX;
 use crate::replication::Tag;
-use crate::tagging::parse_tag;
+use crate::tagging::parse_tag_with_optional_value;
 use crate::xml::{Document, XmlWriter, too_many, unexpected};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -94,7 +94,11 @@ impl Conditions {
         match name {
             "Prefix" if self.prefix.is_none() => self.prefix = Some(document.text()?),
             "Tag" if self.tags.len() == OBJECT_TAGS_MAX => return Err(too_many(name, OBJECT_TAGS_MAX)),
-            "Tag" => self.tags.push(parse_tag(document)?),
+            "Tag" => {
+                // MinIO's SDK for Go leaves out an empty value.
+                let (key, value) = parse_tag_with_optional_value(document)?;
+                self.tags.push((key, value.unwrap_or_default()));
+            }
             "ObjectSizeGreaterThan" if self.larger_than.is_none() => {
                 self.larger_than = Some(number(document, "ObjectSizeGreaterThan", 0..=i64::MAX)?);
             }
