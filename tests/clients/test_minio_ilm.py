@@ -87,6 +87,14 @@ def test_mc_selects_a_tag_with_an_empty_value(ilm, s3, bucket):
     assert rules_of(s3, bucket)[0]["Filter"] == {"Tag": {"Key": "scratch", "Value": ""}}
 
 
+def test_mc_imports_rules_with_zero_values(ilm, s3, bucket):
+    current = expiry("a", 3, Prefix="a/")
+    noncurrent = rule("b", Filter={"Prefix": "b/"}, NoncurrentVersionExpiration={"NoncurrentDays": 3})
+    zeros = {"Prefix": "", "Expiration": {"Days": 3, "ExpiredObjectDeleteMarker": False}}
+    ilm(f"import c/{bucket}", json.dumps({"Rules": [current | zeros, noncurrent | {"Expiration": {}}]}))
+    assert rules_of(s3, bucket) == [current, noncurrent]
+
+
 def test_cairns_mc_keeps_other_rules_and_adds_an_equal_rule_once(own_ilm, s3, bucket):
     kept = [rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS), rule("date", Prefix="a", Expiration={"Date": FUTURE})]
     set_rules(s3, bucket, *kept, **{MINIMUM: "varies_by_storage_class"})

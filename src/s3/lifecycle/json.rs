@@ -2,7 +2,7 @@
 //!
 //! Both formats mirror the XML. So the JSON is translated into XML, and passes the same parser and the same checks.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::LifecycleConfiguration;
 use super::read::ROOT;
@@ -39,7 +39,13 @@ fn translate(xml: &mut String, field: &str, value: &Value) -> Result<(), S3Error
     xml.extend(["<", field, ">"]);
     match value {
         Value::Object(_) if field.eq_ignore_ascii_case("Prefix") => return Err(invalid_value(field)),
-        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| translate(xml, name, value))?,
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                if !has_no_effect(name, value, fields) {
+                    translate(xml, name, value)?;
+                }
+            }
+        }
         Value::String(text) => escape_into(xml, text),
         Value::Bool(_) | Value::Number(_) => xml.push_str(&value.to_string()),
         // `"Prefix": null` often comes from an unset variable. Read as absent, it would select the whole bucket.
@@ -47,4 +53,14 @@ fn translate(xml: &mut String, field: &str, value: &Value) -> Result<(), S3Error
     }
     xml.extend(["</", field, ">"]);
     Ok(())
+}
+
+/// Returns whether a field is a zero value that the real `mc` leaves out, and that S3 would refuse beside `fields`.
+fn has_no_effect(name: &str, value: &Value, fields: &Map<String, Value>) -> bool {
+    match name {
+        "Prefix" => value.as_str() == Some("") && fields.contains_key("Filter"),
+        "Expiration" => value.as_object().is_some_and(Map::is_empty),
+        "ExpiredObjectDeleteMarker" => value.as_bool() == Some(false) && fields.len() > 1,
+        _ => false,
+    }
 }
