@@ -74,6 +74,16 @@ record! {
         1 => pub bucket: BucketId,
         2 => pub config_version: ConfigVersion,
         3 => pub stage: Stage,
+        4 => pub null_marker: Option<NullMarker>,
+    }
+}
+
+record! {
+    /// The last null marker that a rule would write. It replaces its key's null version, which may be on a later page.
+    pub struct NullMarker without unknown {
+        1 => pub key: ObjectKey,
+        /// An index into the rules.
+        2 => pub rule: u32,
     }
 }
 
@@ -99,7 +109,7 @@ impl Perform for PreviewLifecycle {
         let clock = &by.model.context().clock;
         let ruled = RuledBucket::new(&by.model, &loaded.bucket, Some(rules), &loaded.map);
         let mut preview = LifecyclePreview::new(rules, self.at.map_or(clock.wall(), UnixMillis));
-        place.stage = preview.read(&ruled, place.stage, clock).await.map_err(|error| self.error_of(error))?;
+        preview.read(&ruled, &mut place, clock).await.map_err(|error| self.error_of(error))?;
         preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
         Ok(preview)
     }
@@ -119,7 +129,8 @@ impl PreviewLifecycle {
     fn continuation(&self, loaded: &Loaded) -> Result<Continuation, AdminError> {
         let (bucket, config_version) = (loaded.bucket.id, loaded.bucket.config_version);
         let Some(after) = &self.after else {
-            return Ok(Continuation { bucket, config_version, stage: Stage::Uploads(ListPosition::Start) });
+            let stage = Stage::Uploads(ListPosition::Start);
+            return Ok(Continuation { bucket, config_version, stage, null_marker: None });
         };
         match BASE64_STANDARD.decode(after).ok().and_then(|bytes| Continuation::decode(bytes).ok()) {
             Some(place) if (place.bucket, place.config_version) == (bucket, config_version) => Ok(place),
@@ -183,20 +194,25 @@ impl LifecyclePreview {
         }
     }
 
-    /// Counts the actions in the pages from `stage` on. Returns where the next call must go on.
-    async fn read(&mut self, ruled: &RuledBucket<'_>, mut stage: Stage, clock: &Clock) -> Result<Stage, MetadataError> {
+    /// Counts the actions in the pages from `place` on, and advances `place` for the next call.
+    async fn read(
+        &mut self,
+        ruled: &RuledBucket<'_>,
+        place: &mut Continuation,
+        clock: &Clock,
+    ) -> Result<(), MetadataError> {
         let (uploads, versions, end) = (ruled.upload_pages(), ruled.version_pages(&[]), clock.now() + TURN);
         for _ in 0..PAGES_PER_PREVIEW_CALL {
-            stage = match stage {
-                Stage::Done | Stage::Manifests => return Ok(Stage::Done),
+            place.stage = match place.stage.clone() {
+                Stage::Done | Stage::Manifests => Stage::Done,
                 Stage::Uploads(after) => self.read_uploads(ruled, &uploads, after).await?,
-                Stage::Versions(from) => self.read_versions(ruled, &versions, &from).await?,
+                Stage::Versions(from) => self.read_versions(ruled, &versions, &from, &mut place.null_marker).await?,
             };
-            if clock.now() >= end {
+            if place.stage == Stage::Done || clock.now() >= end {
                 break;
             }
         }
-        Ok(stage)
+        Ok(())
     }
 
     async fn read_uploads(
@@ -220,6 +236,7 @@ impl LifecyclePreview {
         ruled: &RuledBucket<'_>,
         pages: &Pages<'_>,
         from: &VersionCursor,
+        null_marker: &mut Option<NullMarker>,
     ) -> Result<Stage, MetadataError> {
         let page = pages.versions(from).await?;
         self.examined += page.entries.len() as u64;
@@ -229,9 +246,19 @@ impl LifecyclePreview {
             if let Some(step) = verdict.held {
                 self.count(step, "held".to_owned(), key, size);
             }
-            let Some(step) = verdict.due else { continue };
-            // Unless versioning is enabled, a delete marker replaces the null version.
-            let survives = !version.row.null || ruled.view.versioning_of(&[key]) == VersioningMode::Enabled;
+            // The marker may come from the caller's `after`, so its rule may not exist.
+            let replacement = null_marker
+                .as_ref()
+                .filter(|marker| version.row.null && marker.key == *key && (marker.rule as usize) < self.rules.len())
+                .map(|marker| Step { action: Action::Remove, at: UnixMillis(self.at), rule: marker.rule as usize });
+            let removal = verdict.due.filter(|step| step.action == Action::Remove);
+            let Some(step) = removal.or(replacement).or(verdict.due) else { continue };
+            // Unless versioning is enabled, a delete marker replaces the null version, even an older one.
+            let is_versioned = ruled.view.versioning_of(&[key]) == VersioningMode::Enabled;
+            let survives = is_versioned || !version.row.null;
+            if step.action == Action::Expire && survives && !is_versioned {
+                *null_marker = Some(NullMarker { key: key.clone(), rule: step.rule as u32 });
+            }
             let action = match step.action {
                 Action::Transition(class) => format!("move to {}", class.as_str()),
                 Action::Expire if survives => "hide".to_owned(),
