@@ -20,7 +20,7 @@ pub struct Pass {
     plan: Plan,
 }
 
-/// The place in a bucket at which a job goes on after a crash. It is removed with the bucket.
+/// The place in a bucket at which a job goes on after a crash. It is removed with the bucket, or with its last rules.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// The place, as the job has encoded it; empty if there is none.

@@ -139,13 +139,14 @@ pub(super) fn index_rules<'a, S: CatalogRead>(
         row.documents.extend(exists.then(|| name.to_owned()));
     }
     match row.documents.is_empty() {
-        true => draft.delete(key),
+        // With the old place, the same rules would count as applied when they are set again.
+        true => forget_bucket(draft, bucket)?,
         false => draft.put(key, &row),
     }
     Ok(())
 }
 
-/// Removes the places and the index entry of a deleted bucket. Format 1 has no such rows, so its writes stay the same.
+/// Removes the places and the index entry of a bucket. Format 1 has no such rows, so its writes stay the same.
 pub(super) fn forget_bucket<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId) -> Result<(), Halt> {
     for prefix in [job_place_key(bucket, ""), ruled_bucket_key(bucket)] {
         for key in keys_under(draft, &prefix)? {

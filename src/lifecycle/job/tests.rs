@@ -175,3 +175,20 @@ fn a_rule_that_changes_in_mid_walk_stops_at_once_and_its_successor_reaches_the_p
         assert_eq!(cluster.keys(bucket).await, left - 10);
     });
 }
+
+#[test]
+fn rules_that_are_deleted_and_set_again_get_a_walk_at_once() {
+    simulate(async |cluster| {
+        let rules = || expiry("", "<Days>1</Days>");
+        let (bucket, date) = (cluster.bucket("bucket", 1, rules()).await, MIDNIGHT + DAY);
+        cluster.set_clocks(date - MINUTE);
+        cluster.pass().await;
+        let delete = SetBucketDocument { bucket, sub_resource: "lifecycle".into(), ..SetBucketDocument::default() };
+        set_bucket_document(&cluster.base.session, delete, deadline(&cluster.base.client)).await.unwrap();
+        // The next regular walk is still a minute away.
+        cluster.set_clocks(date);
+        cluster.set_rules(bucket, rules()).await;
+        cluster.pass().await;
+        assert_eq!(cluster.keys(bucket).await, 0);
+    });
+}
