@@ -6,7 +6,7 @@ use cairn_model::Model;
 use cairn_model::buckets::{Bucket, subject_of};
 use cairn_objects::BucketView;
 use cairn_placement::ClusterMap;
-use cairn_replication::rules::exempt_readers;
+use cairn_replication::rules::{ReplicationRoute, exempt_readers};
 use cairn_s3::lifecycle::{Action, Day, Lifecycle, Standing, Step, Subject, Terms};
 use cairn_types::UnixMillis;
 use cairn_types::s3::StorageClass;
@@ -107,6 +107,14 @@ impl<'a> RuledBucket<'a> {
     }
 
     fn awaits_replication(&self, version: &WalkedVersion) -> bool {
+        // A recovery can lose a reader and keep its rule. Until the reader is back, the shard knows of no delivery.
+        let lacks_reader = |route: &ReplicationRoute| {
+            version.deliveries.iter().all(|delivery| delivery.reader != route.reader)
+                && route.selection.selects(&version.key, &version.row)
+        };
+        if self.bucket.routes().iter().any(lacks_reader) {
+            return true;
+        }
         version.deliveries.iter().any(|delivery| delivery.state != DeliveryState::Completed)
             && self.decision(version, UnixMillis(0)).awaits(&version.deliveries)
     }

@@ -4,21 +4,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cairn_catalog::command::{Body, BucketScope, KeyScope, PublishVersion, RaiseFormat, SetBucketDocument};
+use cairn_catalog::command::{
+    Body, BucketScope, KeyScope, PublishVersion, RaiseFormat, RemoveReader, SetBucketDocument,
+};
 use cairn_catalog::format::LIFECYCLE_FORMAT;
-use cairn_catalog::query::BucketUsage;
-use cairn_catalog::rows::{BodyFacts, BucketSettings};
+use cairn_catalog::query::{BucketUsage, FindBucket};
+use cairn_catalog::rows::{BodyFacts, BucketAddress, BucketSettings, ReaderId};
 use cairn_jobs::{Job, Pass};
 use cairn_metadata::{NewBucket, Route, create_bucket, set_bucket_document};
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
 use cairn_regions::{LinkedRegions, http_link};
+use cairn_replication::rules::{BaseConfiguration, NewRule, Rules, store};
 use cairn_runtime::clock::WallClock;
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Clock, Context};
 use cairn_storage::StorageDirectory;
 use cairn_test_cluster::{NoTransport, StoreSizes, TestCluster, cluster_id, key, map_of_nodes, owner, set_map};
-use cairn_types::{BucketId, BucketName, Epoch, MIB, ShardId, UnixMillis};
+use cairn_types::{BucketId, BucketName, ConfigVersion, Epoch, MIB, ShardId, UnixMillis};
 use futures::future::{join, join_all};
 
 use super::WalkJob;
@@ -190,5 +193,24 @@ fn rules_that_are_deleted_and_set_again_get_a_walk_at_once() {
         cluster.set_rules(bucket, rules()).await;
         cluster.pass().await;
         assert_eq!(cluster.keys(bucket).await, 0);
+    });
+}
+
+#[test]
+fn a_version_waits_for_a_destination_whose_reader_a_recovery_has_lost() {
+    simulate(async |cluster| {
+        let (bucket, client) = (cluster.bucket("bucket", 2, expiry("", PAST)).await, &cluster.base.client);
+        let destination = BucketAddress { cluster: cluster_id(2), namespace: String::new(), name: "copy".into() };
+        let lose = RemoveReader { bucket, reader: ReaderId::of(&destination), unused_in: ConfigVersion(u64::MAX) };
+        let mut rules = Rules::default();
+        rules
+            .add(NewRule { destination, existing: true, prefixes: vec!["0001".into()], ..NewRule::default() })
+            .unwrap();
+        let query = FindBucket { bucket, ..FindBucket::default() };
+        let found = client.query(Route::ROOT, query, deadline(client)).await.unwrap();
+        store(&cluster.base.session, BaseConfiguration::of(&found), rules, deadline(client)).await.unwrap();
+        client.remove_reader(lose, deadline(client)).await.unwrap();
+        cluster.pass().await;
+        assert_eq!(cluster.keys(bucket).await, 1);
     });
 }
