@@ -91,3 +91,18 @@ def test_a_version_that_waits_for_its_destination_neither_expires_nor_moves(regi
     regions.wait_in_step(bucket)
     assert contents(regions.west, bucket) == sent
     assert regions.west.s3().get_object(Bucket=bucket, Key="sent/purge")["Body"].read() == BODY
+
+
+def test_emptying_the_source_uncovers_no_replica_whose_original_has_expired(regions):
+    bucket, east = regions.replicate("logs", "--deletes"), regions.east.s3()
+    for key in ("deleted", "overwritten", "overwritten"):
+        east.put_object(Bucket=bucket, Key=key, Body=b"x")
+    east.delete_object(Bucket=bucket, Key="deleted")
+    set_rules(regions.east, bucket, {"": {"NoncurrentVersionExpiration": {"NoncurrentDays": 1}}})
+    wait_for_contents(regions.east, bucket, {"deleted": ["marker"], "overwritten": ["STANDARD"]})
+    regions.wait_in_step(bucket)
+    for key, version, *_ in versions_of(regions.east, bucket):
+        east.delete_object(Bucket=bucket, Key=key, VersionId=version)
+    regions.wait_in_step(bucket)
+    assert contents(regions.west, bucket) == {key: ["marker", "STANDARD"] for key in ("deleted", "overwritten")}
+    assert regions.verify(bucket)["equal"]

@@ -100,6 +100,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(
             share.feed_arrival(draft, &scope.key, &version, FeedEvent::Removed, source);
             let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
             edit.remove_arrived(draft, &mut share, &version)?;
+            late_arrival::keep_expired_hidden(draft, &mut share, &mut edit, scope, order)?;
             edit.store(draft, &mut share)?;
             removal::row_of(&version, &share, draft.now)
         }

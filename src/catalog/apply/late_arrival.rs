@@ -53,15 +53,27 @@ pub(super) fn cover<S: CatalogRead>(
         let (key, value) = row?;
         let removal: RemovalRow = decode_row(&key, value)?;
         if removal.expired && removal.marker {
-            let expired = order_in(&key)?;
-            let mut marker = marker(draft, edit, scope, VersioningMode::Enabled, &arrived.meta.owner);
-            marker.order.time = marker.order.time.max(expired.time.saturating_add(1));
-            marker.expired_up_to = Some(expired);
-            share.cause = Some(LifecycleCause::Expiration);
-            edit.publish(draft, share, &mut marker, FeedEvent::Published, OldBody::Discard)?;
-            share.cause = None;
-            break;
+            return add_marker(draft, share, edit, scope, arrived, order_in(&key)?);
         }
+    }
+    Ok(())
+}
+
+/// Hides the version that the arriving removal of `removed` has made current, if that version has expired at its
+/// source. The client there could not see the version, so it did not mean to bring the version back.
+pub(super) fn keep_expired_hidden<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    edit: &mut KeyEdit,
+    scope: &KeyScope,
+    removed: VersionOrder,
+) -> Result<(), Halt> {
+    let Some(head) = edit.head.as_ref().filter(|head| head.latest < removed && !head.is_marked()) else {
+        return Ok(());
+    };
+    let current: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, head.latest))?;
+    if current.is_expired_at_source() {
+        add_marker(draft, share, edit, scope, &current, current.order)?;
     }
     Ok(())
 }
@@ -101,6 +113,23 @@ fn lifecycle_marker<S: CatalogRead>(
     let Some(head) = edit.head.as_ref().filter(|head| head.is_marked()) else { return Ok(None) };
     let marker: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, head.latest))?;
     Ok(marker.expired_up_to.is_some().then_some(marker))
+}
+
+fn add_marker<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    edit: &mut KeyEdit,
+    scope: &KeyScope,
+    current: &VersionRow,
+    expired: VersionOrder,
+) -> Result<(), Halt> {
+    let mut marker = marker(draft, edit, scope, VersioningMode::Enabled, &current.meta.owner);
+    marker.order.time = marker.order.time.max(expired.time.saturating_add(1));
+    marker.expired_up_to = Some(expired);
+    share.cause = Some(LifecycleCause::Expiration);
+    edit.publish(draft, share, &mut marker, FeedEvent::Published, OldBody::Discard)?;
+    share.cause = None;
+    Ok(())
 }
 
 fn remove_marker<S: CatalogRead>(
