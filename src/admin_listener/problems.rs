@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cairn_text::output::gib;
 
 use super::procedures::JobLine;
-use super::status::{DiskLine, NodeLine, ShardLine, StatusPage};
+use super::status::{DiskLine, NodeLine, PoolLine, ShardLine, StatusPage};
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Problem {
@@ -89,6 +89,7 @@ pub fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(of_catching_up(page))
         .chain(of_two_members(page))
         .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
+        .chain(page.pools.iter().filter_map(of_pool))
         .chain(of_slow_devices(page))
         .chain(of_restore(page))
         .chain(page.jobs.iter().filter_map(of_job))
@@ -146,6 +147,15 @@ fn of_disk(line: &DiskLine) -> Option<Problem> {
         }
         _ => None,
     }
+}
+
+fn of_pool(line: &PoolLine) -> Option<Problem> {
+    let PoolLine { class, geometry, across, .. } = line;
+    let text = format!(
+        "the pool of {class} ({geometry} across {across}) can lose objects with a single disk or node: give it more \
+         disks and nodes, or change it with `cairn admin class set`"
+    );
+    line.is_fragile.then(|| problem(ProblemKind::BelowFullRedundancy, text))
 }
 
 fn of_job(line: &JobLine) -> Option<Problem> {

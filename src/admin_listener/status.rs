@@ -134,6 +134,8 @@ pub struct PoolLine {
     pub free_bytes: u64,
     /// Whether enough disks work and have room for a new blob.
     pub takes_writes: bool,
+    /// Whether the pool depends on a single disk or node, although the default pool survives such a failure.
+    pub is_fragile: bool,
 }
 
 #[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use cairn_types::DiskId;
 use cairn_types::record::{record, record_choice};
 use cairn_types::s3::StorageClass;
 
-use crate::cluster_map::{ClusterMap, PlacementGroup, PlacementTarget};
+use crate::cluster_map::{ClusterMap, FailureDomain, PlacementGroup, PlacementTarget};
 
 record! {
     /// The settings of a storage class.
@@ -96,6 +96,13 @@ impl ClusterMap {
     /// Returns the target of the pool in which the blobs of `group` belong.
     pub fn target_of(&self, group: &PlacementGroup) -> PlacementTarget {
         self.pool_of(group.class).target
+    }
+
+    /// Returns whether `pool` depends on a single disk or node, although the default pool survives such a failure. A
+    /// new mapping never does, but the default pool can grow later, and `pool` can be narrowed.
+    pub fn is_fragile(&self, pool: Pool<'_>) -> bool {
+        let lacks_parity = pool.target.geometry.parity() == 0 && self.target.geometry.parity() > 0;
+        lacks_parity || pool.target.domain == FailureDomain::Disk && self.target.domain > FailureDomain::Disk
     }
 
     pub fn mapping(&self, class: StorageClass) -> Option<&ClassMapping> {

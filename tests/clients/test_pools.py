@@ -178,6 +178,17 @@ def test_the_default_pool_narrows_to_give_disks_away(own_server):
 
 
 @pytest.mark.faults
+def test_the_status_names_a_pool_that_depends_on_one_disk(own_server):
+    admin = start(own_server, 5).admin
+    admin.command("disk", "label", "hdd", "4", "5", "--narrower")
+    admin.command("class", "set", "STANDARD_IA", "--disks", "hdd")
+    assert b"can lose objects" not in admin.command("status").stdout
+    admin.command("disk", "unlabel", "5", "--narrower")
+    warning = b"the pool of STANDARD_IA (1+0 across disks) can lose objects"
+    wait_until(lambda: warning in admin.command("status").stdout, "the status warns", 10)
+
+
+@pytest.mark.faults
 def test_a_replaced_disk_inherits_its_label_and_the_pool_heals_by_itself(own_server):
     server = make_cold_pool(start(own_server))
     body = put(server, "cold", 3 * MIB, **IA)

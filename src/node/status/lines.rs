@@ -175,6 +175,7 @@ pub(super) fn pools(map: ClusterMap, disks: &[DiskLine], responses: &Responses) 
             disks: own().map(|line| line.disk).filter(|disk| !map.is_gone(DiskId(*disk))).collect(),
             free_bytes: own().filter(|line| writable.contains(&DiskId(line.disk))).map(|line| line.free_bytes).sum(),
             takes_writes: table.choose(pool.class, &|disk| writable.contains(&disk), &|_| 0, 0, &[]).is_some(),
+            is_fragile: map.is_fragile(pool),
         }
     };
     map.pools().map(line).collect()
