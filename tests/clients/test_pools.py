@@ -143,7 +143,8 @@ def test_every_kind_of_write_goes_to_the_pool_of_its_class(own_server):
     ]:
         assert reason in server.admin.refusal(*command.split())
     assert before == (class_line(server), [sorted(HOT), sorted(COLD)])
-    server.admin.command("class", "set", "STANDARD_IA", "--smallest-object", "1MiB")
+    assert b"1MiB" in server.admin.command("class", "set", "STANDARD_IA", "--smallest-object", "1MiB").stdout
+    assert b"1MiB" in server.admin.command("class", "list").stdout
     assert class_line(server) == {**before[0], "smallest_object": MIB}
 
 

@@ -59,7 +59,9 @@ fn set_text(settings: &ClassSettings) -> String {
         ),
         None => format!("{class} uses the default pool\n"),
     };
-    let smallest = settings.smallest_object.map(|bytes| format!("rules move objects from {} on\n", size_text(bytes)));
+    let smallest = settings
+        .smallest_object
+        .map(|bytes| format!("rules move objects from {} on\n", cairn_config::size_text(bytes)));
     place + &smallest.unwrap_or_default()
 }
 
@@ -72,7 +74,8 @@ fn list_text(list: &ClassList) -> String {
             None if settings.has_pool => (disks_text(&settings.disks), geometry, overhead),
             None => ("default pool".to_owned(), geometry, overhead),
         };
-        let (class, smallest) = (settings.class.clone(), settings.smallest_object.map_or_else(none, size_text));
+        let (class, smallest) =
+            (settings.class.clone(), settings.smallest_object.map_or_else(none, cairn_config::size_text));
         let (size, tiered) = (size_text(*bytes), size_text(*tiered_bytes));
         [class, place, geometry, overhead, smallest, size, tiered, blobs_to_move.to_string()]
     };

@@ -170,7 +170,11 @@ fn list(tiers: &[TierInfo]) -> String {
             tier.versions.to_string(),
             size_text(tier.bytes),
             tier.unused.to_string(),
-            if tier.bytes_per_second == 0 { "-".to_owned() } else { format!("{}/s", size_text(tier.bytes_per_second)) },
+            if tier.bytes_per_second == 0 {
+                "-".to_owned()
+            } else {
+                format!("{}/s", cairn_config::size_text(tier.bytes_per_second))
+            },
             format!("{}/{}", tier.url, tier.bucket),
         ]
     };
