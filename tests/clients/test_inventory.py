@@ -235,7 +235,7 @@ def test_the_commands_of_the_reference_order_a_report(server):
     s3.put_object(Bucket="photos", Key="k")
     [commands] = re.findall(r"```sh\n(.*?)```", (CHECKOUT / "docs/reference/s3-inventory.md").read_text(), re.DOTALL)
     aws = f'aws() {{ "{sys.executable}" -m awscli --endpoint-url {server.endpoint} "$@"; }}\n'
-    run(["sh", "-ec", aws + commands], server.environment())
+    run(["sh", "-ec", aws + commands.replace("http://127.0.0.1:9000", server.endpoint)], server.environment())
     assert len(wait_for_report(s3, "reports", "photos/daily").files) == 1
 
 

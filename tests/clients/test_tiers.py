@@ -255,7 +255,7 @@ def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remot
     environment = root_environment() | server.environment(**TIER_KEY, **endpoints)
     replace = {"https://s3.example.com": site.url, "https://s3.example.net": remote.endpoint}
     replace |= {"cairn-colder": second, "cairn-cold": site.bucket, '"Days": 30': '"Days": 1', "Days=30": "Days=900"}
-    replace |= {"aws s3api": f"aws --endpoint-url {server.endpoint} s3api"}
+    replace = {"http://127.0.0.1:9000": server.endpoint} | replace
 
     def follow(heading, words=""):
         return manual.run(heading, words, replace, environment)
