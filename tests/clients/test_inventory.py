@@ -240,6 +240,14 @@ def test_the_commands_of_the_reference_order_a_report(server):
 
 
 @pytest.mark.heavy
+def test_the_status_mentions_a_report_that_fails(own_server):
+    s3, admin = own_server.start().s3(), own_server.admin
+    put_inventory(s3, new_bucket(s3), "all", "nowhere")
+    admin.refusal("job", "run", "walk", "--wait")
+    wait_until(lambda: b"walk fails for some buckets" in admin.command("status").stdout, "the status says so", 10)
+
+
+@pytest.mark.heavy
 def test_a_new_report_comes_every_day(own_server):
     own_server.extra += ["--lifecycle-day", "1s"]
     s3 = own_server.start().s3()

@@ -52,6 +52,10 @@ fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
     page.disks.iter().try_for_each(|line| disk(line, to))?;
     page.pools.iter().try_for_each(|line| pool(line, to))?;
     page.shards.iter().try_for_each(|line| shard(line, to))?;
+    // This is no problem of the cluster: the mistake of a bucket's owner must not make `--check` fail.
+    for job in page.jobs.iter().filter(|job| !job.failed_buckets.is_empty()) {
+        writeln!(to, "the job {} fails for some buckets: see `cairn admin job list`", job.name)?;
+    }
     if let Some(groups) = &page.groups {
         writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;
     }
