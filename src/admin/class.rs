@@ -7,7 +7,6 @@ use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::{GetOpenSessions, GetTiers};
 use cairn_catalog::rows::TierState;
 use cairn_model::admin::{AdminError, Administrator, Done, Perform};
-use cairn_model::unfinished_upgrade;
 use cairn_placement::limits::MAP_AGE_MAX;
 use cairn_placement::{ClassRequest, ClusterMap, PlacementGroup, PoolRefusal, disks_text};
 use cairn_repair::change_map;
@@ -189,12 +188,7 @@ pub(crate) type PoolChange<'a> = &'a (dyn Fn(&mut ClusterMap) -> Result<(), Pool
 
 /// Fails until the upgrade is finished. A gateway of format 1 would put any blob into any pool.
 pub(crate) async fn require_pools(by: &Administrator) -> Result<(), AdminError> {
-    match unfinished_upgrade(&by.model, LIFECYCLE_FORMAT).await? {
-        Some(advice) => {
-            Err(AdminError::NeedsUpgrade(format!("labels and class mappings need a finished upgrade. {advice}")))
-        }
-        None => Ok(()),
-    }
+    by.require_format(LIFECYCLE_FORMAT, "labels and class mappings").await
 }
 
 /// Returns the map as it would be after `change`.

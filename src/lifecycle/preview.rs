@@ -96,9 +96,7 @@ impl Perform for PreviewLifecycle {
     }
 
     async fn perform(self, by: &Administrator) -> Result<LifecyclePreview, AdminError> {
-        if let Some(advice) = cairn_model::unfinished_upgrade(&by.model, LIFECYCLE_FORMAT).await? {
-            return Err(AdminError::NeedsUpgrade(format!("lifecycle rules need a finished upgrade. {advice}")));
-        }
+        by.require_format(LIFECYCLE_FORMAT, "lifecycle rules").await?;
         let (namespace, name) = self.bucket.split_once(':').unwrap_or(("", &self.bucket));
         let query = FindBucket { namespace: namespace.to_owned(), name: name.to_owned(), ..FindBucket::default() };
         let loaded = Loaded::find(&by.model, query).await.map_err(|error| self.error_of(error))?;

@@ -6,7 +6,16 @@ use cairn_runtime::boxed;
 use cairn_types::{FormatNumber, ShardId};
 
 use crate::Model;
+use crate::admin::{AdminError, Administrator};
 use crate::limits::CATALOG_WAIT_MAX;
+
+impl Administrator {
+    /// Fails until the cluster has reached `format`. The message begins with `features`, such as "tiers".
+    pub async fn require_format(&self, format: FormatNumber, features: &str) -> Result<(), AdminError> {
+        let Some(advice) = unfinished_upgrade(&self.model, format).await? else { return Ok(()) };
+        Err(AdminError::NeedsUpgrade(format!("{features} need a finished upgrade. {advice}")))
+    }
+}
 
 /// Returns `None` if the cluster has reached `format`. Otherwise returns a sentence that says how to get there.
 #[boxed]

@@ -15,14 +15,12 @@ use cairn_catalog::query::{GetTiers, ListTierObjects};
 use cairn_catalog::rows::{TierList, TierObjectState, TierRow, TierState};
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
-use cairn_model::limits::CATALOG_WAIT_MAX;
-use cairn_model::unfinished_upgrade;
-use cairn_runtime::Instant;
 use serde::{Deserialize, Serialize};
 
 pub use self::check::{CheckTier, LostOnTier, TierChecked};
 use self::check::{probed, require_objects, require_readable};
 pub use self::settings::{TierKey, TierSettings};
+use super::redundancy::deadline;
 
 const KEEP_DELETED_DEFAULT_MILLIS: u64 = 7 * 86_400_000;
 
@@ -328,16 +326,10 @@ async fn describe(by: &Administrator, row: TierRow) -> Result<TierInfo, AdminErr
 }
 
 async fn read_list(by: &Administrator) -> Result<TierList, AdminError> {
-    match unfinished_upgrade(&by.model, LIFECYCLE_FORMAT).await? {
-        Some(advice) => Err(AdminError::NeedsUpgrade(format!("tiers need a finished upgrade. {advice}"))),
-        None => Ok(by.ask(GetTiers).await?),
-    }
+    by.require_format(LIFECYCLE_FORMAT, "tiers").await?;
+    Ok(by.ask(GetTiers).await?)
 }
 
 fn about(name: &str) -> String {
     Entity::Tier(name.escape_debug().to_string()).to_string()
-}
-
-fn deadline(by: &Administrator) -> Instant {
-    by.model.context().clock.now() + CATALOG_WAIT_MAX
 }
