@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::{GetOpenSessions, GetTiers};
 use cairn_catalog::rows::TierState;
+use cairn_erasure::limits::BLOB_BYTES_MAX;
 use cairn_model::admin::{AdminError, Administrator, Done, Perform};
 use cairn_placement::limits::MAP_AGE_MAX;
 use cairn_placement::{ClassRequest, ClusterMap, PlacementGroup, PoolRefusal, disks_text};
@@ -240,7 +241,9 @@ async fn check_room(by: &Administrator, map: &ClusterMap, class: StorageClass) -
     let usage = cluster_usage(by.model.metadata(), deadline(by)).await?;
     let bytes = usage.bytes.get(&class).unwrap_or(&0).saturating_sub(*usage.tiered_bytes.get(&class).unwrap_or(&0));
     let blobs: u64 = groups_of(map, &counts, class).map(|(_, blobs)| blobs).sum();
-    let needed = (growth * bytes as f64 / blobs as f64) as u64;
+    // `bytes` includes the objects that had the class before it had a pool. They stay where they are.
+    let blob_bytes = bytes.div_ceil(blobs.max(1)).min(BLOB_BYTES_MAX);
+    let needed = (growth * blob_bytes as f64) as u64;
     let room = redundancy::room_on(by, map, pool.label).await?;
     if needed <= room {
         return Ok(());
