@@ -83,6 +83,12 @@ pub(crate) const CHORE_PAUSE: Duration = Duration::from_secs(5);
 /// Time after which failed work is tried again.
 pub(crate) const CHORE_RETRY_PAUSE: Duration = Duration::from_secs(10);
 
+/// The same for the download of an object that the tier has lost or changed.
+pub(crate) const DAMAGED_RETRY_PAUSE: Duration = Duration::from_secs(3_600);
+
+/// Such objects that the job remembers, with their errors. Further ones get the shorter pause.
+pub(crate) const DAMAGED_OBJECTS_MAX: usize = 10_000;
+
 /// Time between two listings of a whole tier. Providers charge for listings.
 pub(crate) const AUDIT_PAUSE: Duration = Duration::from_secs(24 * 3_600);
 

@@ -89,7 +89,7 @@ impl TierWork<'_> {
     }
 
     async fn copy_back(&self, row: TierObjectRow) -> Result<(), MoveError> {
-        self.mover.objects.copy_back(row.bucket, &row.key, row.order, None).await?;
+        self.unless_damaged(&row, self.mover.objects.copy_back(row.bucket, &row.key, row.order, None)).await?;
         self.pass.count("versions copied back", 1);
         Ok(())
     }
@@ -123,7 +123,8 @@ impl TierWork<'_> {
         }
         let version = self.mover.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?;
         if let Some(version) = version.filter(|version| version.body.tier().is_some_and(|at| at.object == row.object)) {
-            self.mover.objects.recall(row.bucket, &row.key, &version, version.meta.class).await?;
+            let recall = self.mover.objects.recall(row.bucket, &row.key, &version, version.meta.class);
+            self.unless_damaged(&row, recall).await?;
             self.pass.count("versions copied back", 1);
         }
         Ok(())

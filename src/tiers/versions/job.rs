@@ -13,6 +13,7 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 
+use super::damaged::DamagedObjects;
 use super::mover::Mover;
 use super::rows::TierWork;
 use crate::limits::{AUDIT_PAUSE, AUDIT_RETRY_PAUSE, CHORE_PAUSE, CHORE_RETRY_PAUSE, JOB_TICK};
@@ -21,6 +22,7 @@ use crate::limits::{AUDIT_PAUSE, AUDIT_RETRY_PAUSE, CHORE_PAUSE, CHORE_RETRY_PAU
 pub struct TierJob {
     mover: Mover,
     last_runs: Mutex<BTreeMap<TierChore, LastRun>>,
+    damaged: DamagedObjects,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,7 +127,7 @@ impl Job for TierJob {
 
 impl TierJob {
     pub fn new(mover: Mover) -> Self {
-        Self { mover, last_runs: Mutex::default() }
+        Self { mover, last_runs: Mutex::default(), damaged: DamagedObjects::default() }
     }
 
     /// Returns the tiers of this replicator. The roster divides them like buckets, by a number made from the name.
@@ -155,7 +157,8 @@ impl TierJob {
     }
 
     async fn run_chore(&self, pass: &Pass, chore: TierChore) -> TierChore {
-        let (work, request) = (TierWork { mover: &self.mover, pass, tier: &chore.tier }, pass.request());
+        let (work, request) =
+            (TierWork { mover: &self.mover, pass, tier: &chore.tier, damaged: &self.damaged }, pass.request());
         let running = match chore.chore {
             Chore::Restore => work.make_copies().boxed(),
             Chore::ExpireCopies => work.expire_copies().boxed(),

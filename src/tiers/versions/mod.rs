@@ -2,6 +2,7 @@
 
 mod audit;
 mod copies;
+mod damaged;
 mod error;
 mod garbage;
 mod job;

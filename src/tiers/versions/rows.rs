@@ -11,6 +11,7 @@ use cairn_types::{ShardId, UnixMillis};
 use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, stream};
 
+use super::damaged::DamagedObjects;
 use super::error::MoveError;
 use super::mover::Mover;
 use crate::limits::{OBJECTS_AT_ONCE, ROWS_PER_PAGE};
@@ -31,6 +32,7 @@ pub(super) struct TierWork<'a> {
     pub(super) mover: &'a Mover,
     pub(super) pass: &'a Pass,
     pub(super) tier: &'a str,
+    pub(super) damaged: &'a DamagedObjects,
 }
 
 type Action<'a> = dyn Fn(ShardId, TierObjectRow) -> BoxFuture<'a, Result<(), MoveError>> + Sync + 'a;

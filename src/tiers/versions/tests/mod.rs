@@ -19,9 +19,9 @@ use futures::{StreamExt, future, stream};
 
 use self::support::{Cluster, crash_at, simulate};
 use super::label::VersionLabel;
-use super::{CheckPosition, MoveError};
+use super::{CheckPosition, MoveError, TierJob};
 use crate::fake::Fault;
-use crate::limits::MOVE_SILENCE_MAX;
+use crate::limits::{DAMAGED_RETRY_PAUSE, MOVE_SILENCE_MAX};
 
 /// Two parts with one fragment each, and an inline part.
 const PARTS: &[u64] = &[700, 20, 300];
@@ -212,5 +212,26 @@ fn a_hung_tier_and_a_lost_object_delay_no_other_restore() {
             next = step.next;
         }
         assert_eq!(lost, [key("lost")]);
+    });
+}
+
+#[test]
+fn a_damaged_object_is_downloaded_again_only_after_an_hour() {
+    simulate(async |cluster| {
+        cluster.write("key", &[5_000]).await;
+        cluster.move_to("key", "deep").await.unwrap();
+        cluster.restore("key", 600).await;
+        let job = TierJob::new(cluster.mover.clone());
+        let read_after = async |seconds| {
+            cluster.sleep(seconds).await;
+            cluster.run_pass(&job).await;
+            cluster.read("key").await
+        };
+        // The second change of the bit mends the object.
+        for _ in 0..2 {
+            cluster.deep.damage(&cluster.deep.names()[0]);
+            assert_eq!(read_after(60).await, Err(ARCHIVED));
+        }
+        read_after(DAMAGED_RETRY_PAUSE.as_secs()).await.unwrap();
     });
 }

@@ -218,7 +218,10 @@ impl Cluster {
     }
 
     pub(super) async fn run_job(&self) {
-        let job = TierJob::new(self.mover.clone());
+        self.run_pass(&TierJob::new(self.mover.clone())).await;
+    }
+
+    pub(super) async fn run_pass(&self, job: &TierJob) {
         job.run(&Pass::alone(job.plan(), self.base.session.clone())).await.unwrap();
     }
 
