@@ -74,6 +74,10 @@ fn fault(row: &TierRow) -> Option<&'static str> {
         (is_word(&row.bucket, "-_."), "the bucket must be a name alone, such as cold-data"),
         (is_word(&row.region, "-_."), "the region must be a name such as eu-west-1"),
         (!row.access_key.is_empty(), "a tier needs an access key and a secret key"),
+        (
+            row.authority.is_empty() || row.endpoint.starts_with("https://"),
+            "an authority needs an https:// URL; --authority '' removes it",
+        ),
         (!row.authority.contains("PRIVATE KEY"), "the authority contains a private key: give only certificates"),
         (
             row.bandwidth == 0 || row.bandwidth >= BANDWIDTH_MIN,
