@@ -311,6 +311,51 @@ def test_a_new_location_must_hold_every_object_and_a_used_tier_stays(site, remot
 
 
 @pytest.mark.faults
+def test_objects_of_every_form_survive_renames_appends_and_recalls_and_leave_with_their_bucket(site):
+    site.add("--keep-deleted", "0s")
+    s3, admin, bodies = site.s3, site.cli.text, {name: body_of(name, 40_000) for name in ENCRYPTIONS}
+    # The garbage of each move must not touch the parts that come back before it is collected.
+    admin("job", "pause", "collect")
+    for name, options in ENCRYPTIONS.items():
+        s3.put_object(**at(name), Body=bodies[name], StorageClass=COLD, **options)
+    for name, parts in {"empty-end": [body_of("part", 5 * MIB), b""], "tiny": [b"abc"]}.items():
+        bodies[name] = b"".join(parts)
+        complete_upload(s3, at(name), begin_upload(s3, at(name), parts, StorageClass=COLD))
+
+    def secret(key):
+        return CUSTOMER if key.startswith("customer") else {}
+
+    def assert_whole():
+        assert [key for key, body in bodies.items() if site.read(key, **secret(key)) != body] == []
+
+    def move_all():
+        admin("class", "set", COLD, "--tier", "cold")
+        site.wait(versions=len(bodies))
+        admin("class", "unset", COLD)
+        assert_whole()
+
+    for size in (10, 20_000):
+        move_all()
+        for old in list(bodies):
+            new, tail = old + "2", body_of(old, size)
+            s3.rename_object(**at(new), RenameSource=old)
+            s3.put_object(**at(new), Body=tail, WriteOffsetBytes=len(bodies[old]), **secret(new))
+            bodies[new] = bodies.pop(old) + tail
+    admin("collect")
+    move_all()
+    s3.copy_object(**at("managed22"), CopySource=at("managed22"), StorageClass=COLD, MetadataDirective="REPLACE")
+    admin("tier", "recall", "cold")
+    site.wait(versions=0, unused=0)
+    admin("collect")
+    admin("tier", "set", "cold", "--state", "open")
+    move_all()
+    s3.delete_objects(Bucket="photos", Delete={"Objects": [{"Key": key} for key in bodies]})
+    s3.delete_bucket(Bucket="photos")
+    site.wait(versions=0, unused=0)
+    assert site.objects() == {}
+
+
+@pytest.mark.faults
 def test_the_key_of_a_tier_can_come_from_standard_input(site):
     def tier(lines, *words):
         return admin_cli(site.server).run("tier", *words, "--key-stdin", input="\n".join([*lines, ""]).encode())
@@ -428,6 +473,7 @@ def test_a_tier_may_have_its_own_authority_and_another_region(site, tmp_path):
     authority = tmp_path / "ca.crt"
     flags = ["--tls-certificate", tmp_path / "tier.crt", "--tls-key", tmp_path / "tier.key", "--region", "eu-west-3"]
     with small_server(tmp_path / "secure", *flags) as secure:
+        assert "https" in site.refusal("add", "x", "--url", site.url, "--bucket", site.bucket, "--authority", authority)
         site.url = f"https://{secure.host}"
         client = new_client("s3", secure, "eu-west-3", site.url, Config(proxies={}), verify=str(authority))
         client.create_bucket(Bucket=site.bucket, CreateBucketConfiguration={"LocationConstraint": "eu-west-3"})
