@@ -92,7 +92,9 @@ impl Perform for SetClass {
         require_pools(by).await?;
         self.require_open_tier(by).await?;
         let change = |map: &mut ClusterMap| match &request {
-            Some(request) => map.set_class(class, request.clone(), self.smallest_object.or(map.smallest_moved(class))),
+            Some(request) => {
+                map.set_class(class, request.clone(), self.smallest_object.or_else(|| map.smallest_moved(class)))
+            }
             None => map.set_smallest_moved(class, self.smallest_object),
         };
         let map = change_class(by, class, &change).await?;

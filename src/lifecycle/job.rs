@@ -153,7 +153,7 @@ impl Job for WalkJob {
 async fn look(turns: &Turns<'_>, pause: Duration) -> Event {
     turns.clock().sleep(pause).await;
     // The request comes first, so that the list has every rule that was set before the request.
-    let request = turns.pass.take_new_request().or(turns.pass.request());
+    let request = turns.pass.take_new_request().or_else(|| turns.pass.request());
     Event::Looked { buckets: buckets_to_walk(turns.model).await, request }
 }
 

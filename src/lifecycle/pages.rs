@@ -86,7 +86,7 @@ impl Prefixes {
         prefixes.sort_unstable();
         prefixes.dedup_by(|inner, outer| inner.starts_with(*outer));
         let range = |prefix: &str| {
-            let end = successor(prefix.as_bytes()).map_or(VersionCursor::end().raw, Bytes::from);
+            let end = successor(prefix.as_bytes()).map_or_else(|| VersionCursor::end().raw, Bytes::from);
             Bytes::copy_from_slice(prefix.as_bytes())..end
         };
         Self(prefixes.into_iter().map(range).collect())

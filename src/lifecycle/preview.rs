@@ -106,7 +106,7 @@ impl Perform for PreviewLifecycle {
 
         let clock = &by.model.context().clock;
         let ruled = RuledBucket::new(&by.model, &loaded.bucket, Some(rules), &loaded.map);
-        let mut preview = LifecyclePreview::new(rules, self.at.map_or(clock.wall(), UnixMillis));
+        let mut preview = LifecyclePreview::new(rules, self.at.map_or_else(|| clock.wall(), UnixMillis));
         preview.read(&ruled, &mut place, clock).await.map_err(|error| self.error_of(error))?;
         preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
         Ok(preview)

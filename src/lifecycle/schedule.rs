@@ -159,7 +159,7 @@ impl Schedule {
         self.walks.end(order.bucket);
         let Some(entry) = self.buckets.get_mut(&order.bucket) else { return };
         entry.ordered = Some(order);
-        entry.name = report.name.or(entry.name.take());
+        entry.name = report.name.or_else(|| entry.name.take());
         entry.is_interrupted = report.is_interrupted;
         entry.problems = report.problems;
         if let Some(state) = report.state {

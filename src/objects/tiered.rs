@@ -89,7 +89,7 @@ impl Objects {
                 Some(part) => (part.offset..part.offset + part.length, self.settings().inline_bytes()),
                 None => (0..place.object.length, 0),
             };
-            let class = class.unwrap_or(found.version().meta.class);
+            let class = class.unwrap_or_else(|| found.version().meta.class);
             let target = StageTarget {
                 bucket,
                 key: key.clone(),

@@ -33,7 +33,7 @@ pub fn growth(map: &ClusterMap) -> Option<Growth> {
     let mut found = Growth { target: map.target, class_targets: Vec::new(), groups: Vec::new() };
     for pool in map.pools() {
         let Some(target) = next_target(map, pool) else { continue };
-        let next = found.groups.last().or(map.groups.last()).map_or(GroupId(1), |group| group.id.next());
+        let next = found.groups.last().or_else(|| map.groups.last()).map_or(GroupId(1), |group| group.id.next());
         let groups = Grower { map, pool: Pool { target, ..pool }, next, groups: Vec::new() }.missing_groups();
         if pool.is_default() {
             found.target = target;

@@ -41,7 +41,7 @@ impl RestoreRequest {
             Ok(days @ 1..=RESTORE_DAYS_MAX) => Ok(Self { days }),
             _ => {
                 let message = format!("Days must be between 1 and {RESTORE_DAYS_MAX}.");
-                Err(S3Error::invalid_argument("Days", &days.to_string(), message))
+                Err(S3Error::invalid_argument("Days", days.to_string(), message))
             }
         }
     }

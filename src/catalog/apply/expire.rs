@@ -148,7 +148,7 @@ impl<'a> KeyExpiry<'a> {
 }
 
 fn require_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
-    check_removable(version, draft.now, Bypass::No).or(refuse(Refusal::ActionRefused(ActionOutcome::Locked)))
+    check_removable(version, draft.now, Bypass::No).or_else(|_| refuse(Refusal::ActionRefused(ActionOutcome::Locked)))
 }
 
 /// Aborts uploads until a key lies in another shard.

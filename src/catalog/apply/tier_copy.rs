@@ -56,7 +56,7 @@ impl<'a> PlaceEdit<'a> {
     fn store_place<S: CatalogRead>(self, draft: &mut Draft<'_, S>, mut place: TierPlace) -> Result<(), Halt> {
         if place.has_copy() && place.recalled {
             tier_objects::mark_unused(draft, &place.object)?;
-            let body = place.upload.map(BodyPlace::Upload).or(place.runs.map(BodyPlace::Runs));
+            let body = place.upload.map(BodyPlace::Upload).or_else(|| place.runs.map(BodyPlace::Runs));
             return self.store(draft, body.ok_or(Refusal::OutOfBounds)?);
         }
         if place.has_copy() {

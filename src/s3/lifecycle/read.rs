@@ -171,7 +171,7 @@ fn read_noncurrent(
         }
     }
     // A transition may leave out 0 days, as in `read_transition`. An expiration must name its days.
-    let days = days.or((days_min == 0).then_some(0)).ok_or_else(|| missing("NoncurrentDays"))?;
+    let days = days.or_else(|| (days_min == 0).then_some(0)).ok_or_else(|| missing("NoncurrentDays"))?;
     Ok((NoncurrentAge { days, kept }, class))
 }
 

@@ -88,7 +88,7 @@ impl TierWork<'_> {
             self.pass.count("objects compared", page.listed.len() as u64);
             after = page.end;
             if after.is_none() {
-                return first.map_or(failures.into_result(), |first| Err(MoveError::Lost { count, first }));
+                return first.map_or_else(|| failures.into_result(), |first| Err(MoveError::Lost { count, first }));
             }
         }
     }
@@ -118,7 +118,8 @@ impl Mover {
             Ok(())
         };
         let stepped: Result<(), MoveError> = step.await;
-        check.failure = stepped.and(failures.into_result()).err().map(|error| (tier.row().name.clone(), error));
+        check.failure =
+            stepped.and_then(|()| failures.into_result()).err().map(|error| (tier.row().name.clone(), error));
         check.next = Some(CheckPosition { listings_done: from.listings_done + usize::from(after.is_none()), after });
         Ok(check)
     }

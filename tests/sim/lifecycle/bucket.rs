@@ -171,7 +171,7 @@ impl Bucket {
             Deed::Change(changed) if changed.is(&new) => changed.clone(),
             _ => self.versions.iter().find(|old| old.is(&new)).cloned().unwrap_or(new),
         };
-        let superseded = known.superseded.or((text("IsLatest") == "false").then_some(self.listed));
+        let superseded = known.superseded.or_else(|| (text("IsLatest") == "false").then_some(self.listed));
         Version { class: text("StorageClass"), superseded, ..known }
     }
 

@@ -102,7 +102,7 @@ impl Interval<'_> {
             return true;
         }
         let may_be_superseded = self.is_written(&old.key) || (!is_marker && self.may_expire(old));
-        let Some(since) = old.superseded.or(may_be_superseded.then_some(self.began)) else { return false };
+        let Some(since) = old.superseded.or_else(|| may_be_superseded.then_some(self.began)) else { return false };
         let newer = self.history(&old.key).take_while(|other| !other.is(old)).count();
         let is_spare = |kept| kept == 0 || newer > kept;
         self.is_due(old, since, |action| matches!(action, Action::ExpireNoncurrent { kept } if is_spare(kept)))

@@ -120,7 +120,7 @@ fn size(text: &str) -> Result<u64> {
         let unit = unit.strip_suffix('b').unwrap_or(unit);
         let (letter, base) = unit.strip_suffix('i').map_or((unit, 1_000_u64), |letter| (letter, 1_024));
         let (_, power) = ["", "k", "m", "g", "t"].into_iter().zip(0..).find(|(known, _)| *known == letter)?;
-        let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
+        let (whole, fraction) = number.trim().split_once('.').unwrap_or_else(|| (number.trim(), ""));
         let digits: u64 = [whole, fraction].concat().parse().ok()?;
         Some(digits.checked_mul(base.pow(power))? / 10_u64.checked_pow(fraction.len().try_into().ok()?)?)
     };
