@@ -171,6 +171,6 @@ def test_a_restored_backup_finds_versions_that_moved_or_were_deleted_later(own_s
         assert server.admin.show("metadata", "check-restore")["lost"] == []
         server.admin.command("metadata", "finish-restore")
         server.admin.command("tier", "set", "cold", "--keep-deleted", "0s")
+        wait_until(lambda: len(names_in(tier.s3(), "tier")) == 2, "the object of the later version leaves the tier")
         wait_for_counts(server, "cold", versions=2, unused=0)
-        assert len(names_in(tier.s3(), "tier")) == 2
         assert_holds(server, bodies)

@@ -75,9 +75,6 @@ pub(super) struct Page {
 
 impl TierWork<'_> {
     pub(super) async fn audit(&self) -> Result<(), MoveError> {
-        if self.pass.request().is_none() && self.mover.is_frozen().await? {
-            return Ok(());
-        }
         let (mut after, mut failures, mut count, mut first) = (None, Failures::default(), 0, None);
         loop {
             let tier = self.mover.store.get(self.tier).await?;

@@ -10,7 +10,7 @@ use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
 use cairn_types::BucketId;
 use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, future};
 use parking_lot::Mutex;
 
 use super::damaged::DamagedObjects;
@@ -159,11 +159,15 @@ impl TierJob {
     async fn run_chore(&self, pass: &Pass, chore: TierChore) -> TierChore {
         let (work, request) =
             (TierWork { mover: &self.mover, pass, tier: &chore.tier, damaged: &self.damaged }, pass.request());
+        // During an unfinished restore, the comparison makes no garbage. So it runs again after the restore.
+        let is_put_off = chore.chore == Chore::Audit && self.mover.is_frozen().await.unwrap_or(true);
+        let is_asked_for = request > self.last_runs.lock().get(&chore).and_then(|last| last.request);
         let running = match chore.chore {
             Chore::Restore => work.make_copies().boxed(),
             Chore::ExpireCopies => work.expire_copies().boxed(),
             Chore::Recall => work.recall().boxed(),
             Chore::Garbage => work.collect_garbage().boxed(),
+            Chore::Audit if is_put_off && !is_asked_for => future::ok(()).boxed(),
             Chore::Audit => work.audit().boxed(),
         };
         let failure = running.await.err().map(JobError::from);
@@ -171,7 +175,8 @@ impl TierJob {
             Some(failure) => pass.fail_bucket(&chore.title(), failure),
             None => pass.clear_bucket(&chore.title()),
         }
-        let next = self.mover.context.clock.now() + chore.chore.pause(failure.as_ref());
+        let pause = if is_put_off { CHORE_PAUSE } else { chore.chore.pause(failure.as_ref()) };
+        let next = self.mover.context.clock.now() + pause;
         self.last_runs.lock().insert(chore.clone(), LastRun { request, next, failure });
         chore
     }
