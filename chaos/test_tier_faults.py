@@ -126,6 +126,11 @@ def test_killing_seaweedfs_or_the_server_during_moves_loses_nothing_and_leaves_n
             victim.daemon.kill()
             victim.start()
         server.admin.command("tier", "set", "cold", "--bandwidth", "0")
+        wait_for_counts(server, "cold", versions=len(bodies))
+        # Moves were interrupted when the killed process left the roster. Their intents last for five minutes, or until
+        # their session ends. The simulator waits for the five minutes.
+        assert server.stop() == 0
+        server.start()
         wait_for_counts(server, "cold", versions=len(bodies), moving=0, unused=0)
         wait_until_disks_are_empty(server)
         assert_holds(server, bodies)

@@ -285,7 +285,7 @@ def test_a_hung_tier_delays_only_its_own_moves_and_shows_in_the_metric(server, h
     s3, wire = server.start().s3(), Wire([hasty.address])
     request.addfinalizer(wire.close)
     hasty.s3().create_bucket(Bucket="tier")
-    add_tier(server, "cold", wire.url, "tier")
+    add_tier(server, "cold", wire.url.replace("https", "http"), "tier")
     server.admin.command("class", "set", "GLACIER", "--tier", "cold")
     wire.freeze()
     for bucket in ("ruled", "plain"):

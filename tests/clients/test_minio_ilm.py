@@ -76,9 +76,9 @@ def test_mc_adds_lists_exports_imports_and_removes_rules(ilm, s3, bucket):
 
 def test_mc_sets_transitions_after_0_days(ilm, s3, bucket):
     noncurrent = "--noncurrent-transition-days 0 --noncurrent-transition-tier GLACIER"
-    ilm(f"rule add c/{bucket} --transition-days 0 --transition-tier STANDARD_IA {noncurrent}")
+    ilm(f"rule add c/{bucket} --transition-days 0 --transition-tier GLACIER_IR {noncurrent}")
     [found] = rules_of(s3, bucket)
-    assert found["Transitions"] == [{"Days": 0, "StorageClass": "STANDARD_IA"}]
+    assert found["Transitions"] == [{"Days": 0, "StorageClass": "GLACIER_IR"}]
     assert found["NoncurrentVersionTransitions"] == [{"NoncurrentDays": 0, "StorageClass": "GLACIER"}]
 
 
