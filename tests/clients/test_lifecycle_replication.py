@@ -106,3 +106,17 @@ def test_emptying_the_source_uncovers_no_replica_whose_original_has_expired(regi
     regions.wait_in_step(bucket)
     assert contents(regions.west, bucket) == {key: ["marker", "STANDARD"] for key in ("deleted", "overwritten")}
     assert regions.verify(bucket)["equal"]
+
+
+def test_undoing_a_delete_brings_back_a_replica_that_has_outlived_its_original(regions):
+    bucket, east = regions.replicate("logs"), regions.east.s3()
+    east.put_object(Bucket=bucket, Key="key", Body=b"x")
+    set_rules(regions.east, bucket, {"": PURGE})
+    wait_for_contents(regions.east, bucket, {})
+    east.delete_bucket_lifecycle(Bucket=bucket)
+    regions.wait_in_step(bucket)
+    marker = east.delete_object(Bucket=bucket, Key="key")["VersionId"]
+    wait_for_contents(regions.west, bucket, {"key": ["marker", "STANDARD"]})
+    east.delete_object(Bucket=bucket, Key="key", VersionId=marker)
+    regions.wait_in_step(bucket)
+    assert contents(regions.west, bucket) == {"key": ["STANDARD"]}

@@ -18,7 +18,7 @@ use cairn_types::{UnixMillis, VersionOrder};
 use super::body::place_body;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use super::key_edit::{KeyEdit, OldBody};
+use super::key_edit::{KeyEdit, OldBody, find_head};
 use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
 use super::{arriving_upload, late_arrival, removal, sender, tier_copy};
@@ -143,6 +143,9 @@ pub(super) fn note_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &N
         return Ok(Arrived::Unchanged);
     }
     (replica.removed_at_source, replica.expired_at_source) = (true, command.expired);
+    replica.stayed_current = command.expired
+        && find_head(draft.state, terms.scope.bucket, &terms.scope.key)?
+            .is_some_and(|head| head.latest == command.order);
     draft.put(key, &version);
     Ok(Arrived::Changed)
 }

@@ -72,7 +72,8 @@ pub(super) fn keep_expired_hidden<S: CatalogRead>(
         return Ok(());
     };
     let current: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, head.latest))?;
-    if current.is_expired_at_source() {
+    // A replica that clients could read after the expiration must return when a later write or delete is undone.
+    if current.replica.as_ref().is_some_and(|replica| replica.expired_at_source && !replica.stayed_current) {
         add_marker(draft, share, edit, scope, &current, current.order)?;
     }
     Ok(())

@@ -70,6 +70,8 @@ record! {
         8 => pub retentions: Option<Retentions>,
         /// Whether the removal at the source was an expiration. Needs format 2.
         9 => pub expired_at_source: bool,
+        /// Whether the replica was the current version here when its original expired. Needs format 2.
+        10 => pub stayed_current: bool,
     }
 }
 
