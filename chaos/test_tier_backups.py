@@ -10,6 +10,7 @@ from harness.steady_load import MIB
 from harness.tiers import add_tier, names_in, small_server, tier_info, wait_for_counts, wait_until_disks_are_empty
 from harness.waiting import wait_until
 from harness.wire import Wire
+from test_faults import mount, unmount
 from test_restore import lose_metadata, restore_server
 from test_tier_faults import COLD, assert_holds, put, start
 
@@ -148,3 +149,23 @@ def test_a_tier_that_is_empty_in_the_backup_cannot_be_removed_before_the_finish(
     move_the_only_version(own_server)
     return_to_the_backup(own_server)
     assert b"finish-restore" in own_server.admin.command("tier", "remove", "cold", check=False).stderr
+
+
+def test_a_recall_keeps_the_only_copy_while_its_disks_are_away(own_server, tmp_path):
+    server = own_server.start()
+    server.s3().create_bucket(Bucket="photos")
+    with small_server(tmp_path) as tier:
+        tier.s3().create_bucket(Bucket="tier")
+        add_tier(server, "cold", tier.endpoint, "tier", "--archive")
+        bodies = put(server, {"cat": 2 * MIB})
+        move_the_only_version(server)
+        restore_object(server, "cat")
+        tier.s3().delete_object(Bucket="tier", Key=names_in(tier.s3(), "tier")[0])
+        assert server.stop() == 0
+        away = unmount(sorted(server.disks(), key=lambda disk: (disk / "metadata").exists())[:3])
+        server.launch()
+        wait_until(lambda: server.admin.command("tier", "recall", "cold", check=False).returncode == 0, "a recall")
+        server.admin.command("job", "run", "tiers", "--wait", check=False)
+        assert server.stop() == 0
+        mount(away)
+        assert_holds(server.start(), bodies)

@@ -10,7 +10,7 @@ use std::time::Duration;
 use cairn_catalog::command::{CopyFromTier, DropTierCopy, KeyScope, RecallVersion, RestoreVersion};
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::Restoring;
-use cairn_catalog::rows::VersionRow;
+use cairn_catalog::rows::{TierObject, VersionRow};
 use cairn_runtime::boxed;
 use cairn_types::s3::StorageClass;
 use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ObjectKey, VersionOrder};
@@ -19,7 +19,7 @@ use futures::TryStreamExt;
 use crate::bucket_view::BucketView;
 use crate::error::{ObjectError, StageError, StreamError};
 use crate::objects::Objects;
-use crate::read::{OpenVersion, TierReader};
+use crate::read::{OpenVersion, TierFailure, TierRange, TierReader};
 use crate::stage::StageTarget;
 
 impl Objects {
@@ -57,6 +57,11 @@ impl Objects {
         if let Some(place) = version.body.tier().filter(|place| place.copied > 0 && !place.recalled)
             && !(place.has_copy() && self.is_readable(bucket, key, order).await?)
         {
+            // The disks of the copy may only be away for a while, and the tier may have lost its object.
+            if place.has_copy() {
+                let read = self.read_on_tier(bucket, key, &place.object).await;
+                read.map_err(|failure| ObjectError::Tiered(StreamError::Tier(failure)))?;
+            }
             let command = DropTierCopy { scope: scope.clone(), order, again: true, ..DropTierCopy::default() };
             match self.0.submit(scope.clone(), command, None).await {
                 Ok(()) | Err(ObjectError::VersionChanged) => {}
@@ -68,6 +73,19 @@ impl Objects {
             Err(ObjectError::VersionChanged) => Ok(()),
             Err(error) => Err(error),
         }
+    }
+
+    /// Reads all bytes of a tier's object, even if its version has a local copy.
+    async fn read_on_tier(&self, bucket: BucketId, key: &ObjectKey, object: &TierObject) -> Result<(), TierFailure> {
+        let reader = self.0.tiers.get().ok_or_else(|| TierFailure::unavailable("this process reads no tiers"))?;
+        let range = TierRange {
+            object: object.clone(),
+            range: 0..object.length,
+            bucket,
+            key: key.clone(),
+            is_background: true,
+        };
+        reader.read(range).map_ok(drop).try_collect::<()>().await
     }
 
     /// Completes the local copy for which a restore or a recall waits. The bytes go to the pool of `class`, or else to

@@ -35,7 +35,7 @@ pub struct TierFailure {
 }
 
 impl TierFailure {
-    pub(super) fn unavailable(message: &str) -> Self {
+    pub(crate) fn unavailable(message: &str) -> Self {
         Self { kind: ErrorKind::Unavailable, message: message.to_owned() }
     }
 }
