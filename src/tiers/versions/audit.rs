@@ -115,6 +115,9 @@ impl Mover {
             Ok(())
         };
         let stepped: Result<(), MoveError> = step.await;
+        if stepped.is_err() && self.is_frozen().await? {
+            self.restart_recalls(&tier.row().name).await?;
+        }
         check.failure =
             stepped.and_then(|()| failures.into_result()).err().map(|error| (tier.row().name.clone(), error));
         check.next = Some(CheckPosition { listings_done: from.listings_done + usize::from(after.is_none()), after });
@@ -226,6 +229,24 @@ impl Mover {
                 || !self.objects.is_readable(row.bucket, &row.key, version.order).await?)
         {
             self.drop_copy(row.clone(), true).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes unfinished recalls begin again, without asking the tier. Their first parts may have been deleted after
+    /// the backup, and nothing reads these parts before the version leaves the tier.
+    async fn restart_recalls(&self, tier: &str) -> Result<(), MoveError> {
+        let (queue, max) = (Some(TierObjectState::Recalled), ENTRIES_PER_QUERY_MAX as u32);
+        for shard in self.shards().await? {
+            let mut cursor = Some(ListTierObjects { tier: tier.to_owned(), queue, max, ..ListTierObjects::default() });
+            while cursor.is_some() {
+                for row in self.next_rows(shard, &mut cursor).await? {
+                    let version = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?;
+                    if version.is_some_and(|version| version.body.tier().is_some_and(|place| place.copied > 0)) {
+                        self.drop_copy(row, true).await?;
+                    }
+                }
+            }
         }
         Ok(())
     }
