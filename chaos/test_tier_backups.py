@@ -151,7 +151,7 @@ def test_a_tier_that_is_empty_in_the_backup_cannot_be_removed_before_the_finish(
     assert b"finish-restore" in own_server.admin.command("tier", "remove", "cold", check=False).stderr
 
 
-def test_a_recall_keeps_the_only_copy_while_its_disks_are_away(own_server, tmp_path):
+def test_a_check_and_a_recall_keep_the_only_copy_while_its_disks_are_away(own_server, tmp_path):
     server = own_server.start()
     server.s3().create_bucket(Bucket="photos")
     with small_server(tmp_path) as tier:
@@ -160,11 +160,12 @@ def test_a_recall_keeps_the_only_copy_while_its_disks_are_away(own_server, tmp_p
         bodies = put(server, {"cat": 2 * MIB})
         move_the_only_version(server)
         restore_object(server, "cat")
-        tier.s3().delete_object(Bucket="tier", Key=names_in(tier.s3(), "tier")[0])
+        tier.s3().put_object(Bucket="tier", Key=names_in(tier.s3(), "tier")[0], Body=b"damaged")
         assert server.stop() == 0
         away = unmount(sorted(server.disks(), key=lambda disk: (disk / "metadata").exists())[:3])
         server.launch()
         wait_until(lambda: server.admin.command("tier", "recall", "cold", check=False).returncode == 0, "a recall")
+        server.admin.command("metadata", "check-restore", check=False)
         server.admin.command("job", "run", "tiers", "--wait", check=False)
         assert server.stop() == 0
         mount(away)

@@ -107,7 +107,7 @@ impl Mover {
                 for row in page.rows.iter().filter(|row| page.listed.contains(&row.object.id)) {
                     // Once the restore is finished, an incomplete copy is most likely being made right now.
                     if page.is_frozen || row.state == TierObjectState::Restored {
-                        failures.note(self.renew_copy(row).await);
+                        failures.note(self.renew_copy(tier, row).await);
                     }
                 }
             }
@@ -221,13 +221,17 @@ impl Mover {
     }
 
     /// Has a local copy made again if its fragments may have been deleted after the backup.
-    async fn renew_copy(&self, row: &TierObjectRow) -> Result<(), MoveError> {
+    async fn renew_copy(&self, tier: &Tier, row: &TierObjectRow) -> Result<(), MoveError> {
         if row.state.is_used()
             && row.state != TierObjectState::Used
             && let Some(version) = self.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?
             && (row.state != TierObjectState::Restored
                 || !self.objects.is_readable(row.bucket, &row.key, version.order).await?)
         {
+            // The disks of a complete copy may only be away for a while, and the listed object may be damaged.
+            if row.state == TierObjectState::Restored {
+                tier.read_back(row.object.id, row.object.length).await?;
+            }
             self.drop_copy(row.clone(), true).await?;
         }
         Ok(())

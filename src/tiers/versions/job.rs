@@ -10,7 +10,7 @@ use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
 use cairn_types::BucketId;
 use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt, future};
+use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 
 use super::damaged::DamagedObjects;
@@ -161,16 +161,17 @@ impl TierJob {
             (TierWork { mover: &self.mover, pass, tier: &chore.tier, damaged: &self.damaged }, pass.request());
         // During an unfinished restore, the comparison makes no garbage. So it runs again after the restore.
         let is_put_off = chore.chore == Chore::Audit && self.mover.is_frozen().await.unwrap_or(true);
-        let is_asked_for = request > self.last_runs.lock().get(&chore).and_then(|last| last.request);
+        let last = self.last_runs.lock().get(&chore).map(|last| (last.request, last.failure.clone()));
+        let (served, last_failure) = last.unwrap_or_default();
         let running = match chore.chore {
             Chore::Restore => work.make_copies().boxed(),
             Chore::ExpireCopies => work.expire_copies().boxed(),
             Chore::Recall => work.recall().boxed(),
             Chore::Garbage => work.collect_garbage().boxed(),
-            Chore::Audit if is_put_off && !is_asked_for => future::ok(()).boxed(),
             Chore::Audit => work.audit().boxed(),
         };
-        let failure = running.await.err().map(JobError::from);
+        let failure =
+            if is_put_off && request <= served { last_failure } else { running.await.err().map(JobError::from) };
         match &failure {
             Some(failure) => pass.fail_bucket(&chore.title(), failure),
             None => pass.clear_bucket(&chore.title()),

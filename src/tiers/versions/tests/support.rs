@@ -28,6 +28,7 @@ use cairn_types::{DiskId, Epoch, MIB, NodeId, ShardId, UnixMillis};
 use futures::{TryStreamExt, stream};
 
 use crate::fake::FakeTier;
+use crate::limits::DAMAGED_RETRY_PAUSE;
 use crate::{MoveError, Mover, TierJob, TierStore, TierStoreParts, read_through, usage};
 
 pub(super) struct Cluster {
@@ -41,6 +42,7 @@ pub(super) struct Cluster {
 
 pub(super) fn simulate(test: impl AsyncFnOnce(&Cluster)) {
     SimWorld::run(7, |world| async move {
+        world.set_time_limit(2 * DAMAGED_RETRY_PAUSE);
         let start = async |name| {
             let node = world.add_node(name);
             FakeTier::start(&node.context(), SocketAddr::new(node.address(), 80)).await
