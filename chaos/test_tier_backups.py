@@ -7,7 +7,15 @@ import pytest
 
 from harness.errors import refused
 from harness.steady_load import MIB
-from harness.tiers import add_tier, names_in, small_server, tier_info, wait_for_counts, wait_until_disks_are_empty
+from harness.tiers import (
+    add_tier,
+    names_in,
+    objects_in,
+    small_server,
+    tier_info,
+    wait_for_counts,
+    wait_until_disks_are_empty,
+)
 from harness.waiting import wait_until
 from harness.wire import Wire
 from test_faults import mount, unmount
@@ -170,3 +178,29 @@ def test_a_check_and_a_recall_keep_the_only_copy_while_its_disks_are_away(own_se
         assert server.stop() == 0
         mount(away)
         assert_holds(server.start(), bodies)
+
+
+def test_a_half_done_recall_in_a_backup_begins_again_although_the_tier_is_down_at_the_finish(own_server, tmp_path):
+    server, cat = start(own_server), {"Bucket": "photos", "Key": "cat"}
+    with small_server(tmp_path) as tier:
+        s3, remote = server.s3(), tier.s3()
+        remote.create_bucket(Bucket="tier")
+        add_tier(server, "cold", tier.endpoint, "tier")
+        body = put(server, {"cat": 2 * MIB})["cat"] + bytes(2 * MIB)
+        s3.put_object(**cat, Body=body[2 * MIB :], WriteOffsetBytes=2 * MIB)
+        move_the_only_version(server)
+        # Damage in the second part stops the recall for an append after the first part.
+        [(name, stored)] = objects_in(remote, "tier").items()
+        remote.put_object(Bucket="tier", Key=name, Body=stored[:-9000] + bytes(10) + stored[-8990:])
+        with refused(500, "InternalError"):
+            s3.put_object(**cat, Body=b"x", WriteOffsetBytes=len(body))
+        remote.put_object(Bucket="tier", Key=name, Body=stored)
+        server.admin.command("metadata", "backup", server.directory / "cairn.backup")
+        s3.delete_object(**cat)
+        assert tier.stop() == 0
+        return_to_the_backup(server)
+        server.admin.command("metadata", "finish-restore")
+        tier.start()
+        server.admin.command("tier", "recall", "cold")
+        wait_for_counts(server, "cold", versions=0)
+        assert_holds(server, {"cat": body})
