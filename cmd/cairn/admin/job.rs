@@ -46,7 +46,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         bail!("the pass has failed: {}", printable(job.last_error.as_deref().unwrap_or_default()));
     }
     if let Some((bucket, reason)) = job.failed_buckets.first_key_value().filter(|_| waits) {
-        bail!("the pass has failed for the bucket {}: {}", printable(bucket), printable(reason));
+        bail!("the pass has failed for {}: {}", printable(bucket), printable(reason));
     }
     Ok(())
 }
@@ -76,7 +76,7 @@ fn text(jobs: &[JobLine]) -> String {
             text += &format!("{}: last error at {at}: {}\n", job.name, printable(error));
         }
         for (bucket, reason) in &job.failed_buckets {
-            text += &format!("{}: bucket {}: {}\n", job.name, printable(bucket), printable(reason));
+            text += &format!("{} fails for {}: {}\n", job.name, printable(bucket), printable(reason));
         }
     }
     text

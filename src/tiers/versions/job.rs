@@ -163,7 +163,7 @@ impl TierJob {
         let is_put_off = chore.chore == Chore::Audit && self.mover.is_frozen().await.unwrap_or(true);
         let last = self.last_runs.lock().get(&chore).map(|last| (last.request, last.failure.clone()));
         let (served, last_failure) = last.unwrap_or_default();
-        let running = match chore.chore {
+        let run = || match chore.chore {
             Chore::Restore => work.make_copies().boxed(),
             Chore::ExpireCopies => work.expire_copies().boxed(),
             Chore::Recall => work.recall().boxed(),
@@ -171,7 +171,7 @@ impl TierJob {
             Chore::Audit => work.audit().boxed(),
         };
         let failure =
-            if is_put_off && request <= served { last_failure } else { running.await.err().map(JobError::from) };
+            if is_put_off && request <= served { last_failure } else { run().await.err().map(JobError::from) };
         match &failure {
             Some(failure) => pass.fail_bucket(&chore.title(), failure),
             None => pass.clear_bucket(&chore.title()),
