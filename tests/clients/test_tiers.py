@@ -283,6 +283,7 @@ def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remot
     follow("Remove a tier", "recall")
     site.wait(versions=0)
     assert "--keep-deleted 0s" in site.refusal("remove", "cold")
+    site.wire.restore()  # The job also compares the tier `vault`.
     follow("Remove a tier", "tier remove")
     assert [name.split("/")[1] for name in names_in(site.remote, second)] == ["vault"]
     assert site.read("dog.jpg") == site.read("cat.jpg") == BODY
