@@ -124,7 +124,7 @@ def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_r
 
 
 def test_a_cluster_of_format_1_takes_a_lifecycle_rule_once_its_upgrade_is_finished(own_cluster):
-    restore(own_cluster, FOLDER / "format-1")
+    restore(own_cluster, FOLDER / "format-1", replicator_count=1)
     s3 = own_cluster.start().s3(retries=3)
     doomed, *others = keys_of(s3, "versions")
     expiry = rule("old", doomed, Expiration={"Date": PAST})

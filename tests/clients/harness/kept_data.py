@@ -224,10 +224,10 @@ def data_directories(store):
     return [Path(directory) for process in store.processes() for directory in process.get("data", [])]
 
 
-def restore(store, folder):
+def restore(store, folder, replicator_count=0):
     """Unpacks the archive in `folder` into a store that has not started yet. Returns the saved result of `describe`,
     which says what clients must see in the store."""
-    shrink(store)
+    shrink(store).replicator_count = replicator_count
     if store.kind == "cluster":
         # The archive has no certificates and no configuration, because certificates expire and ports may be taken.
         # Start a new cluster to get both, then replace its data directories.
