@@ -141,6 +141,7 @@ def write(cluster, histories):
     connection.close()
 
 
+@pytest.mark.timeout(600 + KILLS_MAX * KILL_SECONDS)
 def test_overlapping_rules_leave_what_the_model_leaves_while_the_replicator_is_killed(own_cluster, seeded_random):
     cluster = own_cluster
     cluster.storage_count = cluster.gateway_count = 1
