@@ -27,6 +27,8 @@ RULES = 200
 WRITERS = 16
 KILL_SECONDS = 10
 KILLS_MAX = 120
+# A preview reads the whole bucket, and takes the processor from the walk.
+KILLS_PER_PREVIEW = 5
 CLASSES = ["STANDARD", "STANDARD_IA", "ONEZONE_IA", "GLACIER", "DEEP_ARCHIVE"]
 # Below `ranked/`, rules keep the newest versions. No rule there may remove versions by tag or size, because the ranks
 # would then depend on the order of the removals.
@@ -171,7 +173,7 @@ def test_overlapping_rules_leave_what_the_model_leaves_while_the_replicator_is_k
 
     set_rules(s3, BUCKET, *(each.to_s3(f"rule-{number}") for number, each in enumerate(rules)))
     kills, next_kill = 0, time.monotonic() + KILL_SECONDS / 2
-    while has_work():
+    while kills % KILLS_PER_PREVIEW or has_work():
         assert kills < KILLS_MAX, "the walk makes no progress between the kills"
         wait_until(lambda due=next_kill: time.monotonic() >= due, "it is time for the next kill")
         kills, next_kill = kills + 1, time.monotonic() + KILL_SECONDS

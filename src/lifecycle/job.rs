@@ -136,6 +136,7 @@ impl Job for WalkJob {
             model: &self.model,
             inventory: &self.inventory,
             pass,
+            schedule: &self.schedule,
             timing: self.timing,
             walking: AtomicU32::new(0),
         };

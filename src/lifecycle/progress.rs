@@ -22,7 +22,7 @@ record! {
     #[derive(Eq)]
     pub struct DueMoves {
         1 => pub class: StorageClass,
-        /// The position of the first version to move.
+        /// The position from which versions remain to be moved.
         2 => pub from: VersionCursor,
         /// Since when the oldest move is due.
         3 => pub since: UnixMillis,

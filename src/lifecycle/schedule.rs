@@ -15,7 +15,7 @@ use cairn_types::{BucketId, UnixMillis};
 
 use crate::buckets::Reasons;
 use crate::limits::{MOVING_BUCKETS_PER_CLASS, WALKS_AT_ONCE};
-use crate::progress::DueMoves;
+use crate::progress::{DueMoves, Progress};
 
 #[derive(Default)]
 pub(crate) struct Schedule {
@@ -194,6 +194,21 @@ impl Schedule {
         }
         if !round.next.is_end() && !is_stuck {
             queue.push(order.bucket);
+            // Only a turn of the walk writes the stored place, even if the walk itself is done.
+            self.walks.push(order.bucket);
+        }
+    }
+
+    /// Advances the moves of a walk to the cursors of their rounds, so that they go on from there after a crash.
+    pub(crate) fn skip_done_moves(&self, bucket: BucketId, progress: &mut Progress) {
+        let Some(entry) = self.buckets.get(&bucket) else { return };
+        for due in &mut progress.moves {
+            let Some(round) = entry.rounds.get(&due.class) else { continue };
+            let is_of_this_walk = (round.walk, round.request) == (progress.began, progress.request);
+            // A failed version must stay ahead of the cursor. A round that began at the end would serve no request.
+            if is_of_this_walk && round.retry_at.is_none() && !round.next.is_end() {
+                due.from = round.next.clone();
+            }
         }
     }
 

@@ -14,10 +14,12 @@ use cairn_objects::{BucketRefusal, ObjectError};
 use cairn_placement::ClusterMap;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::BucketId;
+use parking_lot::Mutex;
 
 use crate::limits::RESTED_WORK_MAX;
 use crate::pages::deadline;
 use crate::ruled_bucket::RuledBucket;
+use crate::schedule::Schedule;
 use crate::timing::Timing;
 
 /// The tools of all turns in one pass of the job.
@@ -25,6 +27,7 @@ pub(crate) struct Turns<'a> {
     pub(crate) model: &'a Model,
     pub(crate) inventory: &'a Inventory,
     pub(crate) pass: &'a Pass,
+    pub(crate) schedule: &'a Mutex<Schedule>,
     pub(crate) timing: Timing,
     /// Number of running turns of walks.
     pub(crate) walking: AtomicU32,

@@ -210,11 +210,12 @@ impl<'a> Walk<'a> {
         self.progress.due_since = None;
     }
 
-    /// Stores the place and the checkpoint of the inventories in one write.
+    /// Stores the place, the cursors of the moves and the checkpoint of the inventories in one write.
     async fn store(&mut self) -> Result<(), Interruption> {
         if self.progress.stage != Stage::Done {
             self.progress.reports = self.reports.checkpoint().await;
         }
+        self.turns.schedule.lock().skip_done_moves(self.order.bucket, &mut self.progress);
         let bytes = self.progress.encode();
         if bytes != self.place.bytes {
             self.turns.pass.store_place(&mut self.place, bytes).await?;

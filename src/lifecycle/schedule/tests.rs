@@ -1,8 +1,8 @@
 use std::iter::from_fn;
 
 use super::{
-    BucketId, DueMoves, MoveReport, Reasons, Schedule, StorageClass, UnixMillis, VersionCursor, WALKS_AT_ONCE,
-    WalkReport, WalkState,
+    BucketId, DueMoves, MoveReport, Progress, Reasons, Schedule, StorageClass, UnixMillis, VersionCursor,
+    WALKS_AT_ONCE, WalkReport, WalkState,
 };
 
 const NOW: UnixMillis = UnixMillis(100);
@@ -83,6 +83,23 @@ fn a_failed_move_is_passed_over_and_stays_visible_until_a_later_round_succeeds()
     assert_eq!(shown(&schedule), (Some("full".into()), Some(DUE_SINCE)));
     assert_eq!(finish_moves(&mut schedule), VersionCursor::start());
     assert_eq!(shown(&schedule), (None, None));
+}
+
+#[test]
+fn a_turn_of_the_walk_stores_the_cursor_of_its_own_moves_unless_one_has_failed() {
+    for (began, problem, stored) in [(NOW, None, "b"), (NOW, Some("full".into()), ""), (NEXT_WALK, None, "")] {
+        let mut schedule = Schedule::default();
+        look(&mut schedule, 1, None, NOW);
+        finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+        let (order, next) = (schedule.next_moves().unwrap(), VersionCursor { raw: "b".into() });
+        schedule.moved(&order, MoveReport { next, moved: 1, problem, ..MoveReport::default() }, RETRY);
+
+        let bucket = schedule.next_walk().unwrap().bucket;
+        let moves = vec![DueMoves { class: StorageClass::Glacier, ..DueMoves::default() }];
+        let mut progress = Progress { began, moves, ..Progress::default() };
+        schedule.skip_done_moves(bucket, &mut progress);
+        assert_eq!(progress.moves[0].from.raw, stored);
+    }
 }
 
 #[test]
