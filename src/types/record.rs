@@ -69,15 +69,23 @@ impl Writer {
 
     /// Writes a field that holds a nested record. The closure `write` supplies the fields of the nested record.
     pub fn nested_field(&mut self, tag: u32, write: impl FnOnce(&mut Self)) {
-        self.varint(u64::from(tag) << 3 | 2);
+        self.bytes_field(tag, &[]);
         let start = self.out.len();
         write(self);
-        let len = (self.out.len() - start) as u64;
-        // The length is known only now and belongs in front of the record. Moving the record is cheap: most nested
-        // records are below 128 bytes.
-        let mut length = Self::default();
-        length.varint(len);
-        self.out.splice(start..start, length.out);
+        self.set_length(start);
+    }
+
+    /// Replaces the length 0 before `start` with the number of bytes that follow. Most nested records are below 128
+    /// bytes, so their length fits into that one byte and nothing moves.
+    fn set_length(&mut self, start: usize) {
+        let len = self.out.len() - start;
+        if len < 0x80 {
+            self.out[start - 1] = len as u8;
+        } else {
+            let mut length = Self::default();
+            length.varint(len as u64);
+            self.out.splice(start - 1..start, length.out);
+        }
     }
 
     /// Appends encoded fields unchanged, such as those of [`Unknown`].
@@ -665,7 +673,7 @@ mod tests {
     use bytes::Bytes;
     use proptest::prelude::{any, prop_assert_eq, proptest};
 
-    use super::{FieldError, Record, record, record_choice, record_enum};
+    use super::{FieldError, Record, Writer, record, record_choice, record_enum};
 
     record! {
         /// The old form of a row.
@@ -734,6 +742,17 @@ mod tests {
     fn golden_bytes_stay() {
         let row = Old { number: 300, text: Some("hi".into()), ..Old::default() };
         assert_eq!(row.encode().as_ref(), b"\x08\xac\x02\x12\x02hi");
+    }
+
+    #[test]
+    fn a_nested_record_of_any_length_is_written_like_its_bytes() {
+        for len in [0, 1, 127, 128, 16_383, 16_384, 1 << 21] {
+            let fields: Vec<u8> = (1..=251).cycle().take(len).collect();
+            let (mut nested, mut plain) = (Writer::default(), Writer::default());
+            nested.nested_field(17, |out| out.raw(&fields));
+            plain.bytes_field(17, &fields);
+            assert!(nested.into_vec() == plain.into_vec(), "{len} bytes");
+        }
     }
 
     #[test]
