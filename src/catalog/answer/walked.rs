@@ -31,7 +31,7 @@ pub(super) fn versions<S: CatalogRead>(
     scan.bytes_left = WALK_PAGE_BYTES_MAX;
     let share = enter_bucket(state, shard, query.scope)?;
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
-    let mut entries = Vec::new();
+    let mut entries = Vec::with_capacity(max);
     while entries.len() < max
         && let Some(found) = scan.next::<VersionRow>()?
     {
