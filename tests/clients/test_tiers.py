@@ -189,9 +189,35 @@ def test_an_archived_object_is_readable_only_while_it_is_restored(site):
     assert "Restore" not in s3.head_object(**at("copy"))
     assert restore(900) == 200
     assert listed()["RestoreExpiryDate"] > until
+    site.wire.restore()
     assert restore(1) == 200
     wait_until(lambda: "Restore" not in s3.head_object(**at("cat")), "the copy has expired")
     assert_archived()
+
+
+def test_a_restored_copy_outlives_its_date_while_the_tier_is_down_or_has_lost_the_object(site):
+    site.add("--archive")
+    site.move("cat")
+    site.s3.restore_object(**at("cat"), RestoreRequest={"Days": 500})
+    site.wait_for_copy("cat")
+    [name] = site.objects()
+    site.wire.cut()
+    site.remote.delete_object(Bucket=site.bucket, Key=name)
+    site.s3.restore_object(**at("cat"), RestoreRequest={"Days": 1})
+
+    def is_reported(words):
+        site.cli.run("job", "run", "tiers", "--wait")
+        assert site.read("cat") == BODY
+        return words in site.cli.text("job", "list")
+
+    wait_until(lambda: is_reported("tier cold (expired copies)"), "the date has passed")
+    site.wire.restore()
+    wait_until(lambda: is_reported("the restored copy of photos/cat"), "the job names the version")
+
+    site.cli.text("class", "unset", COLD)
+    site.cli.text("tier", "recall", "cold")
+    site.wait(versions=0)
+    assert site.read("cat") == BODY
 
 
 def test_missing_changed_and_swapped_objects_give_errors_and_an_alarm_with_the_key(site):

@@ -7,9 +7,10 @@ use cairn_catalog::command::DropTierCopy;
 use cairn_catalog::query::LookupTarget;
 use cairn_catalog::rows::{TierObjectRow, TierObjectState, TierState};
 use cairn_metadata::Route;
+use cairn_objects::{ObjectError, StreamError, TierFailure};
 use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
-use cairn_types::TierObjectId;
+use cairn_types::{HasKind, TierObjectId};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 
@@ -96,7 +97,21 @@ impl TierWork<'_> {
 
     pub(super) async fn expire_copies(&self) -> Result<(), MoveError> {
         let ended = self.queue(TierObjectState::Restored, Some(Duration::ZERO));
-        self.for_each(ended, &|_, row| self.mover.drop_copy(row, false).boxed()).await
+        self.for_each(ended, &|_, row| self.expire_copy(row).boxed()).await
+    }
+
+    /// Frees a copy only if the tier still has the object. Otherwise the copy may be the last one.
+    async fn expire_copy(&self, row: TierObjectRow) -> Result<(), MoveError> {
+        let Some(version) = self.mover.user_of(&row).await? else { return Ok(()) };
+        let tier = self.mover.store.get(self.tier).await?;
+        let read_label = async {
+            let Err(error) = tier.label(row.object.id).await else { return Ok(()) };
+            error.raise_alarm(&version.to_string());
+            let message = format!("the restored copy of {version} stays: {error}");
+            Err(ObjectError::Tiered(StreamError::Tier(TierFailure { kind: error.kind(), message })))
+        };
+        self.unless_damaged(&row, read_label).await?;
+        self.mover.drop_copy(row, false).await
     }
 
     /// Brings all versions back if the tier is being recalled. Otherwise finishes the recalls that others gave up.

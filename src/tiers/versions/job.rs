@@ -23,6 +23,8 @@ pub struct TierJob {
     mover: Mover,
     last_runs: Mutex<BTreeMap<TierChore, LastRun>>,
     damaged: DamagedObjects,
+    /// The objects whose restored copies stay. A recall can take over such a copy, so it must not share their pause.
+    damaged_with_copy: DamagedObjects,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,7 +129,12 @@ impl Job for TierJob {
 
 impl TierJob {
     pub fn new(mover: Mover) -> Self {
-        Self { mover, last_runs: Mutex::default(), damaged: DamagedObjects::default() }
+        Self {
+            mover,
+            last_runs: Mutex::default(),
+            damaged: DamagedObjects::default(),
+            damaged_with_copy: DamagedObjects::default(),
+        }
     }
 
     /// Returns the tiers of this replicator. The roster divides them like buckets, by a number made from the name.
@@ -157,8 +164,8 @@ impl TierJob {
     }
 
     async fn run_chore(&self, pass: &Pass, chore: TierChore) -> TierChore {
-        let (work, request) =
-            (TierWork { mover: &self.mover, pass, tier: &chore.tier, damaged: &self.damaged }, pass.request());
+        let damaged = if chore.chore == Chore::ExpireCopies { &self.damaged_with_copy } else { &self.damaged };
+        let (work, request) = (TierWork { mover: &self.mover, pass, tier: &chore.tier, damaged }, pass.request());
         // During an unfinished restore, the comparison makes no garbage. So it runs again after the restore.
         let is_put_off = chore.chore == Chore::Audit && self.mover.is_frozen().await.unwrap_or(true);
         let last = self.last_runs.lock().get(&chore).map(|last| (last.request, last.failure.clone()));
