@@ -75,6 +75,11 @@ impl Pass {
         self.worker.report.lock().clear_bucket(name);
     }
 
+    /// Returns the names of the failed buckets, for a test with [`Pass::alone`].
+    pub fn failed_buckets(&self) -> Vec<String> {
+        self.worker.report.lock().row_with_pass().failed_buckets.into_iter().map(|(name, _)| name).collect()
+    }
+
     /// Records a success in the middle of a pass that keeps finding new work.
     pub fn note_success(&self) {
         self.worker.report.lock().note_success(self.worker.clock().wall());

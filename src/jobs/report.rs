@@ -115,7 +115,7 @@ impl Report {
         if is_long { self.row_with_pass() } else { self.ended.clone() }
     }
 
-    fn row_with_pass(&self) -> JobReportRow {
+    pub(crate) fn row_with_pass(&self) -> JobReportRow {
         let mut row = self.ended.clone();
         let Some(running) = &self.running else { return row };
         (row.running_since, row.advanced) = (Some(running.since), running.advanced);

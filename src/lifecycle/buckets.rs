@@ -21,7 +21,13 @@ pub(crate) struct Reasons {
     pub(crate) has_bytes_for_tiers: bool,
 }
 
-pub(crate) async fn buckets_to_walk(model: &Model) -> Result<BTreeMap<BucketId, Reasons>, JobError> {
+pub(crate) struct BucketList {
+    pub(crate) buckets: BTreeMap<BucketId, Reasons>,
+    /// Set if a data shard has not answered. The list may then lack buckets that have bytes for tiers.
+    pub(crate) failure: Option<JobError>,
+}
+
+pub(crate) async fn buckets_to_walk(model: &Model) -> Result<BucketList, JobError> {
     let client = model.metadata();
     if client.has_unfinished_restore(deadline(client)).await? {
         return Err(JobError::new("nothing expires or moves until `cairn admin metadata finish-restore`"));
@@ -32,15 +38,16 @@ pub(crate) async fn buckets_to_walk(model: &Model) -> Result<BTreeMap<BucketId, 
     }
     let classes = classes_of_tiers(model).await?;
     if classes.is_empty() {
-        return Ok(buckets);
+        return Ok(BucketList { buckets, failure: None });
     }
     let shards = client.data_shards(deadline(client)).await?;
     let answers = join_all(shards.into_iter().map(|shard| with_local_bytes(client, shard, &classes))).await;
-    // A shard that is down has its own alert, and must not stop the buckets of other shards.
+    let failure = answers.iter().find_map(|answer| answer.as_ref().err()).map(JobError::from);
+    // A shard that is down must not stop the buckets of other shards.
     for bucket in answers.into_iter().flat_map(Result::unwrap_or_default) {
         buckets.entry(bucket).or_default().has_bytes_for_tiers = true;
     }
-    Ok(buckets)
+    Ok(BucketList { buckets, failure })
 }
 
 pub(crate) async fn classes_of_tiers(model: &Model) -> Result<Vec<StorageClass>, MetadataError> {

@@ -3,7 +3,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -19,12 +18,15 @@ use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use parking_lot::{Mutex, Once};
 
-use crate::buckets::{Reasons, buckets_to_walk, classes_of_tiers};
+use crate::buckets::{BucketList, buckets_to_walk, classes_of_tiers};
 use crate::limits::{BUSY_PERCENT, OVERDUE_AFTER};
 use crate::schedule::{MoveOrder, MoveReport, Schedule, WalkOrder, WalkReport};
 use crate::timing::Timing;
 use crate::turn::Turns;
 use crate::{moves, walk};
+
+/// The name under which `job list` shows that a shard has not named its buckets.
+const UNLISTED_BUCKETS: &str = "buckets with objects for tiers";
 
 /// Applies the lifecycle rules of all buckets, and writes their inventories.
 pub struct WalkJob {
@@ -37,7 +39,7 @@ pub struct WalkJob {
 }
 
 enum Event {
-    Looked { buckets: Result<BTreeMap<BucketId, Reasons>, JobError>, request: Option<u64> },
+    Looked { buckets: Result<BucketList, JobError>, request: Option<u64> },
     Walked(WalkOrder, WalkReport),
     Moved(MoveOrder, MoveReport),
 }
@@ -69,7 +71,7 @@ impl WalkJob {
         let (pass, now, mut schedule) = (turns.pass, turns.clock().wall(), self.schedule.lock());
         let is_look = matches!(event, Event::Looked { .. });
         match event {
-            Event::Looked { buckets: Ok(mut buckets), request } => {
+            Event::Looked { buckets: Ok(BucketList { mut buckets, failure }), request } => {
                 buckets.retain(|bucket, _| pass.owns(*bucket));
                 // Other buckets may keep the pass going for days, and an operator must not have to wait for its end.
                 if request.is_some_and(|request| schedule.has_served(request)) {
@@ -77,6 +79,10 @@ impl WalkJob {
                 }
                 schedule.look(&buckets, request, now).iter().for_each(|name| pass.clear_bucket(name));
                 buckets.keys().for_each(|bucket| show_standing(pass, &schedule, *bucket));
+                match failure {
+                    Some(failure) => pass.fail_bucket(UNLISTED_BUCKETS, &failure),
+                    None => pass.clear_bucket(UNLISTED_BUCKETS),
+                }
             }
             Event::Looked { buckets: Err(error), .. } if running.is_empty() => return Err(error),
             // An election in the root shard must not cancel the move of a large version.

@@ -11,9 +11,10 @@ use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::{BucketUsage, FindBucket};
 use cairn_catalog::rows::{BodyFacts, BucketAddress, BucketSettings, ReaderId};
 use cairn_jobs::{Job, Pass};
-use cairn_metadata::{NewBucket, Route, create_bucket, set_bucket_document};
+use cairn_metadata::{HostCall, LogIdRecord, NewBucket, Route, create_bucket, set_bucket_document};
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
+use cairn_placement::{ClassHome, ClassMapping, ClusterMap};
 use cairn_regions::{LinkedRegions, http_link};
 use cairn_replication::rules::{BaseConfiguration, NewRule, Rules, store};
 use cairn_runtime::clock::WallClock;
@@ -21,7 +22,8 @@ use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Clock, Context};
 use cairn_storage::StorageDirectory;
 use cairn_test_cluster::{NoTransport, StoreSizes, TestCluster, cluster_id, key, map_of_nodes, owner, set_map};
-use cairn_types::{BucketId, BucketName, ConfigVersion, Epoch, MIB, ShardId, UnixMillis};
+use cairn_types::s3::StorageClass;
+use cairn_types::{BucketId, BucketName, ConfigVersion, Epoch, MIB, NodeId, ShardId, UnixMillis};
 use futures::future::{join, join_all};
 
 use super::WalkJob;
@@ -123,8 +125,10 @@ impl Cluster {
         self.job_clock.0.store(time, Ordering::Relaxed);
     }
 
-    async fn pass(&self) {
-        self.job.run(&Pass::alone(self.job.plan(), self.base.session.clone())).await.unwrap();
+    async fn pass(&self) -> Pass {
+        let pass = Pass::alone(self.job.plan(), self.base.session.clone());
+        self.job.run(&pass).await.unwrap();
+        pass
     }
 }
 
@@ -156,6 +160,23 @@ fn unreadable_rules_stop_only_their_bucket_and_are_named_until_they_are_replaced
         cluster.set_rules(broken, expiry("", PAST)).await;
         cluster.pass().await;
         assert_eq!((cluster.keys(broken).await, standing()), (0, ("broken".to_owned(), None)));
+    });
+}
+
+#[test]
+fn a_pass_reports_that_a_shard_could_not_name_its_buckets_for_tiers() {
+    simulate(async |cluster| {
+        let (client, home) = (&cluster.base.client, ClassHome::Tier("cold".into()));
+        let mut map = ClusterMap::clone(&cluster.job.model.objects().cluster_map().await.unwrap());
+        map.classes.push(ClassMapping { class: StorageClass::Glacier, home, ..ClassMapping::default() });
+        let expected = map.epoch;
+        set_map(client, expected, ClusterMap { epoch: Epoch(expected.0 + 1), ..map }).await;
+        assert!(cluster.pass().await.failed_buckets().is_empty());
+
+        let (shard, at) = (client.data_shards(deadline(client)).await.unwrap()[0], Some(LogIdRecord::default()));
+        let leave = HostCall { cluster: cluster_id(1), recipient: NodeId(1), shard, at, ..HostCall::default() };
+        cluster.base.metadata.service().host(leave, deadline(client)).await.unwrap();
+        assert_eq!(cluster.pass().await.failed_buckets(), ["buckets with objects for tiers"]);
     });
 }
 
