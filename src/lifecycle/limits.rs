@@ -19,7 +19,7 @@ pub(crate) const MOVING_BUCKETS_PER_CLASS: usize = 2;
 /// Versions that one turn moves at the same time, to hide the round trips to a tier.
 pub(crate) const MOVES_PER_TURN_AT_ONCE: usize = 4;
 
-/// A turn begins no further page or move after this time. A crash loses as much work.
+/// A turn begins no further page or move after this time. A crash loses as much work of a walk.
 pub(crate) const TURN: Duration = Duration::from_secs(2);
 
 /// The longest turn of a walk that writes an inventory. The end of each turn also ends a file of the report.

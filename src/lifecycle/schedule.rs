@@ -277,7 +277,8 @@ impl Entry {
         let was_ordered = self.ordered.is_some_and(|order| order.request >= request);
         let has_failed = was_ordered && self.is_interrupted && !self.problems.is_empty();
         let is_over = |round: &Round| round.served >= request;
-        has_failed || (self.served >= request && self.rounds.values().all(is_over))
+        // After the walk, its turns only store cursors. Their failures say nothing about the moves.
+        if self.served >= request { self.rounds.values().all(is_over) } else { has_failed }
     }
 }
 

@@ -103,6 +103,20 @@ fn a_turn_of_the_walk_stores_the_cursor_of_its_own_moves_unless_one_has_failed()
 }
 
 #[test]
+fn a_request_waits_for_its_moves_although_their_cursor_cannot_be_stored() {
+    let mut schedule = Schedule::default();
+    look(&mut schedule, 1, Some(1), NOW);
+    finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+    let (order, next) = (schedule.next_moves().unwrap(), VersionCursor { raw: "b".into() });
+    schedule.moved(&order, MoveReport { next, moved: 1, ..MoveReport::default() }, RETRY);
+    let (order, problems) = (schedule.next_walk().unwrap(), vec!["timeout".into()]);
+    schedule.walked(order, WalkReport { is_interrupted: true, problems, ..WalkReport::default() }, NOW);
+    assert!(!schedule.has_served(1));
+    finish_moves(&mut schedule);
+    assert!(schedule.has_served(1));
+}
+
+#[test]
 fn a_request_is_served_only_by_a_walk_and_moves_that_begin_after_it() {
     let mut schedule = Schedule::default();
     for request in [None, Some(5)] {
