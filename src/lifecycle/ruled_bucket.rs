@@ -1,5 +1,6 @@
 //! A bucket under lifecycle rules: says what is due for each version. Walks, moves and previews share these verdicts.
 
+use cairn_catalog::apply::is_locked;
 use cairn_catalog::command::{BucketScope, Decision, HeadPosition};
 use cairn_catalog::query::{DeliveryState, ListedUpload, WalkedVersion};
 use cairn_model::Model;
@@ -66,7 +67,7 @@ impl<'a> RuledBucket<'a> {
         match plan.due(now) {
             None => Verdict { upcoming: plan.next().map(|step| step.at), ..Verdict::default() },
             held if self.awaits_replication(version) => Verdict { held, ..Verdict::default() },
-            Some(step) if step.action == Action::Remove && is_locked(version, now) => {
+            Some(step) if step.action == Action::Remove && is_locked(&version.row, now) => {
                 Verdict { due: plan.transition_due(now), held: Some(step), upcoming: None }
             }
             due => Verdict { due, ..Verdict::default() },
@@ -118,9 +119,4 @@ impl<'a> RuledBucket<'a> {
         version.deliveries.iter().any(|delivery| delivery.state != DeliveryState::Completed)
             && self.decision(version, UnixMillis(0)).awaits(&version.deliveries)
     }
-}
-
-fn is_locked(version: &WalkedVersion, now: UnixMillis) -> bool {
-    let lock = version.row.meta.lock.as_ref();
-    lock.is_some_and(|lock| lock.legal_hold || lock.retention.is_some_and(|retention| retention.until > now))
 }

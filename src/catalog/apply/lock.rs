@@ -34,6 +34,11 @@ pub(super) fn check_removable(version: &VersionRow, now: UnixMillis, bypass: Byp
     if lock.legal_hold || is_retained { refuse(Refusal::Locked) } else { Ok(()) }
 }
 
+/// Returns whether a lock protects the version from a caller that may bypass nothing, such as lifecycle.
+pub fn is_locked(version: &VersionRow, now: UnixMillis) -> bool {
+    check_removable(version, now, Bypass::No).is_err()
+}
+
 /// Lets a client change the retention of a replica that has its bucket's default retention. The change must be allowed
 /// for both retentions. The default stays behind a retention that extends it, so that the source cannot lift it later.
 pub(super) fn set_both_retentions(

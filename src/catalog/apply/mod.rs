@@ -64,6 +64,7 @@ use self::draft::Draft;
 pub(crate) use self::feed::feed_row;
 pub(crate) use self::halt::{Halt, refuse};
 pub(crate) use self::key_edit::{find_by_id, find_head, order_of_id};
+pub use self::lock::is_locked;
 pub(crate) use self::multipart::{is_open, open_upload};
 pub(crate) use self::range::shard_row;
 pub use self::range::{context_of, range_of};

@@ -8,8 +8,8 @@ use cairn_catalog::command::{
     Body, BucketScope, KeyScope, PublishVersion, RaiseFormat, RemoveReader, SetBucketDocument,
 };
 use cairn_catalog::format::LIFECYCLE_FORMAT;
-use cairn_catalog::query::{BucketUsage, FindBucket};
-use cairn_catalog::rows::{BodyFacts, BucketAddress, BucketSettings, ReaderId};
+use cairn_catalog::query::{BucketUsage, FindBucket, VersionCursor};
+use cairn_catalog::rows::{BodyFacts, BucketAddress, BucketSettings, ObjectLock, ReaderId, Replica, Retentions};
 use cairn_jobs::{Job, Pass};
 use cairn_metadata::{HostCall, LogIdRecord, NewBucket, Route, create_bucket, set_bucket_document};
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
@@ -22,12 +22,16 @@ use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Clock, Context};
 use cairn_storage::StorageDirectory;
 use cairn_test_cluster::{NoTransport, StoreSizes, TestCluster, cluster_id, key, map_of_nodes, owner, set_map};
-use cairn_types::s3::StorageClass;
+use cairn_types::s3::{Retention, RetentionMode, StorageClass};
 use cairn_types::{BucketId, BucketName, ConfigVersion, Epoch, MIB, NodeId, ShardId, UnixMillis};
 use futures::future::{join, join_all};
 
 use super::WalkJob;
+use crate::buckets::Reasons;
 use crate::pages::deadline;
+use crate::schedule::{MoveReport, Schedule};
+use crate::turn::{Loaded, Turns};
+use crate::walk::take_turn;
 
 const MINUTE: u64 = 60_000;
 const DAY: u64 = 1_440 * MINUTE;
@@ -177,6 +181,53 @@ fn a_pass_reports_that_a_shard_could_not_name_its_buckets_for_tiers() {
         let leave = HostCall { cluster: cluster_id(1), recipient: NodeId(1), shard, at, ..HostCall::default() };
         cluster.base.metadata.service().host(leave, deadline(client)).await.unwrap();
         assert_eq!(cluster.pass().await.failed_buckets(), ["buckets with objects for tiers"]);
+    });
+}
+
+#[test]
+fn moves_go_on_from_their_cursor_after_a_crash() {
+    simulate(async |cluster| {
+        let rules = expiry("", &format!("{PAST}<StorageClass>GLACIER</StorageClass>"))
+            .replace("Expiration", "Transition")
+            .replace("<Prefix></Prefix>", "<Filter><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan></Filter>");
+        let bucket = cluster.bucket("bucket", 3, rules).await;
+        let WalkJob { model, inventory, schedule, timing, .. } = &cluster.job;
+        let pass = &Pass::alone(cluster.job.plan(), cluster.base.session.clone());
+        let turns = Turns { model, inventory, pass, schedule, timing: *timing, walking: 0.into() };
+        let now = turns.clock().wall();
+        let walk = async || {
+            schedule.lock().look(&[(bucket, Reasons::default())].into(), None, now);
+            let order = schedule.lock().next_walk().unwrap();
+            let report = take_turn(&turns, order).await;
+            schedule.lock().walked(order, report, now);
+            schedule.lock().next_moves().unwrap()
+        };
+        let (order, next) = (walk().await, VersionCursor { raw: "0002".into() });
+        schedule.lock().moved(&order, MoveReport { next, moved: 2, ..MoveReport::default() }, now);
+        walk().await;
+        *schedule.lock() = Schedule::default();
+        assert_eq!(walk().await.from.raw, "0002");
+    });
+}
+
+#[test]
+fn a_replica_is_held_until_both_of_its_retentions_have_ended() {
+    simulate(async |cluster| {
+        let rules = expiry("", "<NoncurrentDays>1</NoncurrentDays>").replace("Exp", "NoncurrentVersionExp");
+        let (bucket, model) = (cluster.bucket("bucket", 1, rules).await, &cluster.job.model);
+        let loaded = Loaded::find(model, FindBucket { bucket, ..FindBucket::default() }).await.unwrap();
+        let ruled = loaded.ruled(model);
+        let mut version = ruled.version_pages(&[]).versions(&VersionCursor::start()).await.unwrap().entries.remove(0);
+        version.successor = Some(version.row.order);
+        let (early, late) = (UnixMillis(MIDNIGHT + 8 * DAY), UnixMillis(MIDNIGHT + 9 * DAY));
+        let shared = Some(Retention { mode: RetentionMode::Compliance, until: early });
+        let by_default = Retention { mode: RetentionMode::Governance, until: late };
+        let retentions = Some(Retentions { shared, by_default, ..Retentions::default() });
+        version.row.meta.lock = Some(ObjectLock { retention: shared, ..ObjectLock::default() });
+        version.row.replica = Some(Box::new(Replica { retentions, ..Replica::default() }));
+        for (now, is_held) in [(early, true), (late, false)] {
+            assert_eq!(ruled.verdict(&version, now).held.is_some(), is_held);
+        }
     });
 }
 
