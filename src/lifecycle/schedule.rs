@@ -277,8 +277,10 @@ impl Entry {
         let was_ordered = self.ordered.is_some_and(|order| order.request >= request);
         let has_failed = was_ordered && self.is_interrupted && !self.problems.is_empty();
         let is_over = |round: &Round| round.served >= request;
-        // After the walk, its turns only store cursors. Their failures say nothing about the moves.
-        if self.served >= request { self.rounds.values().all(is_over) } else { has_failed }
+        // Until the next walk, turns only store cursors. Their failures say nothing about the moves.
+        let is_walked = self.served >= request;
+        let only_stores = is_walked && self.walk.is_done;
+        (has_failed && !only_stores) || (is_walked && self.rounds.values().all(is_over))
     }
 }
 

@@ -242,7 +242,7 @@ fn a_rule_that_changes_in_mid_walk_stops_at_once_and_its_successor_reaches_the_p
             cluster.set_rules(bucket, expiry("000", PAST)).await;
             cluster.keys(bucket).await
         };
-        let ((), left) = join(cluster.pass(), change).await;
+        let (_, left) = join(cluster.pass(), change).await;
         assert!(left > 1_000, "the rule must change before the walk ends");
         // One pass ends the interrupted walk, and the next begins another.
         cluster.pass().await;

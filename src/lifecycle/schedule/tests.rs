@@ -117,6 +117,21 @@ fn a_request_waits_for_its_moves_although_their_cursor_cannot_be_stored() {
 }
 
 #[test]
+fn a_request_fails_with_a_later_walk_that_would_have_to_begin_its_moves() {
+    let mut schedule = Schedule::default();
+    for request in [None, Some(1)] {
+        look(&mut schedule, 1, request, NOW);
+        finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+    }
+    look(&mut schedule, 1, Some(1), NEXT_WALK);
+    let state = Some(WalkState { began: NEXT_WALK, request: 1, ..WalkState::default() });
+    let (order, problems) = (schedule.next_walk().unwrap(), vec!["timeout".into()]);
+    schedule.walked(order, WalkReport { name: None, state, is_interrupted: true, problems }, NEXT_WALK);
+    finish_moves(&mut schedule);
+    assert!(schedule.has_served(1));
+}
+
+#[test]
 fn a_request_is_served_only_by_a_walk_and_moves_that_begin_after_it() {
     let mut schedule = Schedule::default();
     for request in [None, Some(5)] {
