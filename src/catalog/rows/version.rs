@@ -32,7 +32,7 @@ record! {
     pub struct RestoreState {
         /// Whether the copy is still being made.
         1 => pub ongoing: bool,
-        /// When the copy is deleted.
+        /// The earliest time at which the copy is deleted.
         2 => pub expires: UnixMillis,
     }
 }

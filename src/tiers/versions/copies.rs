@@ -102,10 +102,11 @@ impl TierWork<'_> {
 
     /// Frees a copy only if the tier still has the object. Otherwise the copy may be the last one.
     async fn expire_copy(&self, row: TierObjectRow) -> Result<(), MoveError> {
-        let Some(version) = self.mover.user_of(&row).await? else { return Ok(()) };
         let tier = self.mover.store.get(self.tier).await?;
         let read_label = async {
             let Err(error) = tier.label(row.object.id).await else { return Ok(()) };
+            // The version may have gone meanwhile, and its object with it. The next run looks again.
+            let Ok(Some(version)) = self.mover.user_of(&row).await else { return Err(ObjectError::VersionChanged) };
             error.raise_alarm(&version.to_string());
             let message = format!("the restored copy of {version} stays: {error}");
             Err(ObjectError::Tiered(StreamError::Tier(TierFailure { kind: error.kind(), message })))
