@@ -181,7 +181,7 @@ impl Core {
         let confirmed = self.confirm_staged(held).await?;
         let reply = self.submit_here(scope, body, false).await?;
         held.published();
-        self.confirm_published(held, confirmed).await?;
+        self.confirm_published(scope, held, confirmed).await?;
         Ok(reply)
     }
 

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeMap;
 
+use cairn_catalog::command::KeyScope;
 use cairn_catalog::rows::{BlobPlace, FragmentSet};
 use cairn_placement::ClusterMap;
 use cairn_storage::StorageError;
@@ -56,11 +57,17 @@ impl Core {
     }
 
     /// Checks a run again after its commit, if the map has changed meanwhile.
-    pub(crate) async fn confirm_published(&self, held: &HeldRun, before: Confirmed) -> Result<(), ObjectError> {
+    pub(crate) async fn confirm_published(
+        &self,
+        scope: &KeyScope,
+        held: &HeldRun,
+        before: Confirmed,
+    ) -> Result<(), ObjectError> {
         if Bug::StagedBlobsIgnored.is_planted() {
             return Ok(());
         }
         let table = self.placement.recent(&self.context).await.map_err(|_| ObjectError::Unconfirmed)?;
+        self.mark_strays(table.map(), scope, held).await.map_err(|_| ObjectError::Unconfirmed)?;
         if table.map().epoch == before.0 {
             return Ok(());
         }
@@ -99,7 +106,8 @@ impl Core {
         let mut answers = FuturesUnordered::new();
         for (disk, all) in &wanted {
             for some in all.chunks(FRAGMENTS_PER_CONFIRMATION) {
-                answers.push(async move { (some, self.contained(*disk, some).await) });
+                let ids = some.iter().map(|(_, id)| *id).collect();
+                answers.push(async move { (some, self.contained(*disk, ids).await) });
             }
         }
         while let Some((asked, answer)) = answers.next().await {
@@ -120,9 +128,9 @@ impl Core {
         false
     }
 
-    async fn contained(&self, disk: DiskId, asked: &[(usize, FragmentId)]) -> Result<Vec<bool>, StorageError> {
+    pub(super) async fn contained(&self, disk: DiskId, ids: Vec<FragmentId>) -> Result<Vec<bool>, StorageError> {
         let service = self.services.of(disk).ok_or(StorageError::NoSuchDisk(disk))?;
-        let (ids, deadline) = (asked.iter().map(|(_, id)| *id).collect(), self.catalog_deadline());
+        let deadline = self.catalog_deadline();
         self.context
             .clock
             .until(deadline, service.contains(disk, ids, deadline))

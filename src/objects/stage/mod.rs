@@ -27,6 +27,7 @@ mod intake;
 mod lengths;
 mod measured;
 mod puts;
+mod recovered;
 mod run;
 mod staged;
 mod writer;

@@ -8,6 +8,7 @@ use cairn_catalog::rows::{BlobPlace, BodyFacts, StagedRun};
 use cairn_encryption::ChecksumKey;
 use cairn_metadata::BlobTicket;
 use cairn_runtime::{Entropy, Instant, watch};
+use cairn_types::RunId;
 
 use super::measured::{Measured, VerifiedChecksum};
 use crate::checksum::sealed;
@@ -39,6 +40,10 @@ pub(crate) struct HeldRun {
 impl HeldRun {
     pub(super) fn new(run: StagedRun, begun: Instant, tickets: Vec<BlobTicket>, publish_signal: PublishSignal) -> Self {
         Self { run, begun, _tickets: tickets, publish_signal }
+    }
+
+    pub(super) fn id(&self) -> RunId {
+        self.run.run
     }
 
     pub(super) fn blobs(&self) -> &[BlobPlace] {

@@ -19,12 +19,13 @@ use cairn_metadata::{BlobTicket, Route};
 use cairn_runtime::{Instant, watch};
 use cairn_storage::{PutFragment, StorageError, Traffic};
 use cairn_types::s3::StorageClass;
-use cairn_types::{BlobId, FragmentIndex, GroupId, Label};
+use cairn_types::{FragmentIndex, GroupId, Label};
 use tokio::sync::oneshot;
 
 use super::blob::FilledBlob;
 use super::group::Group;
 use super::puts::{PutEnd, Puts, Room, report_disk};
+use super::recovered::recovered_group;
 use crate::error::BlobError;
 use crate::limits::{
     BLOB_WRITE_MAX, GROUPS_TRIED_MAX, LATE_WAIT_MAX, RESERVE_WAIT_MAX, REST_WAIT_MAX, REST_WAIT_MEDIANS,
@@ -69,7 +70,7 @@ impl Writer {
         let Self { core, label, filled, ticket, .. } = self;
         match sent {
             Ok(Sent { place, puts }) => {
-                let late_fragments = LateFragments { core, label, blob: place.blob };
+                let late_fragments = LateFragments { core, label, place: place.clone() };
                 // Each running put holds the bytes that it needs, so `filled` can be dropped. Keep the memory reserved
                 // in the budget until the puts have ended.
                 let memory = filled.memory.clone();
@@ -285,7 +286,7 @@ impl GroupFailure {
 struct LateFragments {
     core: Arc<Core>,
     label: Label,
-    blob: BlobId,
+    place: BlobPlace,
 }
 
 impl LateFragments {
@@ -315,8 +316,13 @@ impl LateFragments {
         if durable.is_empty() || publish_signal.wait_for(|published| *published).await.is_err() {
             return;
         }
+        // After a recovery, the place may be on another disk. The garbage collector asks that one.
+        let table = self.core.placement.recent(&self.core.context).await;
+        if !table.is_ok_and(|table| recovered_group(table.map(), &self.place).is_none()) {
+            return;
+        }
         for index in durable {
-            tracing::debug!(blob = %self.blob, %index, "a slow disk has now stored its fragment");
+            tracing::debug!(blob = %self.place.blob, %index, "a slow disk has now stored its fragment");
             self.clear(index).await;
         }
     }
@@ -326,7 +332,7 @@ impl LateFragments {
     fn give_up(&self, puts: &Puts) {
         for disk in puts.disks() {
             tracing::warn!(
-                blob = %self.blob,
+                blob = %self.place.blob,
                 %disk,
                 "a disk did not store a fragment in time: the blob is below full redundancy"
             );
@@ -337,15 +343,19 @@ impl LateFragments {
     }
 
     async fn clear(&self, index: FragmentIndex) {
-        let note =
-            FragmentNote { label: self.label.clone(), blob: self.blob, index: index.get(), ..FragmentNote::default() };
+        let note = FragmentNote {
+            label: self.label.clone(),
+            blob: self.place.blob,
+            index: index.get(),
+            ..FragmentNote::default()
+        };
         let command = ClearDegraded(note);
         let (client, deadline) = (self.core.session.client(), self.core.catalog_deadline());
         if let Err(error) = client.submit(Route::of_label(&self.label), command, deadline).await {
             // The fragment stays marked as missing for now. The garbage collector asks the disk later and clears the
             // mark.
             tracing::debug!(
-                %error, blob = %self.blob,
+                %error, blob = %self.place.blob,
                 "could not record in the metadata that a slow disk has now stored its fragment"
             );
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cairn_catalog::command::{FragmentNote, MarkDegraded};
 use cairn_catalog::query::{BlobCheck, BlobState, CheckBlobs};
 use cairn_metadata::Route;
+use cairn_metadata::limits::RECOVERY_VERSION_GAP;
 use cairn_placement::PlacementGroup;
 use cairn_storage::{FragmentService, PutFragment, ReadCells, Traffic};
 use cairn_test_cluster::key;
@@ -315,6 +316,25 @@ fn refused_blobs_are_written_under_the_new_epoch_after_one_lookup_for_all() {
         }
         assert_eq!(cluster.degraded().await, BTreeMap::new());
     });
+}
+
+#[test]
+fn a_fragment_on_a_disk_that_the_recovered_map_does_not_name_counts_as_missing() {
+    // That disk answers either at once, or after the blob was published.
+    for delay in [Duration::ZERO, Duration::from_secs(2)] {
+        on_one_group(|cluster| async move {
+            let (lost, body) = (cluster.group().await, body(BLOB, 84));
+            cluster.node(lost.disks[0]).faults.lock().put_delay = delay;
+            let staged = cluster.stage("key", &body).await.unwrap();
+            let epoch = Epoch(lost.epoch.0 - 1 + RECOVERY_VERSION_GAP);
+            cluster.change_map(|map| (map.groups[0].disks[0], map.groups[0].epoch) = (SPARE, epoch)).await;
+            cluster.objects.refresh_placement().await.unwrap();
+            cluster.objects.put(&cluster.bucket, put("key"), &staged).await.unwrap();
+            cluster.sleep(NOTED_MS).await;
+            assert_eq!(cluster.degraded().await, BTreeMap::from([(1, 1)]));
+            assert!(cluster.get("key").await.unwrap() == body);
+        });
+    }
 }
 
 #[test]
