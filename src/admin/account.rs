@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use cairn_catalog::command::{self, PutAccount, VersionCheck};
 use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
+use cairn_iam::store::Transaction;
 use cairn_model::admin::{
     AccountName, AccountReference, AdminError, Administrator, Done, Email, EnabledState, Entity, LISTED_MAX,
     NamespaceName, Perform,
@@ -135,7 +136,7 @@ impl Perform for CreateAccount {
             ..AccountRow::default()
         };
         let row = put_new(by, &id, row, &self.name).await?;
-        let pair = add_key(by, &id, "").await?;
+        let pair = add_key(&mut Transaction::of(&by.model, &id.digits).await?, "").await?;
         Ok(AccountCreated {
             account_id: row.account.to_string(),
             canonical_id: id.digits,

@@ -1,20 +1,16 @@
 //! Operations on access keys.
 
 use async_trait::async_trait;
-use cairn_catalog::command::{self, PutAccessKey, VersionCheck};
-use cairn_catalog::query::{AccessKeyFound, ListAccessKeys};
-use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
-use cairn_metadata::MetadataError;
-use cairn_model::SecretOwner;
-use cairn_model::admin::{
-    AccountReference, AdminError, Administrator, Done, EnabledState, Entity, LISTED_MAX, Perform, UserName,
-};
+use cairn_iam::store::{HolderKind, Transaction};
+use cairn_iam::transact;
+use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, EnabledState, Entity, Perform, UserName};
 use cairn_model::identity::KeyPair;
 use cairn_s3::auth::SecretKey;
-use cairn_types::CanonicalId;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::identities::{to_change, to_read};
 
 /// Creates an access key for a user, or for the account itself.
 #[derive(Serialize, Deserialize)]
@@ -72,6 +68,12 @@ pub struct KeyInfo {
     pub state: EnabledState,
     /// The time of creation, in ISO 8601.
     pub created: String,
+    /// Whether `mc admin` has made the key as a service account.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub service_account: bool,
+    /// When a service account expires, in ISO 8601.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
 }
 
 impl KeyInfo {
@@ -84,6 +86,8 @@ impl KeyInfo {
                 AccessKeyState::Inactive => EnabledState::Disabled,
             },
             created: row.created.to_string(),
+            service_account: row.service.is_some(),
+            expires: row.service.and_then(|service| service.expires).map(|time| time.to_string()),
         }
     }
 }
@@ -103,34 +107,15 @@ fn some_name(user: &str) -> Option<String> {
 }
 
 /// Creates an access key for a user, or for the account itself if `user` is empty.
-pub(crate) async fn add_key(by: &Administrator, account: &CanonicalId, user: &str) -> Result<KeyPair, AdminError> {
-    let pair = KeyPair::generate(&by.model.context().entropy);
-    store_new_key(by, account, user, &pair).await.map(|()| pair)
+pub(crate) async fn add_key(store: &mut Transaction, user: &str) -> Result<KeyPair, AdminError> {
+    let pair = KeyPair::generate(&store.model.context().entropy);
+    transact!(store, store.add_key(user, &pair, None).await?);
+    Ok(pair)
 }
 
-/// Stores `pair` as an active key. Fails with [`AdminError::Exists`] if its id is in use.
-pub(crate) async fn store_new_key(
-    by: &Administrator,
-    account: &CanonicalId,
-    user: &str,
-    pair: &KeyPair,
-) -> Result<(), AdminError> {
-    let owner = SecretOwner { access_key: &pair.access_key, account, user };
-    let row = AccessKeyRow {
-        account: account.clone(),
-        user: user.to_owned(),
-        wrapped_secret: by.model.cluster_key().wrap(owner, &pair.secret),
-        state: AccessKeyState::Active,
-        created: by.model.context().clock.wall(),
-        ..AccessKeyRow::default()
-    };
-    let put = PutAccessKey { id: pair.access_key.clone(), only_new: true, row, ..PutAccessKey::default() };
-    // The key is being created, so a "not found" error must refer to its account or user.
-    let entity = if user.is_empty() { Entity::Account(account.to_string()) } else { Entity::User(user.to_owned()) };
-    by.submit(put).await.map(drop).map_err(|error| match error {
-        MetadataError::Refused(Refusal::VersionDiffers(_)) => AdminError::Exists(Entity::Key(pair.access_key.clone())),
-        other => AdminError::of(other, entity),
-    })
+/// Opens the account of an access key for a change.
+async fn account_of(by: &Administrator, id: &str) -> Result<Transaction, AdminError> {
+    to_change(by, Some(&AccountReference::parse(&by.key(id).await?.key.account.digits)?)).await
 }
 
 #[async_trait]
@@ -146,10 +131,10 @@ impl Perform for CreateKey {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KeyCreated, AdminError> {
-        let account = by.account_to_change(self.account.as_ref()).await?;
-        let pair = add_key(by, &account.id, self.user.as_ref().map_or("", UserName::as_str)).await?;
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        let pair = add_key(&mut store, self.user.as_ref().map_or("", UserName::as_str)).await?;
         Ok(KeyCreated {
-            account_id: account.row.account.to_string(),
+            account_id: store.account.row.account.to_string(),
             user_name: self.user.map(String::from),
             access_key: pair.access_key,
             secret_key: ShownSecret::new(pair.secret),
@@ -166,23 +151,13 @@ impl Perform for ListKeys {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KeyList, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
+        let store = to_read(by, self.account.as_ref()).await?;
         if let Some(user) = &self.user {
-            by.user(&account, user).await?;
+            store.holder(HolderKind::User, user.as_str()).await?;
         }
-        let keys = keys_of(by, account, self.user.map(String::from).unwrap_or_default()).await?;
+        let keys = store.keys_of(self.user.as_ref().map_or("", UserName::as_str)).await?;
         Ok(KeyList { keys: keys.into_iter().map(|(id, row)| KeyInfo::of(id, row)).collect() })
     }
-}
-
-async fn keys_of(
-    by: &Administrator,
-    account: CanonicalId,
-    user: String,
-) -> Result<Vec<(String, AccessKeyRow)>, AdminError> {
-    let list = ListAccessKeys { account, user, max: LISTED_MAX, ..ListAccessKeys::default() };
-    let page = by.ask(list).await.map_err(AdminError::Catalog)?;
-    Ok(page.entries)
 }
 
 #[async_trait]
@@ -194,21 +169,16 @@ impl Perform for SetKeyState {
     }
 
     async fn perform(self, by: &Administrator) -> Result<KeyInfo, AdminError> {
-        let found = by.key(&self.access_key).await?;
-        by.require_home(&found.key.account).await?;
-        if self.state == EnabledState::Disabled {
-            refuse_last_active_key(by, &self.access_key, &found).await?;
-        }
-        let mut row = found.key;
-        let check = VersionCheck::Is(row.version);
-        row.state = match self.state {
+        let mut store = account_of(by, &self.access_key).await?;
+        let state = match self.state {
             EnabledState::Active => AccessKeyState::Active,
             EnabledState::Disabled => AccessKeyState::Inactive,
         };
-        let id = self.access_key.clone();
-        let put = PutAccessKey { id, row: row.clone(), check, ..PutAccessKey::default() };
-        let entity = Entity::Key(self.access_key.clone());
-        by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
+        let row = transact!(store, {
+            let row = AccessKeyRow { state, ..store.key(&self.access_key).await? };
+            store.put_key(&self.access_key, row.clone()).await?;
+            row
+        });
         Ok(KeyInfo::of(self.access_key, row))
     }
 }
@@ -222,28 +192,9 @@ impl Perform for DeleteKey {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let found = by.key(&self.access_key).await?;
-        by.require_home(&found.key.account).await?;
-        refuse_last_active_key(by, &self.access_key, &found).await?;
-        let entity = Entity::Key(self.access_key.clone());
-        let delete = command::DeleteAccessKey { id: self.access_key, ..command::DeleteAccessKey::default() };
-        by.submit(delete).await.map_err(|error| AdminError::of(error, entity))?;
+        let mut store = account_of(by, &self.access_key).await?;
+        transact!(store, store.delete_key(&self.access_key, &store.key(&self.access_key).await?).await?);
         Ok(Done {})
-    }
-}
-
-/// Refuses to disable or delete the last active access key of an administrator's account. Otherwise no key would be
-/// left to sign the request for a new one. The check is not atomic: two administrators could still remove the last
-/// two keys at the same moment.
-async fn refuse_last_active_key(by: &Administrator, id: &str, found: &AccessKeyFound) -> Result<(), AdminError> {
-    if !found.account.administrator || found.user.is_some() {
-        return Ok(());
-    }
-    let keys = keys_of(by, found.key.account.clone(), String::new()).await?;
-    let is_other = |(other, row): &&(String, AccessKeyRow)| other != id && row.state == AccessKeyState::Active;
-    match keys.iter().find(is_other) {
-        Some(_) => Ok(()),
-        None => Err(AdminError::Protected("it is the last active administrator key: make another one first")),
     }
 }
 

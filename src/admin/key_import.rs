@@ -5,14 +5,15 @@
 
 use async_trait::async_trait;
 use cairn_catalog::rows::AccessKeyState;
-use cairn_model::SecretOwner;
+use cairn_iam::store::Transaction;
+use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Perform, UserName};
 use cairn_model::identity::{ChosenPair, KeyPair};
 use cairn_s3::auth::SecretKey;
-use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
-use super::key::{ShownSecret, owner_of_keys, store_new_key};
+use super::key::{ShownSecret, owner_of_keys};
+use crate::identities::to_change;
 
 /// Gives a user, or the account itself, a fixed key pair. A repeated request succeeds and changes nothing. An existing
 /// key is never changed.
@@ -54,17 +55,17 @@ impl Perform for ImportKey {
     async fn perform(self, by: &Administrator) -> Result<KeyImported, AdminError> {
         check(ChosenPair { access_key: &self.access_key, secret_key: self.secret_key.expose() })?;
         let pair = KeyPair { access_key: self.access_key, secret: SecretKey::new(self.secret_key.expose().to_owned()) };
-        let account = by.account_to_change(self.account.as_ref()).await?;
+        let mut store = to_change(by, self.account.as_ref()).await?;
         let user = self.user.as_ref().map_or("", UserName::as_str);
-        let is_new = match store_new_key(by, &account.id, user, &pair).await {
-            Ok(()) => true,
-            Err(AdminError::Exists(_)) => require_same_key(by, &account.id, user, &pair).await.map(|()| false)?,
-            Err(error) => return Err(error),
-        };
-        // A program may have tried the id already, or an earlier key may have had it.
-        by.model.identities().forget(&pair.access_key);
+        let is_new = transact!(
+            store,
+            match store.add_key(user, &pair, None).await {
+                Err(AdminError::Exists(_)) => require_same_key(by, &store, user, &pair).await.map(|()| false)?,
+                added => added.map(|_| true)?,
+            }
+        );
         Ok(KeyImported {
-            account_id: account.row.account.to_string(),
+            account_id: store.account.row.account.to_string(),
             user_name: self.user.map(String::from),
             access_key: pair.access_key,
             is_new,
@@ -82,19 +83,18 @@ fn check(pair: ChosenPair<'_>) -> Result<(), AdminError> {
 /// Fails unless the stored key with the id of `pair` is active, and has this owner and this secret.
 async fn require_same_key(
     by: &Administrator,
-    account: &CanonicalId,
+    store: &Transaction,
     user: &str,
     pair: &KeyPair,
 ) -> Result<(), AdminError> {
     let stored = by.key(&pair.access_key).await?.key;
-    let has_secret = || {
-        let secret =
-            by.model.cluster_key().unwrap(SecretOwner::of_row(&pair.access_key, &stored), &stored.wrapped_secret);
-        secret.is_ok_and(|secret| secret.equals(&pair.secret))
-    };
-    let how = if stored.account != *account || stored.user != user || stored.expires.is_some() {
+    let how = if stored.account != store.account.id
+        || stored.user != user
+        || stored.expires.is_some()
+        || stored.service.is_some()
+    {
         "and belongs to another account or user: choose another id"
-    } else if !has_secret() {
+    } else if !store.has_secret(&pair.access_key, &stored, &pair.secret) {
         "with another secret: choose another id, or run `cairn admin key delete` first"
     } else if stored.state != AccessKeyState::Active {
         // A script that runs at every start must not undo a revocation.

@@ -1,4 +1,4 @@
-//! The admin operations on one cluster: accounts, users, access keys, policies, KMS keys, disks and nodes.
+//! The admin operations on one cluster: accounts, their identities, KMS keys, disks and nodes.
 //!
 //! Each operation is a type that holds its parameters and implements [`cairn_model::admin::Perform`]. The command line
 //! uses the same types for its requests and answers.
@@ -20,12 +20,18 @@
 pub mod account;
 pub mod class;
 pub mod disk;
+pub mod explain;
+pub mod group;
+mod identities;
 pub mod key;
 pub mod key_import;
 pub mod kms;
+pub mod ldap;
 pub mod node;
 pub mod policy;
+pub mod provider;
 mod redundancy;
+pub mod role;
 pub mod tier;
 pub mod usage;
 pub mod user;

@@ -1,23 +1,20 @@
 //! Operations on identity policies. An identity policy is a named document that belongs to an account and can be
-//! attached to the account's users.
+//! attached to the account's users, groups and roles.
 
 use async_trait::async_trait;
-use bytes::Bytes;
-use cairn_catalog::command::{PutIdentityDocument, PutUser, VersionCheck};
-use cairn_catalog::query::{FindIdentityDocument, ListAccountUsers, ListIdentityDocuments};
-use cairn_catalog::rows::{IdentityDocumentRow, UserRow};
+use cairn_catalog::query::ListIdentityDocuments;
+use cairn_catalog::rows::{IdentityDocumentRow, POLICY_KIND};
+use cairn_iam::store::{HolderKind, Transaction};
+use cairn_iam::transact;
 use cairn_model::admin::{
-    AccountReference, AdminError, Administrator, Done, Entity, LISTED_MAX, Perform, PolicyName, UserName,
+    AccountReference, AdminError, Administrator, Done, Entity, GroupName, LISTED_MAX, Perform, PolicyName, RoleName,
+    UserName,
 };
-use cairn_model::limits::POLICIES_PER_USER_MAX;
 use cairn_model::refusal_by_format;
 use cairn_policy::IdentityPolicy;
-use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
-/// The `kind` under which policies are stored. The root shard keeps several kinds of named documents for an account,
-/// and calls them *identity documents*.
-const KIND: &str = "policy";
+use crate::identities::{to_change, to_read};
 
 /// Creates or replaces a policy. For the users that have the policy attached, a change takes effect within 5 seconds.
 #[derive(Serialize, Deserialize)]
@@ -73,7 +70,7 @@ pub struct PolicyInfo {
     pub document: String,
 }
 
-/// Deletes a policy, which must not be attached to any user.
+/// Deletes a policy, which no user, group or role may have.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeletePolicy {
@@ -81,22 +78,34 @@ pub struct DeletePolicy {
     pub name: PolicyName,
 }
 
-/// Attaches a policy to a user of the same account.
+/// Attaches a policy of the account, a built-in one such as `AmazonS3FullAccess`, or one of MinIO's five.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AttachPolicy {
     pub account: Option<AccountReference>,
     pub name: PolicyName,
-    pub user: UserName,
+    /// Exactly one of `user`, `group` and `role` must be given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<UserName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<RoleName>,
 }
 
-/// Detaches a policy from a user.
+/// Detaches a policy from a user, group or role.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DetachPolicy {
     pub account: Option<AccountReference>,
     pub name: PolicyName,
-    pub user: UserName,
+    /// Exactly one of `user`, `group` and `role` must be given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<UserName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<RoleName>,
 }
 
 impl PolicyLine {
@@ -109,15 +118,22 @@ fn entity(name: &PolicyName) -> Entity {
     Entity::Policy(name.to_string())
 }
 
-async fn find(by: &Administrator, account: CanonicalId, name: &PolicyName) -> Result<IdentityDocumentRow, AdminError> {
-    let find = FindIdentityDocument {
-        account,
-        kind: KIND.to_owned(),
-        name: name.to_string(),
-        ..FindIdentityDocument::default()
-    };
-    let row = by.ask(find).await.map_err(|error| AdminError::of(error, entity(name)))?;
-    Ok(*row)
+async fn find(store: &Transaction, name: &PolicyName) -> Result<IdentityDocumentRow, AdminError> {
+    store.row(POLICY_KIND, name.as_str()).await?.ok_or_else(|| AdminError::NotFound(entity(name)))
+}
+
+/// Returns the kind and the name of the one holder in a request.
+pub fn named_holder<'a>(
+    user: Option<&'a UserName>,
+    group: Option<&'a GroupName>,
+    role: Option<&'a RoleName>,
+) -> Result<(HolderKind, &'a str), AdminError> {
+    match (user, group, role) {
+        (Some(user), None, None) => Ok((HolderKind::User, user.as_str())),
+        (None, Some(group), None) => Ok((HolderKind::Group, group.as_str())),
+        (None, None, Some(role)) => Ok((HolderKind::Role, role.as_str())),
+        _ => Err(AdminError::Malformed(serde::de::Error::custom("it needs one of `user`, `group` and `role`"))),
+    }
 }
 
 #[async_trait]
@@ -129,23 +145,18 @@ impl Perform for CreatePolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<PolicyLine, AdminError> {
-        let account = by.account_to_change(self.account.as_ref()).await?.id;
+        let mut store = to_change(by, self.account.as_ref()).await?;
         IdentityPolicy::parse(self.document.as_bytes()).map_err(AdminError::BadPolicy)?;
         if let Some(error) = refusal_by_format(&by.model, self.document.as_bytes()).await? {
             return Err(AdminError::BadPolicy(error));
         }
-        let put = PutIdentityDocument {
-            account: account.clone(),
-            kind: KIND.to_owned(),
-            name: self.name.to_string(),
-            check: if self.replace { VersionCheck::Any } else { VersionCheck::Absent },
-            document: Some(Bytes::from(self.document)),
-            ..PutIdentityDocument::default()
-        };
-        let done = by.submit(put).await;
-        done.map_err(|error| AdminError::of_new(error, entity(&self.name)))?;
-        let row = find(by, account, &self.name).await?;
-        Ok(PolicyLine::of(self.name.to_string(), &row))
+        transact!(store, {
+            if !self.replace {
+                store.claim_policy_name(&self.name).await?;
+            }
+            store.set_policy_text(&self.name, &self.document).await?;
+        });
+        Ok(PolicyLine::of(self.name.to_string(), &find(&store, &self.name).await?))
     }
 }
 
@@ -161,7 +172,7 @@ impl Perform for ListPolicies {
         let account = by.account(self.account.as_ref()).await?.id;
         let list = ListIdentityDocuments {
             account,
-            kind: KIND.to_owned(),
+            kind: POLICY_KIND.to_owned(),
             after: self.after,
             max: LISTED_MAX,
             ..ListIdentityDocuments::default()
@@ -183,8 +194,7 @@ impl Perform for ShowPolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<PolicyInfo, AdminError> {
-        let account = by.account(self.account.as_ref()).await?.id;
-        let row = find(by, account, &self.name).await?;
+        let row = find(&to_read(by, self.account.as_ref()).await?, &self.name).await?;
         Ok(PolicyInfo {
             policy_name: self.name.to_string(),
             version: row.version,
@@ -203,50 +213,10 @@ impl Perform for DeletePolicy {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let account = by.account_to_change(self.account.as_ref()).await?.id;
-        let row = find(by, account.clone(), &self.name).await?;
-        // An `AttachPolicy` can run between this check and the deletion. The user then refers to a missing policy,
-        // which grants nothing.
-        if is_attached(by, &account, self.name.as_str()).await? {
-            return Err(AdminError::InUse { entity: entity(&self.name), rest: "users: detach it from them first" });
-        }
-        let put = PutIdentityDocument {
-            account,
-            kind: KIND.to_owned(),
-            name: self.name.to_string(),
-            check: VersionCheck::Is(row.version),
-            document: None,
-            ..PutIdentityDocument::default()
-        };
-        let done = by.submit(put).await;
-        done.map_err(|error| AdminError::of(error, entity(&self.name)))?;
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        transact!(store, store.delete_policy(&store.policy(self.name.as_str()).await?).await?);
         Ok(Done {})
     }
-}
-
-/// Returns whether the policy is attached to any user of the account.
-async fn is_attached(by: &Administrator, account: &CanonicalId, name: &str) -> Result<bool, AdminError> {
-    let mut after = String::new();
-    loop {
-        let list = ListIdentityDocuments {
-            account: account.clone(),
-            after,
-            max: LISTED_MAX,
-            ..ListIdentityDocuments::default()
-        };
-        let page = by.ask(ListAccountUsers(list)).await.map_err(AdminError::Catalog)?;
-        if page.entries.iter().any(|user| has(&user.row, name)) {
-            return Ok(true);
-        }
-        match page.entries.into_iter().next_back().filter(|_| page.more) {
-            Some(last) => after = last.name,
-            None => return Ok(false),
-        }
-    }
-}
-
-fn has(user: &UserRow, policy: &str) -> bool {
-    user.policies.iter().any(|attached| attached == policy)
 }
 
 #[async_trait]
@@ -254,21 +224,21 @@ impl Perform for AttachPolicy {
     type Answer = Done;
 
     fn about(&self) -> String {
-        format!("{}, {}", entity(&self.name), Entity::User(self.user.to_string()).of(self.account.as_ref()))
+        let holder = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref());
+        let holder = holder.map(|(kind, name)| kind.entity(name).of(self.account.as_ref()));
+        format!("{}, {}", entity(&self.name), holder.unwrap_or_default())
     }
 
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let account = by.account_to_change(self.account.as_ref()).await?.id;
-        find(by, account.clone(), &self.name).await?;
-        let mut row = by.user(&account, &self.user).await?;
-        if has(&row, self.name.as_str()) {
-            return Ok(Done {});
-        }
-        if row.policies.len() >= POLICIES_PER_USER_MAX {
-            return Err(AdminError::TooManyPolicies(POLICIES_PER_USER_MAX));
-        }
-        row.policies.push(self.name.to_string());
-        change_user(by, account, &self.user, row).await
+        let (kind, name) = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref())?;
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        transact!(store, {
+            let policy = store.policy_to_attach(self.name.as_str()).await?;
+            let mut holder = store.holder(kind, name).await?;
+            holder.attach(&policy)?;
+            store.put(&holder);
+        });
+        Ok(Done {})
     }
 }
 
@@ -277,30 +247,19 @@ impl Perform for DetachPolicy {
     type Answer = Done;
 
     fn about(&self) -> String {
-        format!("{}, {}", entity(&self.name), Entity::User(self.user.to_string()).of(self.account.as_ref()))
+        let holder = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref());
+        let holder = holder.map(|(kind, name)| kind.entity(name).of(self.account.as_ref()));
+        format!("{}, {}", entity(&self.name), holder.unwrap_or_default())
     }
 
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let account = by.account_to_change(self.account.as_ref()).await?.id;
-        let mut row = by.user(&account, &self.user).await?;
-        if !has(&row, self.name.as_str()) {
-            return Err(AdminError::NotFound(entity(&self.name)));
-        }
-        row.policies.retain(|attached| attached != self.name.as_str());
-        change_user(by, account, &self.user, row).await
+        let (kind, name) = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref())?;
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        transact!(store, {
+            let mut holder = store.holder(kind, name).await?;
+            holder.detach_by_short_name(self.name.as_str())?;
+            store.put(&holder);
+        });
+        Ok(Done {})
     }
-}
-
-/// Stores the modified user row. Fails if somebody else changed the stored row after the caller read it.
-async fn change_user(
-    by: &Administrator,
-    account: CanonicalId,
-    name: &UserName,
-    row: UserRow,
-) -> Result<Done, AdminError> {
-    let check = VersionCheck::Is(row.version);
-    let put = PutUser { account, name: name.to_string(), check, row, ..PutUser::default() };
-    let done = by.submit(put).await;
-    done.map_err(|error| AdminError::of(error, Entity::User(name.to_string())))?;
-    Ok(Done {})
 }

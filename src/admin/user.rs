@@ -1,18 +1,16 @@
 //! Operations on users.
 
 use async_trait::async_trait;
-use cairn_catalog::command::{self, PutUser, VersionCheck};
-use cairn_catalog::query::{ListAccountUsers, ListIdentityDocuments, NamedAccount};
-use cairn_catalog::rows::UserRow;
+use cairn_catalog::query::{ListAccountUsers, ListIdentityDocuments};
+use cairn_iam::store::HolderKind::User;
+use cairn_iam::store::{Holder, Transaction};
+use cairn_iam::transact;
 use cairn_model::admin::{
     AccountReference, AdminError, Administrator, Done, Entity, LISTED_MAX, Perform, UserName, UserPath,
 };
-use cairn_model::identity::draw;
-use cairn_policy::Principal;
 use serde::{Deserialize, Serialize};
 
-/// The prefix of the unique ids of users, as in IAM.
-const ID_PREFIX: &str = "AIDA";
+use crate::identities::{to_change, to_read};
 
 /// Creates a user. A new user has no access keys and no policies.
 #[derive(Serialize, Deserialize)]
@@ -65,26 +63,33 @@ pub struct UserInfo {
     pub policies: Vec<String>,
     /// The time of creation, in ISO 8601.
     pub created: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inline_policies: Vec<String>,
+    /// The name of the permissions boundary.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub boundary: String,
+    /// Whether `mc admin user disable` has stopped all keys of the user.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disabled: bool,
 }
 
 impl UserInfo {
-    fn of(account: &NamedAccount, name: String, row: UserRow) -> Self {
-        let principal = Principal::User {
-            id: account.id.clone(),
-            account: account.row.account,
-            path: row.path.clone(),
-            name: name.clone(),
-            user_id: row.user_id.clone(),
-        };
-        Self {
-            account_id: account.row.account.to_string(),
-            user_name: name,
-            user_id: row.user_id,
-            path: row.path,
-            arn: principal.arn().expect("a user has an ARN"),
-            policies: row.policies,
-            created: row.created.to_string(),
-        }
+    async fn of(store: &Transaction, user: Holder) -> Result<Self, AdminError> {
+        Ok(Self {
+            account_id: store.account.row.account.to_string(),
+            arn: store.arn_of(&user),
+            groups: store.groups_of(&user).await?,
+            user_name: user.name,
+            user_id: user.row.id,
+            path: user.row.path,
+            policies: user.row.policies,
+            created: user.row.created.to_string(),
+            inline_policies: user.row.inline.into_keys().collect(),
+            boundary: user.row.boundary,
+            disabled: user.row.is_disabled,
+        })
     }
 }
 
@@ -97,25 +102,9 @@ impl Perform for CreateUser {
     }
 
     async fn perform(self, by: &Administrator) -> Result<UserInfo, AdminError> {
-        const LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-        let account = by.account_to_change(self.account.as_ref()).await?;
-        let context = by.model.context();
-        let row = UserRow {
-            user_id: format!("{ID_PREFIX}{}", draw(&context.entropy, LETTERS, 17)),
-            path: self.path.to_string(),
-            created: context.clock.wall(),
-            ..UserRow::default()
-        };
-        let put = PutUser {
-            account: account.id.clone(),
-            name: self.name.to_string(),
-            check: VersionCheck::Absent,
-            row: row.clone(),
-            ..PutUser::default()
-        };
-        let entity = Entity::User(self.name.to_string());
-        by.submit(put).await.map_err(|error| AdminError::of_new(error, entity))?;
-        Ok(UserInfo::of(&account, self.name.to_string(), row))
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        let user = transact!(store, store.create(User, self.name.as_str(), &self.path).await?);
+        UserInfo::of(&store, user).await
     }
 }
 
@@ -128,18 +117,18 @@ impl Perform for ListUsers {
     }
 
     async fn perform(self, by: &Administrator) -> Result<UserList, AdminError> {
-        let account = by.account(self.account.as_ref()).await?;
+        let store = to_read(by, self.account.as_ref()).await?;
         let list = ListIdentityDocuments {
-            account: account.id.clone(),
+            account: store.account.id.clone(),
             after: self.after,
             max: LISTED_MAX,
             ..ListIdentityDocuments::default()
         };
-        let page = by.ask(ListAccountUsers(list)).await.map_err(AdminError::Catalog)?;
-        Ok(UserList {
-            users: page.entries.into_iter().map(|user| UserInfo::of(&account, user.name, user.row)).collect(),
-            more: page.more,
-        })
+        let (page, mut users) = (by.ask(ListAccountUsers(list)).await?, Vec::new());
+        for user in page.entries {
+            users.push(UserInfo::of(&store, Holder { kind: User, name: user.name, row: user.row }).await?);
+        }
+        Ok(UserList { users, more: page.more })
     }
 }
 
@@ -152,9 +141,8 @@ impl Perform for ShowUser {
     }
 
     async fn perform(self, by: &Administrator) -> Result<UserInfo, AdminError> {
-        let account = by.account(self.account.as_ref()).await?;
-        let row = by.user(&account.id, &self.name).await?;
-        Ok(UserInfo::of(&account, self.name.to_string(), row))
+        let store = to_read(by, self.account.as_ref()).await?;
+        UserInfo::of(&store, store.holder(User, self.name.as_str()).await?).await
     }
 }
 
@@ -167,11 +155,8 @@ impl Perform for DeleteUser {
     }
 
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let account = by.account_to_change(self.account.as_ref()).await?.id;
-        let entity = Entity::User(self.name.to_string());
-        let delete = command::DeleteUser { account, name: self.name.to_string(), ..command::DeleteUser::default() };
-        let deleted = by.submit(delete).await;
-        deleted.map_err(|error| AdminError::of_removal(error, entity, "access keys: delete them first"))?;
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        transact!(store, store.delete(&store.holder(User, self.name.as_str()).await?).await?);
         Ok(Done {})
     }
 }

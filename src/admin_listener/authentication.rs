@@ -72,14 +72,14 @@ async fn verify_signature(
     if claim.scheme() != AuthScheme::HeaderV4 {
         return Err(denied("only Signature Version 4 in the Authorization header is accepted"));
     }
-    let identity = model.identities().find(claim.access_key()).await.map_err(refused)?;
-    identity.check_usable(claim.session_token(), now).map_err(refused)?;
+    let identity = model.identities().find_usable(claim.access_key(), claim.session_token()).await.map_err(refused)?;
     let verified = claim.verify(identity.secret(), model.signing_keys()).map_err(refused)?;
     let access_key = verified.access_key().to_owned();
     // The signature must cover the body. Otherwise a man in the middle could replace the body.
     if !matches!(verified.into_body(), BodyProof::Sha256(signed) if signed == body_sha256) {
         return Err(denied("the signature does not cover the body"));
     }
+    model.identities().note_use(&identity);
     match identity.principal() {
         Principal::Account { id, .. } if identity.administers() => {
             Ok(ProvenSender::new(&id.digits, format!("access key {access_key}")))

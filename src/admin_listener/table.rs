@@ -1,7 +1,9 @@
 //! Every route of the admin port. The router, the check of rights, the clients and `docs/reference/admin-api.md` all
 //! come from this table. [`crate::route`] explains the columns.
 
-use cairn_admin::{account, class, disk, key, key_import, kms, node, policy, tier, user};
+use cairn_admin::{
+    account, class, disk, explain, group, key, key_import, kms, ldap, node, policy, provider, role, tier, user,
+};
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
 
@@ -66,12 +68,58 @@ routes! {
         POST "/admin/v1/policy/list", Administrator, Perform(policy::ListPolicies);
         /// Shows a policy with its document.
         POST "/admin/v1/policy/show", Administrator, Perform(policy::ShowPolicy);
-        /// Deletes a policy that no user has.
+        /// Deletes a policy that nobody has.
         POST "/admin/v1/policy/delete", Administrator, Perform(policy::DeletePolicy);
-        /// Attaches a policy to a user.
+        /// Attaches a policy to a user, group or role.
         POST "/admin/v1/policy/attach", Administrator, Perform(policy::AttachPolicy);
-        /// Detaches a policy from a user.
+        /// Detaches a policy from a user, group or role.
         POST "/admin/v1/policy/detach", Administrator, Perform(policy::DetachPolicy);
+        /// Decides an imagined request, and names the deciding statement.
+        POST "/admin/v1/policy/explain", Administrator, Perform(explain::ExplainPolicy);
+    }
+    "Groups" {
+        /// Creates a group without members or policies.
+        POST "/admin/v1/group/create", Administrator, Perform(group::CreateGroup);
+        /// Lists the groups of an account.
+        POST "/admin/v1/group/list", Administrator, Perform(group::ListGroups);
+        /// Shows a group with its members.
+        POST "/admin/v1/group/show", Administrator, Perform(group::ShowGroup);
+        /// Adds a user to a group, or removes the user.
+        POST "/admin/v1/group/set-member", Administrator, Perform(group::SetMembership);
+        /// Deletes a group that has no members.
+        POST "/admin/v1/group/delete", Administrator, Perform(group::DeleteGroup);
+    }
+    "Roles" {
+        /// Creates a role, or replaces its trust policy.
+        POST "/admin/v1/role/create", Administrator, Perform(role::CreateRole);
+        /// Lists the roles of an account.
+        POST "/admin/v1/role/list", Administrator, Perform(role::ListRoles);
+        /// Shows a role with its trust policy.
+        POST "/admin/v1/role/show", Administrator, Perform(role::ShowRole);
+        /// Ends all sessions of a role.
+        POST "/admin/v1/role/revoke", Administrator, Perform(role::RevokeRole);
+        /// Deletes a role, and ends its sessions.
+        POST "/admin/v1/role/delete", Administrator, Perform(role::DeleteRole);
+    }
+    "Single sign-on" {
+        /// Adds or changes an OIDC provider.
+        POST "/admin/v1/provider/set", Administrator, Perform(provider::SetProvider);
+        /// Lists the OIDC providers of an account.
+        POST "/admin/v1/provider/list", Administrator, Perform(provider::ListProviders);
+        /// Deletes an OIDC provider.
+        POST "/admin/v1/provider/delete", Administrator, Perform(provider::DeleteProvider);
+        /// Sets the LDAP directory.
+        POST "/admin/v1/ldap/set", Administrator, Perform(ldap::SetLdap);
+        /// Shows the directory's settings and the attached policies.
+        POST "/admin/v1/ldap/show", Administrator, Perform(ldap::ShowLdap);
+        /// Asks the directory for a user and its groups.
+        POST "/admin/v1/ldap/test", Administrator, Perform(ldap::TestLdap);
+        /// Attaches a policy to a user or group of the directory.
+        POST "/admin/v1/ldap/attach", Administrator, Perform(ldap::AttachLdapPolicy);
+        /// Detaches a policy from a user or group of the directory.
+        POST "/admin/v1/ldap/detach", Administrator, Perform(ldap::DetachLdapPolicy);
+        /// Removes the directory.
+        POST "/admin/v1/ldap/unset", Administrator, Perform(ldap::UnsetLdap);
     }
     "KMS keys" {
         /// Creates a KMS key.

@@ -49,6 +49,9 @@ pub const GUARDS_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, the cluster stores the progress of jobs, lifecycle rules, inventories, pools and tiers.
 pub const LIFECYCLE_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, accounts have groups, roles, inline policies, boundaries, providers and service accounts.
+pub const IAM_FORMAT: FormatNumber = FormatNumber(2);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

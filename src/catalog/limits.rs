@@ -61,6 +61,22 @@ pub const ACTIVE_KEYS_PER_USER_MAX: usize = 2;
 /// Maximum number of access keys, active or not, per user or account. It is small because one command reads them all.
 pub const ACCESS_KEYS_PER_USER_MAX: usize = 16;
 
+/// Maximum number of service accounts per user or account. One command renames a user with all keys.
+pub const SERVICE_ACCOUNTS_PER_USER_MAX: usize = 256;
+
+/// Maximum number of users, keys and documents in one `ChangeIdentities`. Each takes up to three writes.
+pub const IDENTITY_CHANGES_MAX: usize = 512;
+
+/// Most bytes of documents that are read for one caller. 121 policies of 24 KiB fit: ten for a user, for each of ten
+/// groups and for a session, and a boundary.
+pub const GRANTED_BYTES_MAX: usize = 4 * MIB as usize;
+
+/// A page of users or identity documents ends when its rows have this many bytes.
+pub const IDENTITY_PAGE_BYTES_MAX: usize = 2 * MIB as usize;
+
+/// Maximum number of users or identity documents that one query counts: IAM's limit on users.
+pub const IDENTITIES_COUNTED_MAX: usize = 5_000;
+
 /// Smallest part in bytes, except for the last one (S3: `EntityTooSmall`).
 pub const PART_BYTES_MIN: u64 = 5 * MIB;
 
@@ -246,3 +262,4 @@ const _: () = assert!(
 );
 const _: () = assert!(8 * BUCKETS_FORGOTTEN_MAX + REPLIES_PER_SESSION_MAX + 64 <= WRITES_PER_COMMAND_MAX);
 const _: () = assert!(READERS_PER_BUCKET_MAX <= READERS_PER_ANSWER_MAX);
+const _: () = assert!(3 * IDENTITY_CHANGES_MAX + REPLIES_PER_SESSION_MAX + 64 <= WRITES_PER_COMMAND_MAX);

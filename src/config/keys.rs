@@ -144,6 +144,15 @@ const KEYS: &[Key] = &[
         "certificates of the admin port; `cairn server` needs one if `admin-listen` is not a loopback address",
     ),
     many("admin-tls-key", ALL, "PEM files", "private keys for `admin-tls-certificate`, in the same order"),
+    with_default(
+        "public",
+        many(
+            "outbound-allow",
+            S3,
+            "`public`, addresses or networks",
+            "what a URL may reach if an account has chosen it, such as the URL of an OIDC provider",
+        ),
+    ),
     many(
         "trusted-proxies",
         S3,

@@ -10,6 +10,7 @@ use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{RootPairSource, Secret};
 use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
 use cairn_gateway::ClientLimits;
+use cairn_http_client::OutboundAllow;
 use cairn_http_server::entrance::{ProxyReport, TrustedProxies};
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
 use cairn_model::{EncryptAll, InsecureSseC};
@@ -63,6 +64,7 @@ pub struct S3Settings {
     pub any_region: bool,
     /// Patterns of the origins that may use buckets without CORS rules.
     pub cors_origins: Vec<String>,
+    pub outbound_allow: OutboundAllow,
     pub data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
     pub insecure_sse_c: InsecureSseC,
@@ -401,6 +403,7 @@ impl<'a> Reader<'a> {
         let access_log_buffer_bytes = self.required("access-log-buffer-size", |text| value::size(text, MIB, GIB));
         Some(S3Settings {
             certificates: self.certificate_files("tls"),
+            outbound_allow: self.outbound_allow(),
             proxies: self.proxies()?,
             access_log: self.resolved.one("access-log").map(Destination::parse),
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,
@@ -488,6 +491,13 @@ impl<'a> Reader<'a> {
             self.faults.add(format!("{prefix}-key: must name one file for each file of {prefix}-certificate"));
         }
         chains.iter().zip(keys).map(|(chain, key)| CertificateFiles { chain: chain.into(), key: key.into() }).collect()
+    }
+
+    fn outbound_allow(&mut self) -> OutboundAllow {
+        let listed = self.resolved.list("outbound-allow");
+        let networks = listed.iter().filter(|text| *text != "public");
+        let networks = networks.filter_map(|text| self.faults.ok_or_add("outbound-allow", value::network(text)));
+        OutboundAllow { public: listed.iter().any(|text| text == "public"), networks: networks.collect() }
     }
 
     fn proxies(&mut self) -> Option<TrustedProxies> {

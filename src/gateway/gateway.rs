@@ -10,6 +10,7 @@ use cairn_http_server::connections::{Connection, Connections};
 use cairn_http_server::entrance::{Accepted, Entered, Traffic};
 use cairn_http_server::http1::{EitherBody, Guarded, serve_connection};
 use cairn_http_server::limits::ACCEPT_PAUSE;
+use cairn_iam::Iam;
 use cairn_metadata::MetadataClient;
 use cairn_model::admin::SignatureRules;
 use cairn_model::buckets::Buckets;
@@ -43,6 +44,7 @@ struct Core {
     model: Model,
     other_regions: Arc<dyn OtherRegions>,
     settings: GatewaySettings,
+    iam: Iam,
     renames: Renames,
     documents: DocumentMemory,
     answers: AnswerMemory,
@@ -61,6 +63,7 @@ impl Gateway {
     pub fn new(model: Model, other_regions: Arc<dyn OtherRegions>, settings: GatewaySettings) -> Self {
         let context = model.context();
         Self(Arc::new(Core {
+            iam: Iam::new(model.clone()),
             renames: Renames::default(),
             answers: AnswerMemory::new(&context.clock, settings.limits.document_memory_bytes),
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
@@ -197,6 +200,10 @@ impl Gateway {
 
     pub(crate) fn identities(&self) -> &Identities {
         self.0.model.identities()
+    }
+
+    pub(crate) fn iam(&self) -> &Iam {
+        &self.0.iam
     }
 
     pub(crate) fn vault(&self) -> &Vault {

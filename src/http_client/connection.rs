@@ -81,9 +81,17 @@ impl Connector {
 
     async fn open_socket(&self, address: &Address) -> io::Result<BoxStream> {
         let Context { clock, net, .. } = &self.context;
-        let Some(limit) = self.timeouts.tcp_handshake else { return net.connect(address).await };
+        let allowed = self.endpoint.allowed.as_ref();
+        if allowed.is_none() && self.timeouts.tcp_handshake.is_none() {
+            return net.connect(address).await;
+        }
+        let limit = self.timeouts.tcp_handshake.unwrap_or(self.timeouts.connect);
         let mut failure = io::Error::other("the host has no address");
         for resolved in net.resolve(address).await? {
+            if allowed.is_some_and(|allowed| !allowed.permits(&resolved)) {
+                failure = io::Error::other("the setting outbound-allow does not permit the address");
+                continue;
+            }
             failure = match clock.within(limit, net.connect(&resolved)).await {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) => error,

@@ -8,6 +8,7 @@ use cairn_types::{Address, AddressError, Role};
 use http::{HeaderValue, Uri};
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 
+use crate::outbound::OutboundAllow;
 use crate::tls::{Tls, Trust};
 
 /// The scheme, host and port of a URL. Parsing reads no file, so a configuration can hold an origin.
@@ -58,6 +59,8 @@ pub struct Endpoint {
     /// Never empty.
     pub(crate) addresses: Vec<Address>,
     pub(crate) tls: Tls,
+    /// `None` if every address may be reached.
+    pub(crate) allowed: Option<OutboundAllow>,
     /// `None` if each request names the address of its connection.
     host_header: Option<HeaderValue>,
 }
@@ -69,12 +72,12 @@ impl Endpoint {
             Some(name) => Tls::Https { config: trust.client_config()?, name },
             None => Tls::Off,
         };
-        Ok(Self { addresses: vec![origin.address], tls, host_header: Some(origin.host_header) })
+        Ok(Self { addresses: vec![origin.address], tls, host_header: Some(origin.host_header), allowed: None })
     }
 
     /// Returns an endpoint without TLS.
     pub fn plain(address: Address) -> Self {
-        Self { addresses: vec![address], tls: Tls::Off, host_header: None }
+        Self { addresses: vec![address], tls: Tls::Off, host_header: None, allowed: None }
     }
 
     /// Returns an admin port to which the client shows an operator's certificate. The server must be a process that the
@@ -90,7 +93,12 @@ impl Endpoint {
     /// Panics if `addresses` is empty.
     pub fn of_region(addresses: Vec<Address>, connector: LinkConnector) -> Self {
         assert!(!addresses.is_empty(), "a region has at least one address");
-        Self { addresses, tls: Tls::Region(Arc::new(connector)), host_header: None }
+        Self { addresses, tls: Tls::Region(Arc::new(connector)), host_header: None, allowed: None }
+    }
+
+    /// Connects only to addresses in `allowed`. The check applies to the resolved address of each connection.
+    pub fn only_within(self, allowed: OutboundAllow) -> Self {
+        Self { allowed: Some(allowed), ..self }
     }
 
     /// Connects to `ip` instead of looking the URL's host up. The certificate must still be valid for that host.

@@ -18,6 +18,7 @@ mod connection;
 mod endpoint;
 mod error;
 pub mod limits;
+mod outbound;
 mod pool;
 mod request;
 #[cfg(test)]
@@ -29,5 +30,6 @@ pub use client::{HttpClient, Reuse};
 pub use endpoint::{Endpoint, Origin, UrlError};
 pub use error::{BodyError, ConnectError, HttpError};
 pub use limits::Timeouts;
+pub use outbound::OutboundAllow;
 pub use request::RequestBody;
 pub use tls::{Trust, system_authorities};

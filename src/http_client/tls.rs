@@ -9,7 +9,7 @@ use cairn_tls::{
     https_client_config,
 };
 use cairn_types::{Address, Role};
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection};
 use tokio_rustls::TlsConnector;
 
@@ -28,6 +28,8 @@ pub enum Trust {
     OnlyText(String),
     /// Certificates from the system's authorities, or from those in these files or in `SSL_CERT_FILE`.
     SystemAnd(Vec<PathBuf>),
+    /// Certificates from the system's authorities, or from an authority in the server's chain that has such a SHA-1.
+    SystemAndThumbprints(Vec<Vec<u8>>),
     /// Any certificate (`--insecure`).
     Any,
 }
@@ -39,23 +41,29 @@ pub fn system_authorities() -> Option<PathBuf> {
 }
 
 impl Trust {
-    pub(crate) fn client_config(&self) -> Result<Arc<ClientConfig>, TlsError> {
+    pub fn client_config(&self) -> Result<Arc<ClientConfig>, TlsError> {
         match self {
             Self::Only(file) => https_client_config(file),
             Self::OnlyText(text) => {
                 Ok(ServerTrust::Listed(PemFile::of_text("the authority", text).certificates()?).into_client_config())
             }
-            Self::SystemAnd(files) => {
-                let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|file| file.is_file());
-                let mut trusted = Vec::new();
-                for file in files.iter().chain(&named).chain(&system_authorities()) {
-                    trusted.extend(PemFile::read(file)?.certificates()?);
-                }
-                Ok(ServerTrust::Listed(trusted).into_client_config())
+            Self::SystemAnd(files) => Ok(ServerTrust::Listed(system_and(files)?).into_client_config()),
+            Self::SystemAndThumbprints(thumbprints) => {
+                Ok(ServerTrust::ListedAnd { listed: system_and(&[])?, thumbprints: thumbprints.clone() }
+                    .into_client_config())
             }
             Self::Any => Ok(ServerTrust::Any.into_client_config()),
         }
     }
+}
+
+fn system_and(files: &[PathBuf]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from).filter(|file| file.is_file());
+    let mut trusted = Vec::new();
+    for file in files.iter().chain(&named).chain(&system_authorities()) {
+        trusted.extend(PemFile::read(file)?.certificates()?);
+    }
+    Ok(trusted)
 }
 
 #[derive(Clone)]

@@ -181,6 +181,7 @@ fn require_right(
     let question = Question {
         principal: &Principal::Service(Box::new(caller)),
         identity_policies: &[],
+        ceilings: &[],
         action: Action::PutObject,
         resource: AccessedResource::Object {
             bucket: &destination.access,

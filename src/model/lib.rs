@@ -31,6 +31,7 @@ pub mod fake_root;
 mod generic_error;
 pub mod identity;
 pub mod kms;
+pub mod ldap;
 pub mod limits;
 mod model;
 pub mod other_regions;

@@ -32,9 +32,35 @@ pub const IDENTITY_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Longest wait for an identity that is not in the cache.
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 
+/// The last use of an access key is recorded at most this often, because each record is a write to the root shard.
+pub const KEY_USE_NOTED_EVERY: Duration = Duration::from_secs(3_600);
+
+/// Longest session token. The head of a request has 8 KiB, and needs room for the rest.
+pub const TOKEN_BYTES_MAX: usize = 4_000;
+/// Maximum number of opened tokens in the cache; each takes about 2 KiB. Opening one again asks nobody.
+pub const SESSIONS_KEPT_MAX: usize = 1_024;
+
+/// Longest call to the LDAP directory, with the wait for a place.
+pub const LDAP_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Maximum number of sign-ins that one gateway has in flight at the directory. As many other calls can run.
+pub const LDAP_CALLS_MAX: usize = 16;
+/// Maximum number of groups of an LDAP user. One query to the catalog takes the user and all groups.
+pub const LDAP_GROUPS_MAX: i32 = 999;
+/// Maximum number of LDAP users whose groups are in the cache; each takes about 100 bytes for each group.
+pub const LDAP_USERS_KEPT_MAX: usize = 4_096;
+/// Longest and default time after which the groups of an active LDAP user are checked again.
+pub const LDAP_RECHECK_MAX: Duration = Duration::from_secs(300);
+/// Pause after a failed check of a user's groups.
+pub const LDAP_RETRY_PAUSE: Duration = Duration::from_secs(20);
+/// Age after which a user's groups are never used. With [`IDENTITY_STALE_MAX`] on top, a user who has left loses all
+/// rights within 10 minutes.
+pub const LDAP_STALE_MAX: Duration = Duration::from_secs(480);
+
 /// Maximum number of policies attached to one user, as in IAM. The catalog returns all of them with each access key of
 /// the user.
 pub const POLICIES_PER_USER_MAX: usize = 10;
+/// Maximum number of groups of one user, as in IAM.
+pub const GROUPS_PER_USER_MAX: usize = 10;
 
 /// Maximum number of account names in the cache; each takes about 200 bytes.
 pub const ACCOUNT_NAMES_KEPT_MAX: usize = 16_384;

@@ -70,7 +70,7 @@ impl Model {
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
-        let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key));
+        let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key), cluster);
         let buckets = Arc::new(Buckets::new(metadata.clone()));
         let host = Arc::new(ModelHost::new(HostParts {
             context: context.clone(),

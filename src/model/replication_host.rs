@@ -131,6 +131,7 @@ impl SiteHost for ModelHost {
         let asked = Question {
             principal: &Principal::Account { id: question.account.clone(), account: question.number },
             identity_policies: &[],
+            ceilings: &[],
             action: match question.right {
                 ReplicationRight::Object => Action::ReplicateObject,
                 ReplicationRight::Delete => Action::ReplicateDelete,

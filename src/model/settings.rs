@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use cairn_http_client::OutboundAllow;
+
 #[derive(Clone, Debug)]
 pub struct ModelSettings {
     /// The S3 region of the cluster, such as `us-east-1`.
@@ -14,6 +16,7 @@ pub struct ModelSettings {
     pub finish_upgrade_after: Option<Duration>,
     /// The length of a day for lifecycle rules, restored copies and inventories. Only tests shorten it.
     pub lifecycle_day: Duration,
+    pub outbound_allow: OutboundAllow,
 }
 
 impl ModelSettings {
@@ -28,6 +31,7 @@ impl ModelSettings {
             own_addresses: Vec::new(),
             finish_upgrade_after: None,
             lifecycle_day: Self::REAL_DAY,
+            outbound_allow: OutboundAllow::default(),
         }
     }
 }

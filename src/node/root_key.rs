@@ -22,6 +22,7 @@ pub async fn is_valid(client: &MetadataClient, key: &ClusterKey, pair: &RootPair
         Ok(found) => {
             let secret = key.unwrap(SecretOwner::of_row(&pair.access_key, &found.key), &found.key.wrapped_secret);
             Ok(found.key.state == AccessKeyState::Active
+                && found.key.service.is_none()
                 && secret.is_ok_and(|secret| secret.expose() == pair.secret_key))
         }
         Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(false),

@@ -162,6 +162,7 @@ pub(super) async fn start_edge(
         region: edge.region.clone(),
         encrypt_all: edge.settings.data_path.encrypt_all,
         lifecycle_day: edge.settings.data_path.lifecycle_day,
+        outbound_allow: edge.settings.outbound_allow.clone(),
         own_addresses: own_addresses(listeners.s3.local_address()?),
         finish_upgrade_after: edge.finish_upgrade_after,
     };

@@ -17,6 +17,8 @@ pub enum ActionScope {
     OwnedObject,
     /// A key of the key service. Only the policy of a user can name such an action.
     KmsKey,
+    /// A user, group, role, policy or provider. The policy of a bucket cannot name such an action.
+    Identity,
 }
 
 macro_rules! actions {
@@ -30,6 +32,11 @@ macro_rules! actions {
 
         impl Action {
             pub const ALL: &[Self] = &[$($(Self::$name,)+)+];
+
+            /// Returns the action with this name, whatever its case.
+            pub fn parse(text: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|action| action.as_str().eq_ignore_ascii_case(text))
+            }
 
             pub fn as_str(self) -> &'static str {
                 match self {
@@ -154,12 +161,110 @@ actions! {
         KmsDecrypt "kms:Decrypt";
         KmsGenerateDataKey "kms:GenerateDataKey";
     }
+    Identity {
+        AssumeRole "sts:AssumeRole";
+        AssumeRoleWithWebIdentity "sts:AssumeRoleWithWebIdentity";
+        TagSession "sts:TagSession";
+        GetFederationToken "sts:GetFederationToken";
+        CreateUser "iam:CreateUser";
+        GetUser "iam:GetUser";
+        UpdateUser "iam:UpdateUser";
+        DeleteUser "iam:DeleteUser";
+        ListUsers "iam:ListUsers";
+        PutUserPolicy "iam:PutUserPolicy";
+        GetUserPolicy "iam:GetUserPolicy";
+        DeleteUserPolicy "iam:DeleteUserPolicy";
+        AttachUserPolicy "iam:AttachUserPolicy";
+        DetachUserPolicy "iam:DetachUserPolicy";
+        ListUserPolicies "iam:ListUserPolicies";
+        ListAttachedUserPolicies "iam:ListAttachedUserPolicies";
+        TagUser "iam:TagUser";
+        UntagUser "iam:UntagUser";
+        ListUserTags "iam:ListUserTags";
+        PutUserPermissionsBoundary "iam:PutUserPermissionsBoundary";
+        DeleteUserPermissionsBoundary "iam:DeleteUserPermissionsBoundary";
+        CreateGroup "iam:CreateGroup";
+        GetGroup "iam:GetGroup";
+        UpdateGroup "iam:UpdateGroup";
+        DeleteGroup "iam:DeleteGroup";
+        ListGroups "iam:ListGroups";
+        PutGroupPolicy "iam:PutGroupPolicy";
+        GetGroupPolicy "iam:GetGroupPolicy";
+        DeleteGroupPolicy "iam:DeleteGroupPolicy";
+        AttachGroupPolicy "iam:AttachGroupPolicy";
+        DetachGroupPolicy "iam:DetachGroupPolicy";
+        ListGroupPolicies "iam:ListGroupPolicies";
+        ListAttachedGroupPolicies "iam:ListAttachedGroupPolicies";
+        CreateRole "iam:CreateRole";
+        GetRole "iam:GetRole";
+        UpdateRole "iam:UpdateRole";
+        DeleteRole "iam:DeleteRole";
+        ListRoles "iam:ListRoles";
+        PutRolePolicy "iam:PutRolePolicy";
+        GetRolePolicy "iam:GetRolePolicy";
+        DeleteRolePolicy "iam:DeleteRolePolicy";
+        AttachRolePolicy "iam:AttachRolePolicy";
+        DetachRolePolicy "iam:DetachRolePolicy";
+        ListRolePolicies "iam:ListRolePolicies";
+        ListAttachedRolePolicies "iam:ListAttachedRolePolicies";
+        TagRole "iam:TagRole";
+        UntagRole "iam:UntagRole";
+        ListRoleTags "iam:ListRoleTags";
+        PutRolePermissionsBoundary "iam:PutRolePermissionsBoundary";
+        DeleteRolePermissionsBoundary "iam:DeleteRolePermissionsBoundary";
+        UpdateRoleDescription "iam:UpdateRoleDescription";
+        UpdateAssumeRolePolicy "iam:UpdateAssumeRolePolicy";
+        AddUserToGroup "iam:AddUserToGroup";
+        RemoveUserFromGroup "iam:RemoveUserFromGroup";
+        ListGroupsForUser "iam:ListGroupsForUser";
+        CreateAccessKey "iam:CreateAccessKey";
+        UpdateAccessKey "iam:UpdateAccessKey";
+        DeleteAccessKey "iam:DeleteAccessKey";
+        ListAccessKeys "iam:ListAccessKeys";
+        GetAccessKeyLastUsed "iam:GetAccessKeyLastUsed";
+        CreatePolicy "iam:CreatePolicy";
+        GetPolicy "iam:GetPolicy";
+        DeletePolicy "iam:DeletePolicy";
+        ListPolicies "iam:ListPolicies";
+        TagPolicy "iam:TagPolicy";
+        UntagPolicy "iam:UntagPolicy";
+        ListPolicyTags "iam:ListPolicyTags";
+        CreatePolicyVersion "iam:CreatePolicyVersion";
+        GetPolicyVersion "iam:GetPolicyVersion";
+        DeletePolicyVersion "iam:DeletePolicyVersion";
+        ListPolicyVersions "iam:ListPolicyVersions";
+        SetDefaultPolicyVersion "iam:SetDefaultPolicyVersion";
+        ListEntitiesForPolicy "iam:ListEntitiesForPolicy";
+        CreateOpenIDConnectProvider "iam:CreateOpenIDConnectProvider";
+        GetOpenIDConnectProvider "iam:GetOpenIDConnectProvider";
+        DeleteOpenIDConnectProvider "iam:DeleteOpenIDConnectProvider";
+        ListOpenIDConnectProviders "iam:ListOpenIDConnectProviders";
+        TagOpenIDConnectProvider "iam:TagOpenIDConnectProvider";
+        UntagOpenIDConnectProvider "iam:UntagOpenIDConnectProvider";
+        ListOpenIDConnectProviderTags "iam:ListOpenIDConnectProviderTags";
+        AddClientIDToOpenIDConnectProvider "iam:AddClientIDToOpenIDConnectProvider";
+        RemoveClientIDFromOpenIDConnectProvider "iam:RemoveClientIDFromOpenIDConnectProvider";
+        UpdateOpenIDConnectProviderThumbprint "iam:UpdateOpenIDConnectProviderThumbprint";
+        GetAccountSummary "iam:GetAccountSummary";
+        GetAccountAuthorizationDetails "iam:GetAccountAuthorizationDetails";
+        SimulatePrincipalPolicy "iam:SimulatePrincipalPolicy";
+        SimulateCustomPolicy "iam:SimulateCustomPolicy";
+        ListMFADevices "iam:ListMFADevices";
+        ListVirtualMFADevices "iam:ListVirtualMFADevices";
+        ListSSHPublicKeys "iam:ListSSHPublicKeys";
+        ListSigningCertificates "iam:ListSigningCertificates";
+        ListServiceSpecificCredentials "iam:ListServiceSpecificCredentials";
+        ListInstanceProfilesForRole "iam:ListInstanceProfilesForRole";
+        GetLoginProfile "iam:GetLoginProfile";
+        DeleteLoginProfile "iam:DeleteLoginProfile";
+        GetAccountPasswordPolicy "iam:GetAccountPasswordPolicy";
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct ActionSet(u128);
+pub struct ActionSet([u128; 2]);
 
-const _: () = assert!(Action::ALL.len() <= u128::BITS as usize, "every action has a bit");
+const _: () = assert!(Action::ALL.len() <= 2 * u128::BITS as usize, "every action has a bit");
 
 impl ActionSet {
     pub fn all() -> Self {
@@ -167,20 +272,20 @@ impl ActionSet {
     }
 
     pub fn union(self, other: Self) -> Self {
-        Self(self.0 | other.0)
+        Self([self.0[0] | other.0[0], self.0[1] | other.0[1]])
     }
 
     /// Returns the actions that are not in this set.
     pub fn complement(self) -> Self {
-        Self(Self::all().0 & !self.0)
+        Action::ALL.iter().copied().filter(|action| !self.contains(*action)).collect()
     }
 
     pub fn contains(self, action: Action) -> bool {
-        self.0 & Self::bit(action) != 0
+        self.0[action as usize / 128] & Self::bit(action) != 0
     }
 
     pub fn is_empty(self) -> bool {
-        self.0 == 0
+        self.0 == [0; 2]
     }
 
     pub fn iter(self) -> impl Iterator<Item = Action> {
@@ -188,18 +293,23 @@ impl ActionSet {
     }
 
     fn bit(action: Action) -> u128 {
-        1 << action as u32
+        1 << (action as u32 % 128)
     }
 }
 
 impl FromIterator<Action> for ActionSet {
     fn from_iter<I: IntoIterator<Item = Action>>(actions: I) -> Self {
-        Self(actions.into_iter().fold(0, |bits, action| bits | Self::bit(action)))
+        let mut set = Self::default();
+        actions.into_iter().for_each(|action| set.0[action as usize / 128] |= Self::bit(action));
+        set
     }
 }
 
 /// Returns the actions that `text` names. For example, `s3:List*` names all listings.
 pub(crate) fn actions_matching(text: &str) -> ActionSet {
+    if !text.contains(['*', '?']) {
+        return Action::parse(text).into_iter().collect();
+    }
     let pattern = Glob::parse(&text.to_ascii_lowercase());
     Action::ALL.iter().copied().filter(|action| pattern.matches(&action.as_str().to_ascii_lowercase())).collect()
 }

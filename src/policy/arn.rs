@@ -38,7 +38,7 @@ impl ResourceArns {
         Self { short: format!("{S3_ARN}::*"), full: None, is_prefix: false }
     }
 
-    pub(crate) fn of_kms_key(arn: &str) -> Self {
+    pub(crate) fn of_text(arn: &str) -> Self {
         Self { short: arn.to_owned(), full: None, is_prefix: false }
     }
 

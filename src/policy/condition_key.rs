@@ -25,6 +25,22 @@ pub enum Fact {
     PrincipalType,
     /// A tag of the calling user.
     PrincipalTag,
+    /// The time at which the caller's temporary credentials were issued.
+    TokenIssueTime,
+    /// The ARN of the OIDC provider through which the caller has signed in.
+    FederatedProvider,
+    /// A claim in the token of an OIDC provider, such as `sub`.
+    Claim(&'static str),
+    /// A parameter of a call to IAM or STS, such as `ExternalId`.
+    Parameter(&'static str),
+    /// A tag in a call to IAM or STS.
+    RequestTag,
+    /// The keys of the tags in a call to IAM or STS.
+    TagKeys,
+    /// A tag of the user, role, policy or provider that a call is about.
+    ResourceTag,
+    /// The boundary that a call sets, or else the boundary of the user or role that the call is about.
+    PermissionsBoundary,
     /// The address that the request came from.
     SourceIp,
     /// Whether the request came over TLS.
@@ -131,7 +147,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("aws:calledvia", Fact::AlwaysAbsent),
     ("aws:calledviafirst", Fact::AlwaysAbsent),
     ("aws:calledvialast", Fact::AlwaysAbsent),
-    ("aws:federatedprovider", Fact::AlwaysAbsent),
+    ("aws:federatedprovider", Fact::FederatedProvider),
     ("aws:multifactorauthage", Fact::AlwaysAbsent),
     ("aws:multifactorauthpresent", Fact::AlwaysAbsent),
     ("aws:principalorgid", Fact::AlwaysAbsent),
@@ -146,8 +162,15 @@ const KEYS: &[(&str, Fact)] = &[
     ("aws:sourceowner", Fact::AlwaysAbsent),
     ("aws:sourcevpc", Fact::AlwaysAbsent),
     ("aws:sourcevpce", Fact::AlwaysAbsent),
-    ("aws:tokenissuetime", Fact::AlwaysAbsent),
+    ("aws:tokenissuetime", Fact::TokenIssueTime),
     ("aws:vpcsourceip", Fact::AlwaysAbsent),
+    ("aws:requesttag", Fact::RequestTag),
+    ("aws:tagkeys", Fact::TagKeys),
+    ("iam:resourcetag", Fact::ResourceTag),
+    ("iam:permissionsboundary", Fact::PermissionsBoundary),
+    ("iam:policyarn", Fact::Parameter("PolicyArn")),
+    ("sts:externalid", Fact::Parameter("ExternalId")),
+    ("sts:rolesessionname", Fact::Parameter("RoleSessionName")),
     ("s3:prefix", Fact::Prefix),
     ("s3:delimiter", Fact::Delimiter),
     ("s3:max-keys", Fact::MaxKeys),
@@ -196,12 +219,28 @@ const KEYS: &[(&str, Fact)] = &[
 pub struct ConditionKey {
     name: &'static str,
     fact: Fact,
+    /// For a claim, this is the name of the provider.
     tag: Option<String>,
 }
 
 impl ConditionKey {
     /// Reads `prefix:Name` or `prefix:Name/tag`. Returns `None` for an unknown key.
     pub fn parse(text: &str) -> Option<Self> {
+        Self::parse_listed(text).or_else(|| Self::parse_claim(text))
+    }
+
+    /// Reads `PROVIDER:sub`, where the provider is a URL without its scheme.
+    fn parse_claim(text: &str) -> Option<Self> {
+        let (provider, claim) = text.rsplit_once(':')?;
+        let name = ["aud", "sub", "azp", "amr"].into_iter().find(|name| name.eq_ignore_ascii_case(claim))?;
+        let provider = provider.to_ascii_lowercase();
+        // MinIO's `jwt:sub` and a URL with its scheme would never have a value.
+        let is_other =
+            ["", "aws", "s3", "iam", "sts", "jwt", "ldap", "http", "https"].contains(&provider.split(':').next()?);
+        (!is_other).then_some(Self { name, fact: Fact::Claim(name), tag: Some(provider) })
+    }
+
+    fn parse_listed(text: &str) -> Option<Self> {
         let (name, tag) = match text.split_once('/') {
             Some((name, tag)) => (name, Some(Casing::Folded.of(tag).into_owned())),
             None => (text, None),
@@ -215,7 +254,7 @@ impl ConditionKey {
         self.fact
     }
 
-    /// Returns the part after `/` in lower case. Returns `None` unless the condition key refers to a specific tag.
+    /// Returns the key of the tag, or the provider of the claim, in lower case. `None` for other condition keys.
     pub fn tag(&self) -> Option<&str> {
         self.tag.as_deref()
     }
@@ -254,6 +293,14 @@ impl Fact {
             | Self::PrincipalType
             | Self::PrincipalTag
             | Self::SourceIp
+            | Self::TokenIssueTime
+            | Self::FederatedProvider
+            | Self::Claim(_)
+            | Self::Parameter(_)
+            | Self::RequestTag
+            | Self::TagKeys
+            | Self::ResourceTag
+            | Self::PermissionsBoundary
             | Self::SecureTransport
             | Self::TlsVersion
             | Self::CurrentTime
@@ -281,6 +328,9 @@ impl Fact {
                 | Self::PrincipalAccount
                 | Self::PrincipalType
                 | Self::PrincipalTag
+                | Self::TokenIssueTime
+                | Self::FederatedProvider
+                | Self::Claim(_)
         );
         !is_of_principal
             && !matches!(self, Self::SecureTransport | Self::CurrentTime | Self::EpochTime | Self::AlwaysAbsent)
@@ -288,12 +338,30 @@ impl Fact {
 
     /// Returns whether the condition key must name one tag, as in `s3:ExistingObjectTag/team`.
     fn has_tag(self) -> bool {
-        matches!(self, Self::PrincipalTag | Self::ExistingObjectTag | Self::RequestObjectTag)
+        matches!(
+            self,
+            Self::PrincipalTag
+                | Self::ExistingObjectTag
+                | Self::RequestObjectTag
+                | Self::RequestTag
+                | Self::ResourceTag
+        )
+    }
+
+    /// Returns whether only calls to IAM and STS have the condition key.
+    pub(crate) fn is_of_identity_call(self) -> bool {
+        matches!(
+            self,
+            Self::Parameter(_) | Self::RequestTag | Self::TagKeys | Self::ResourceTag | Self::PermissionsBoundary
+        )
     }
 }
 
 impl fmt::Display for ConditionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let (Fact::Claim(claim), Some(provider)) = (self.fact, &self.tag) {
+            return write!(f, "{provider}:{claim}");
+        }
         f.write_str(self.name)?;
         self.tag.iter().try_for_each(|tag| write!(f, "/{tag}"))
     }
@@ -326,6 +394,9 @@ mod tests {
             "s3:LocationConstraint",
             "aws:ResourceAccount",
             "iam:PassedToService",
+            "jwt:sub",
+            "https://example.org:sub",
+            "example.org:email",
         ] {
             assert_eq!(ConditionKey::parse(text), None, "{text}");
         }

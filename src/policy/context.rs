@@ -63,6 +63,11 @@ impl<'a> Values<'a> {
         value.map_or(Self::Absent, |value| Self::One(value.into()))
     }
 
+    pub fn of_texts(texts: impl IntoIterator<Item = &'a String>) -> Self {
+        let mut values: Vec<_> = texts.into_iter().map(|text| Value::from(text.as_str())).collect();
+        if values.len() > 1 { Self::Many(values) } else { Self::of(values.pop()) }
+    }
+
     /// Returns the value of the tag that `key` names. The case of the tag's key does not matter.
     pub fn of_tag(tags: &'a [(String, String)], key: &ConditionKey) -> Self {
         let wanted = key.tag().unwrap_or_default();
@@ -70,6 +75,22 @@ impl<'a> Values<'a> {
         let mut values: Vec<_> = named.map(|(_, value)| Value::from(value.as_str())).collect();
         values.dedup();
         if values.len() > 1 { Self::Ambiguous(values) } else { Self::of(values.pop()) }
+    }
+
+    pub fn into_owned(self) -> Values<'static> {
+        let owned = |value: Value<'a>| match value {
+            Value::Text(text) => Value::Text(text.into_owned().into()),
+            Value::Number(number) => Value::Number(number),
+            Value::Bool(boolean) => Value::Bool(boolean),
+            Value::Time(time) => Value::Time(time),
+            Value::Address(address) => Value::Address(address),
+        };
+        match self {
+            Self::Absent => Values::Absent,
+            Self::One(value) => Values::One(owned(value)),
+            Self::Many(values) => Values::Many(values.into_iter().map(owned).collect()),
+            Self::Ambiguous(values) => Values::Ambiguous(values.into_iter().map(owned).collect()),
+        }
     }
 
     pub fn as_slice(&self) -> &[Value<'a>] {
@@ -143,12 +164,12 @@ impl<'a> Keys<'a> {
             return Values::One(value);
         }
         let known = match key.fact() {
-            Fact::UserName => match self.principal {
-                Principal::User { name, .. } => Some(name.clone()),
-                Principal::Anonymous | Principal::Account { .. } | Principal::Service(_) => None,
-            },
+            Fact::UserName => self.principal.user_name().map(str::to_owned),
             Fact::UserId => self.principal.unique_id(),
-            Fact::PrincipalArn => self.principal.arn(),
+            Fact::PrincipalArn => match self.principal {
+                Principal::Session(session) => session.role_arn().or_else(|| Some(session.arn())),
+                other => other.arn(),
+            },
             Fact::PrincipalAccount => self.principal.account().map(|(_, number)| number.to_string()),
             Fact::PrincipalType => Some(self.principal.kind().to_owned()),
             _ => return self.context.values(key),

@@ -32,11 +32,12 @@ pub use arn::BucketRef;
 pub use condition_key::{ConditionKey, Fact, KeyGroup};
 pub use context::{NoContext, RequestContext, Value, Values};
 pub use decide::{
-    AccessedResource, Allowed, BucketAccess, Decision, Denied, ObjectState, Question, decide, denies_trusted_source,
+    AccessedResource, Allowed, BucketAccess, Ceiling, CeilingKind, Decision, Denied, ObjectState, Question, decide,
+    denies_trusted_source,
 };
 pub use document::{
-    BucketPolicy, DialectWarning, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError, dialect_warnings,
-    require_format_1,
+    BucketPolicy, DialectWarning, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError, TrustPolicy,
+    dialect_warnings, policy_characters, require_format_1,
 };
 pub use ownership::NewAcl;
-pub use principal::{Principal, ServiceCaller};
+pub use principal::{Issuer, Principal, ServiceCaller, SessionCaller};

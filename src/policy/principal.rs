@@ -25,6 +25,50 @@ pub enum Principal {
     },
     /// The cluster itself, when it writes objects about a bucket. No client can authenticate as a service.
     Service(Box<ServiceCaller>),
+    /// A caller that exists only through temporary credentials.
+    Session(Box<SessionCaller>),
+    /// The bearer of a verified token of the OIDC provider with this ARN. Such a caller can only assume a role.
+    WebIdentity(String),
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SessionCaller {
+    pub id: CanonicalId,
+    pub account: AccountId,
+    /// The name of the session, of the federated user, or of the user in the LDAP directory.
+    pub name: String,
+    pub issuer: Issuer,
+}
+
+/// The source of a session's rights.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Issuer {
+    Role {
+        path: String,
+        name: String,
+        role_id: String,
+    },
+    /// The user who called `GetFederationToken`. `None` for the account itself.
+    Federation {
+        user_id: Option<String>,
+    },
+    Directory,
+}
+
+impl SessionCaller {
+    pub fn arn(&self) -> String {
+        let Self { account, name, .. } = self;
+        match &self.issuer {
+            Issuer::Role { name: role, .. } => format!("arn:aws:sts::{account}:assumed-role/{role}/{name}"),
+            Issuer::Federation { .. } => format!("arn:aws:sts::{account}:federated-user/{name}"),
+            Issuer::Directory => format!("arn:aws:sts::{account}:ldap-user/{name}"),
+        }
+    }
+
+    pub(crate) fn role_arn(&self) -> Option<String> {
+        let Issuer::Role { path, name, .. } = &self.issuer else { return None };
+        Some(format!("arn:aws:iam::{}:role{path}{name}", self.account))
+    }
 }
 
 /// A service, and the bucket for which it acts.
@@ -43,16 +87,18 @@ impl Principal {
     /// Returns the caller's account, which owns the objects that the caller writes.
     pub fn account(&self) -> Option<(&CanonicalId, AccountId)> {
         match self {
-            Self::Anonymous | Self::Service(_) => None,
+            Self::Anonymous | Self::Service(_) | Self::WebIdentity(_) => None,
             Self::Account { id, account } | Self::User { id, account, .. } => Some((id, *account)),
+            Self::Session(session) => Some((&session.id, session.account)),
         }
     }
 
     pub fn arn(&self) -> Option<String> {
         match self {
-            Self::Anonymous | Self::Service(_) => None,
+            Self::Anonymous | Self::Service(_) | Self::WebIdentity(_) => None,
             Self::Account { account, .. } => Some(format!("arn:aws:iam::{account}:root")),
             Self::User { account, path, name, .. } => Some(format!("arn:aws:iam::{account}:user{path}{name}")),
+            Self::Session(session) => Some(session.arn()),
         }
     }
 
@@ -63,15 +109,32 @@ impl Principal {
             Self::Account { .. } => "Account",
             Self::User { .. } => "User",
             Self::Service(_) => "Service",
+            Self::Session(session) if matches!(session.issuer, Issuer::Role { .. }) => "AssumedRole",
+            Self::Session(_) => "FederatedUser",
+            Self::WebIdentity(_) => "WebIdentityUser",
+        }
+    }
+
+    /// Returns the value of `aws:username`. Callers choose the names of other sessions freely, so those do not count.
+    pub fn user_name(&self) -> Option<&str> {
+        match self {
+            Self::User { name, .. } => Some(name),
+            Self::Session(session) if session.issuer == Issuer::Directory => Some(&session.name),
+            _ => None,
         }
     }
 
     /// Returns the id that STS reports for the caller.
     pub fn unique_id(&self) -> Option<String> {
         match self {
-            Self::Anonymous | Self::Service(_) => None,
+            Self::Anonymous | Self::Service(_) | Self::WebIdentity(_) => None,
             Self::Account { account, .. } => Some(account.to_string()),
             Self::User { user_id, .. } => Some(user_id.clone()),
+            Self::Session(session) => Some(match &session.issuer {
+                Issuer::Role { role_id, .. } => format!("{role_id}:{}", session.name),
+                Issuer::Federation { .. } => format!("{}:{}", session.account, session.name),
+                Issuer::Directory => format!("LDAP:{}", session.name),
+            }),
         }
     }
 }

@@ -26,7 +26,7 @@ use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{MetadataClient, MetadataError, WriterSession};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::record::{Record, record};
-use cairn_types::{CanonicalId, ClusterId, ShardId, UnixMillis};
+use cairn_types::{CanonicalId, ClusterId, FormatNumber, ShardId, UnixMillis};
 
 /// The name of the bucket document that holds [`WriterDocument`].
 pub const WRITER_DOCUMENT: &str = "replication-writer";
@@ -92,6 +92,8 @@ record! {
         /// change.
         4 => pub is_unsettled: bool,
         5 => pub takeover: Option<Takeover>,
+        /// The format that the other region last reported. 0 until this region has format 2.
+        6 => pub peer_format: FormatNumber,
     }
 }
 

@@ -126,8 +126,8 @@ pub const REPLICATION_BODY_BYTES_MAX: usize = MIB as usize;
 pub const LIFECYCLE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
 /// Size of the XML or JSON body of any other configuration. The longest is a bucket's policy.
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
-/// Size of the URL-encoded body of a request to STS (AWS's Security Token Service).
-pub const STS_BODY_BYTES_MAX: usize = 8 * KIB as usize;
+/// Size of the URL-encoded body of a call to IAM or STS. A policy of 40 KiB fits, even if every byte is escaped.
+pub const STS_BODY_BYTES_MAX: usize = 128 * KIB as usize;
 /// Nesting of XML elements. Valid S3 documents have at most eight levels, so only malicious documents reach this limit.
 pub const XML_DEPTH_MAX: usize = 16;
 /// Attributes of one XML element. No document of S3 has more than four: namespaces and `xsi:type`.

@@ -25,7 +25,7 @@ use sha2::{Digest as _, Sha256};
 const RETRY_PAUSES_MILLIS: [u64; 5] = [100, 200, 400, 800, 1_600];
 
 /// Longest XML or JSON answer. A page of 1,000 keys of the greatest length has about 3.5 MB.
-const DOCUMENT_BYTES_MAX: usize = 16 << 20;
+pub const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 
 pub struct S3Client {
     pub http: HttpClient,
@@ -88,6 +88,11 @@ impl S3Client {
     pub fn new(context: &Context, endpoint: Endpoint, keys: Option<Keys>) -> Self {
         let http = HttpClient::new(context, endpoint, TRANSFER_TIMEOUTS, Reuse::UntilShutdown);
         Self { http, custom_headers: HeaderMap::new(), keys, region: Mutex::new("us-east-1".to_owned()) }
+    }
+
+    /// Returns an empty text for an anonymous client.
+    pub fn secret_key(&self) -> &str {
+        self.keys.as_ref().map_or("", |keys| &keys.secret_key)
     }
 
     /// Sends a call, and repeats it if the server is busy or cannot be reached. Fails unless the status is 2xx.
@@ -162,7 +167,9 @@ impl S3Client {
             return Ok(answer);
         }
         let document = read_document(answer.body_mut()).await?;
-        let refusal: Refusal = quick_xml::de::from_str(&document).unwrap_or_default();
+        // The admin calls of MinIO answer in JSON.
+        let refusal: Refusal =
+            serde_json::from_str(&document).or_else(|_| quick_xml::de::from_str(&document)).unwrap_or_default();
         let in_header = answer.headers().get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
         let region = in_header.map(str::to_owned).or(refusal.region);
         bail!(Refusal { status: answer.status().as_u16(), region, ..refusal })

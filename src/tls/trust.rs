@@ -1,7 +1,9 @@
 //! Decides which servers Cairn's HTTPS clients trust. Connections inside a cluster have other rules: see `verify`.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature_with_raw_key};
@@ -18,6 +20,9 @@ use crate::provider;
 pub enum ServerTrust {
     /// These certificates themselves, and the certificates that they have issued.
     Listed(Vec<CertificateDer<'static>>),
+    /// As `Listed`. A certificate that the server sends counts as listed if its SHA-1 is among the `thumbprints`. This
+    /// is how IAM names the private authority of an OIDC provider.
+    ListedAnd { listed: Vec<CertificateDer<'static>>, thumbprints: Vec<Vec<u8>> },
     /// Any certificate (`--insecure`).
     Any,
 }
@@ -25,7 +30,7 @@ pub enum ServerTrust {
 impl ServerTrust {
     pub fn into_client_config(self) -> Arc<ClientConfig> {
         let mut roots = RootCertStore::empty();
-        if let Self::Listed(certificates) = &self {
+        if let Self::Listed(certificates) | Self::ListedAnd { listed: certificates, .. } = &self {
             roots.add_parsable_certificates(certificates.iter().cloned());
         }
         let verifier = Verifier { trust: self, roots, algorithms: provider().signature_verification_algorithms };
@@ -52,15 +57,24 @@ impl ServerCertVerifier for Verifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match &self.trust {
-            ServerTrust::Any => {}
-            ServerTrust::Listed(listed) if listed.contains(own) => check_listed(own, name, now)?,
-            ServerTrust::Listed(_) => {
-                refuse_unless_issuable(own)?;
-                let own = ParsedCertificate::try_from(own)?;
-                verify_server_cert_signed_by_trust_anchor(&own, &self.roots, intermediates, now, self.algorithms.all)?;
-                verify_server_name(&own, name)?;
+        let (listed, thumbprints) = match &self.trust {
+            ServerTrust::Any => return Ok(ServerCertVerified::assertion()),
+            ServerTrust::Listed(listed) => (listed, &[][..]),
+            ServerTrust::ListedAnd { listed, thumbprints } => (listed, &thumbprints[..]),
+        };
+        let is_named =
+            |der: &[u8]| thumbprints.iter().any(|known| known == digest(&SHA1_FOR_LEGACY_USE_ONLY, der).as_ref());
+        if listed.contains(own) || is_named(own) {
+            check_listed(own, name, now)?;
+        } else {
+            refuse_unless_issuable(own)?;
+            let mut roots = Cow::Borrowed(&self.roots);
+            for authority in intermediates.iter().filter(|der| is_named(der)) {
+                roots.to_mut().add(authority.clone())?;
             }
+            let own = ParsedCertificate::try_from(own)?;
+            verify_server_cert_signed_by_trust_anchor(&own, &roots, intermediates, now, self.algorithms.all)?;
+            verify_server_name(&own, name)?;
         }
         Ok(ServerCertVerified::assertion())
     }

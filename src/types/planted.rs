@@ -15,6 +15,8 @@ pub use self::with_bugs::Planted;
 pub enum Bug {
     /// Deleting a version by its id ignores the version's object lock.
     LockIgnored,
+    /// A session token works for a new role that has the name of its deleted role.
+    TokenOutlivesRole,
     /// A new version is ordered by the clock alone, even if the key's latest version has a later timestamp.
     OrderByClock,
     /// A conditional delete reports a delete marker but does not write it.
@@ -101,7 +103,8 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 39] = [
+        Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
         Self::MarkerLost,

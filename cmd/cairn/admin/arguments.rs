@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 use cairn_cluster::{certificates_argument, metadata_argument};
 use cairn_model::admin::{AccountReference, InvalidName, UserName};
 use cairn_text::output::OutputFormat;
+use cairn_text::text_file;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 pub(super) fn endpoint_argument() -> Arg {
@@ -58,6 +59,30 @@ pub(super) fn user_argument(help: &'static str) -> Arg {
     Arg::new("user").long("user").value_name("USER").help(help)
 }
 
+pub(super) fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).value_name(value).help(help)
+}
+
+/// Returns an option whose value is a number of seconds, written like `2h`.
+pub(super) fn seconds_option(name: &'static str, help: &'static str) -> Arg {
+    let parse = |text: &str| cairn_config::duration(text, std::time::Duration::ZERO).map(|time| time.as_secs());
+    option(name, "DURATION", help).value_parser(parse)
+}
+
+pub(super) fn path_argument() -> Arg {
+    option("path", "PATH", "path before the name in the ARN, such as /team/").default_value("/")
+}
+
+/// Returns the text of the file that an option names. `-` is standard input, and an empty name gives an empty text.
+pub(super) fn file_text(matches: &ArgMatches, name: &str) -> Result<Option<String>> {
+    let read = |file: &std::ffi::OsStr| match file.to_str() {
+        Some("") => Ok(String::new()),
+        Some("-") => text_file::read_standard_input(),
+        _ => text_file::read(file.as_ref()),
+    };
+    matches.get_raw(name).and_then(Iterator::last).map(read).transpose()
+}
+
 pub(super) fn lose_argument() -> Arg {
     let lose = Arg::new("lose").long("lose").value_name("BLOBS").default_value("0").value_parser(value_parser!(u64));
     lose.help("accept the loss of this number of blobs")
@@ -106,7 +131,7 @@ pub(super) fn output(matches: &ArgMatches) -> OutputFormat {
     if matches.get_flag("json") { OutputFormat::Json } else { OutputFormat::Text }
 }
 
-fn optional<T>(
+pub(super) fn optional<T>(
     matches: &ArgMatches,
     name: &str,
     parse: impl FnOnce(&str) -> Result<T, InvalidName>,

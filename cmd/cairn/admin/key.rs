@@ -83,16 +83,22 @@ fn created(key: &KeyCreated) -> String {
     ]) + "The secret key is not shown again.\n"
 }
 
+fn state(key: &KeyInfo) -> String {
+    let kind = if key.service_account { " service account" } else { "" };
+    let end = key.expires.as_ref().map(|time| format!(" with expiry {time}")).unwrap_or_default();
+    format!("{}{kind}{end}", key.state.word())
+}
+
 fn info(key: &KeyInfo) -> String {
     fields(&[
         ("access key", &key.access_key),
         ("user", key.user_name.as_deref().unwrap_or("-")),
-        ("state", key.state.word()),
+        ("state", &state(key)),
         ("created", &key.created),
     ])
 }
 
 fn list(list: &KeyList) -> String {
-    let row = |key: &KeyInfo| [key.access_key.clone(), key.state.word().to_owned(), key.created.clone()];
+    let row = |key: &KeyInfo| [key.access_key.clone(), state(key), key.created.clone()];
     table(["ACCESS KEY", "STATE", "CREATED"], &list.keys.iter().map(row).collect::<Vec<_>>())
 }

@@ -10,18 +10,22 @@ mod convert;
 mod disk;
 mod endpoint;
 mod failover;
+mod group;
 mod heal;
 mod job;
 mod key;
 mod kms;
+mod ldap;
 mod lifecycle;
 mod metadata;
 mod node;
 mod policy;
+mod provider;
 mod recover;
 mod region;
 mod replication;
 mod restore;
+mod role;
 mod root_key;
 mod signed_client;
 mod status;
@@ -66,6 +70,10 @@ pub(crate) fn command() -> Command {
         .subcommand(user::command())
         .subcommand(key::command())
         .subcommand(policy::command())
+        .subcommand(group::command())
+        .subcommand(role::command())
+        .subcommand(provider::command())
+        .subcommand(ldap::command())
         .subcommand(kms::command())
         .subcommand(lifecycle::command())
         .subcommand(disk::command())
@@ -157,6 +165,10 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             signed(matches, |client, output| match noun {
                 "account" => account::run(client, output, verb, matches),
                 "user" => user::run(client, output, verb, matches),
+                "group" => group::run(client, output, verb, matches),
+                "role" => role::run(client, output, verb, matches),
+                "provider" => provider::run(client, output, verb, matches),
+                "ldap" => ldap::run(client, output, verb, matches),
                 "job" => job::run(client, output, verb, matches),
                 "key" => key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),

@@ -4,23 +4,21 @@ use anyhow::Result;
 use cairn_admin::user::{CreateUser, DeleteUser, ListUsers, ShowUser, UserInfo, UserList};
 use cairn_model::admin::{UserName, UserPath};
 use cairn_text::output::{OutputFormat, fields, table};
-use clap::{Arg, ArgMatches, Command};
+use clap::{ArgMatches, Command};
 
-use super::arguments::{account, account_argument, api_command, name_argument, required};
+use super::arguments::{account, account_argument, api_command, name_argument, path_argument, required};
 use super::signed_client::SignedClient;
 
 pub(super) fn command() -> Command {
-    let path = Arg::new("path")
-        .long("path")
-        .value_name("PATH")
-        .default_value("/")
-        .help("path before the name in the ARN of the user, such as /team/");
     let api = |name, about| api_command(name, about).arg(account_argument());
     let about = |name, about| api(name, about).arg(name_argument("name of the user"));
     Command::new("user")
         .about("Manages the users of an account")
         .subcommand_required(true)
-        .subcommand(about("create", "Makes a user. Attach a policy to it: without one it has no permissions").arg(path))
+        .subcommand(
+            about("create", "Makes a user. Attach a policy to it: without one it has no permissions")
+                .arg(path_argument()),
+        )
         .subcommand(api("list", "Lists the users of an account"))
         .subcommand(about("show", "Shows a user"))
         .subcommand(about("delete", "Deletes a user. It must have no access keys"))
@@ -55,14 +53,20 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 }
 
 fn info(user: &UserInfo) -> String {
-    fields(&[
-        ("name", &user.user_name),
+    let [policies, groups, inline] =
+        [&user.policies, &user.groups, &user.inline_policies].map(|names| names.join(", "));
+    let mut lines = vec![
+        ("name", user.user_name.as_str()),
         ("arn", &user.arn),
         ("user id", &user.user_id),
         ("account id", &user.account_id),
-        ("policies", &user.policies.join(", ")),
+        ("policies", &policies),
         ("created", &user.created),
-    ])
+    ];
+    let state = if user.disabled { "disabled" } else { "" };
+    let more = [("groups", groups.as_str()), ("inline", &inline), ("boundary", &user.boundary), ("state", state)];
+    lines.extend(more.into_iter().filter(|(_, text)| !text.is_empty()));
+    fields(&lines)
 }
 
 fn list(list: &UserList) -> String {

@@ -1,31 +1,41 @@
 //! Answers queries about accounts, users, access keys and identity documents (such as policies), in the root shard.
 
 use bytes::Bytes;
-use cairn_types::CanonicalId;
+use cairn_types::{CanonicalId, ShardId};
 
-use super::entry::{just_after, page, trailing_text};
+use super::entry::{just_after, trailing_text};
+use super::grants::Gatherer;
 use crate::apply::{Halt, refuse};
+use crate::format::{IAM_FORMAT, format_of};
 use crate::keys::{
     access_key_key, account_alias_key, account_key, identity_document_key, prefix_range, user_key, user_key_key,
 };
-use crate::limits::ENTRIES_PER_QUERY_MAX;
+use crate::limits::{ENTRIES_PER_QUERY_MAX, IDENTITY_PAGE_BYTES_MAX};
 use crate::query::{
     AccessKeyFound, AccessKeyPage, AccountPage, FindAccessKey, FindAccount, FindIdentityDocument, FindUser,
     IdentityDocumentPage, ListAccessKeys, ListAccounts, ListIdentityDocuments, NamedAccount, NamedUser, UserPage,
 };
 use crate::reply::Refusal;
-use crate::rows::{AccessKeyRow, AccountAliasRow, AliasKind, IdentityDocumentRow, POLICY_KIND, Row, UserRow};
-use crate::state::{CatalogRead, ReadError, read_row, required_row};
+use crate::rows::{
+    AccessKeyRow, AccountAliasRow, AliasKind, HolderRow, IdentityDocumentRow, POLICY_KIND, Row, USER_KIND,
+};
+use crate::state::{CatalogRead, ReadError, decode_row, read_row, required_row};
 
 /// Returns an access key with its account, its user and the user's policies. If the account or user does not exist, the
 /// key counts as missing.
 pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Result<Box<AccessKeyFound>, Halt> {
     let key: AccessKeyRow = find(state, &access_key_key(&query.id))?;
     let account = find(state, &account_key(&key.account))?;
-    let user: Option<UserRow> = match key.user.is_empty() {
+    let user: Option<HolderRow> = match key.user.is_empty() {
         true => None,
         false => Some(find(state, &user_key(&key.account, &key.user))?),
     };
+    if format_of(state, ShardId::ROOT)?.format >= IAM_FORMAT {
+        let mut gatherer = Gatherer::new(state, &key.account);
+        user.iter().try_for_each(|user| gatherer.add(USER_KIND, &key.user, user))?;
+        let grants = Some(gatherer.finish(&query.session_policies)?);
+        return Ok(Box::new(AccessKeyFound { key, account, user, grants, ..AccessKeyFound::default() }));
+    }
     let names = user.iter().flat_map(|user| &user.policies);
     let policies = names.map(|name| policy(state, &key.account, name)).collect::<Result<_, ReadError>>()?;
     Ok(Box::new(AccessKeyFound { key, account, user, policies, ..AccessKeyFound::default() }))
@@ -70,16 +80,20 @@ pub(super) fn accounts<S: CatalogRead>(state: &S, query: &ListAccounts) -> Resul
 /// Lists a user's permanent (non-expiring) access keys.
 pub(super) fn access_keys<S: CatalogRead>(state: &S, query: &ListAccessKeys) -> Result<AccessKeyPage, Halt> {
     let prefix = user_key_key(&query.account, &query.user, "");
-    let (ids, more) = named::<S, ()>(state, &prefix, &query.after, query.max)?;
+    // All keys of a user fit into one page.
+    let (ids, _) = named::<S, ()>(state, &prefix, &query.after, u32::MAX)?;
     let of_id = |(id, ()): (String, ())| {
         let row = required_row(state, &access_key_key(&id))?;
         Ok((id, row))
     };
-    let entries = ids.into_iter().map(of_id).collect::<Result<_, ReadError>>()?;
+    let mut entries: Vec<(String, AccessKeyRow)> = ids.into_iter().map(of_id).collect::<Result<_, ReadError>>()?;
+    entries.retain(|(_, row)| query.with_service_accounts || row.service.is_none());
+    let more = entries.len() > query.max as usize;
+    entries.truncate(query.max as usize);
     Ok(AccessKeyPage { entries, more, ..AccessKeyPage::default() })
 }
 
-pub(super) fn user<S: CatalogRead>(state: &S, query: &FindUser) -> Result<Box<UserRow>, Halt> {
+pub(super) fn user<S: CatalogRead>(state: &S, query: &FindUser) -> Result<Box<HolderRow>, Halt> {
     Ok(Box::new(find(state, &user_key(&query.account, &query.name))?))
 }
 
@@ -109,7 +123,7 @@ pub(super) fn documents<S: CatalogRead>(
     Ok(IdentityDocumentPage { entries, more, ..IdentityDocumentPage::default() })
 }
 
-fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, Halt> {
+pub(super) fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, Halt> {
     match read_row(state, key)? {
         Some(row) => Ok(row),
         None => refuse(Refusal::NoSuchEntity),
@@ -123,7 +137,14 @@ type Named<R> = (Vec<(String, R)>, bool);
 fn named<S: CatalogRead, R: Row>(state: &S, prefix: &Bytes, after: &str, max: u32) -> Result<Named<R>, ReadError> {
     let range = prefix_range(prefix.to_vec());
     let after = just_after(&[prefix, after.as_bytes()].concat());
-    let (found, more) = page(state, &(after..range.end), (max as usize).min(ENTRIES_PER_QUERY_MAX))?;
-    let names = found.into_iter().map(|(key, row)| Ok((trailing_text(&key, prefix.len())?, row)));
-    Ok((names.collect::<Result<_, ReadError>>()?, more))
+    let (mut found, mut bytes) = (Vec::new(), 0);
+    for row in state.scan(&after[..]..&range.end[..]) {
+        let (key, value) = row?;
+        if found.len() == (max as usize).min(ENTRIES_PER_QUERY_MAX) || bytes >= IDENTITY_PAGE_BYTES_MAX {
+            return Ok((found, true));
+        }
+        bytes += value.len();
+        found.push((trailing_text(&key, prefix.len())?, decode_row(&key, value)?));
+    }
+    Ok((found, false))
 }

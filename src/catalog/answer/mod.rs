@@ -11,6 +11,7 @@ mod comparison;
 mod entry;
 mod feed;
 mod garbage;
+mod grants;
 mod identity;
 mod job;
 mod list;
@@ -19,6 +20,7 @@ mod members;
 mod parts;
 mod region;
 mod shard;
+mod spelling;
 mod tier_list;
 mod tiered;
 mod walk;
@@ -30,9 +32,9 @@ use crate::format::format_of;
 use crate::keys::ShardContext;
 use crate::query::{
     Answer, BucketUsage, CheckBlobs, DigestVersions, ExportVersions, FindAccessKey, FindAccount, FindBucket,
-    FindIdentityDocument, FindRegionDocument, FindUser, FollowFeed, GetCluster, GetFormat, GetMaps, GetMembers,
-    GetOpenSessions, GetReplicators, GetRoster, GetShard, GetTiers, GetUpload, GroupCounts, ListAccessKeys,
-    ListAccountUsers, ListAccounts, ListArrivingUploads, ListBuckets, ListDegraded, ListDeletedBuckets,
+    FindHolders, FindIdentityDocument, FindRegionDocument, FindSpelling, FindUser, FollowFeed, GetCluster, GetFormat,
+    GetMaps, GetMembers, GetOpenSessions, GetReplicators, GetRoster, GetShard, GetTiers, GetUpload, GroupCounts,
+    ListAccessKeys, ListAccountUsers, ListAccounts, ListArrivingUploads, ListBuckets, ListDegraded, ListDeletedBuckets,
     ListFingerprints, ListGarbage, ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders,
     ListRegionDocuments, ListRemovals, ListRuns, ListSetAside, ListSharesWithClasses, ListTierObjects,
     ListUntidyShares, ListUploads, ListVersions, LookupVersion, PartRows, Query, RunBlobs, SessionState, TypedQuery,
@@ -123,6 +125,8 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::ListIdentityDocuments(query) => identity::documents(state, query).map(ListIdentityDocuments::pack),
         Query::ListAccounts(query) => identity::accounts(state, query).map(ListAccounts::pack),
         Query::ListAccessKeys(query) => identity::access_keys(state, query).map(ListAccessKeys::pack),
+        Query::FindHolders(query) => grants::holders(state, query).map(FindHolders::pack),
+        Query::FindSpelling(query) => spelling::find(state, query).map(FindSpelling::pack),
         _ => refuse(Refusal::WrongShard),
     }
 }

@@ -10,11 +10,12 @@ use cairn_types::CanonicalId;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::identity::{check_account, check_name, next_version};
+use super::identity_change::raise_revision;
 use crate::command::{DeleteAccessKey, PutAccessKey};
 use crate::keys::{access_key_key, prefix_range, user_key, user_key_key};
-use crate::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX};
+use crate::limits::{ACCESS_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 use crate::reply::Refusal;
-use crate::rows::{AccessKeyRow, AccessKeyState, UserRow};
+use crate::rows::{AccessKeyRow, HolderRow};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Creates or replaces an access key, and returns the new version number of its row. The key's account and user must
@@ -23,7 +24,7 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessK
     check_name(&[&command.id])?;
     let row = &command.row;
     check_account(draft, &row.account)?;
-    if !row.user.is_empty() && draft.get::<UserRow>(&user_key(&row.account, &row.user))?.is_none() {
+    if !row.user.is_empty() && draft.get::<HolderRow>(&user_key(&row.account, &row.user))?.is_none() {
         return refuse(Refusal::NoSuchEntity);
     }
     let key = access_key_key(&command.id);
@@ -35,13 +36,15 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessK
     let version = next_version(&command.check, present)?;
     let changes_fixed_fields = |before: &AccessKeyRow| {
         (&before.account, &before.user, before.expires.is_some()) != (&row.account, &row.user, row.expires.is_some())
+            || before.service.is_some() != row.service.is_some()
     };
     if before.as_ref().is_some_and(changes_fixed_fields) {
         return refuse(Refusal::OutOfBounds);
     }
     if row.expires.is_none() {
-        check_count(draft, command, before.is_none())?;
+        check_count(draft, command)?;
     }
+    raise_revision(draft, &row.account)?;
     insert(draft, &command.id, &AccessKeyRow { version, ..row.clone() });
     Ok(version)
 }
@@ -54,6 +57,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
     if row.expires.is_none() {
         draft.delete(user_key_key(&row.account, &row.user, &command.id));
     }
+    raise_revision(draft, &row.account)?;
     draft.delete(key);
     Ok(())
 }
@@ -87,7 +91,10 @@ pub(super) fn keys_of<S: CatalogRead>(
 ) -> Result<Vec<String>, ReadError> {
     let prefix = user_key_key(account, user, "");
     let range = prefix_range(prefix.to_vec());
-    let rows = draft.state.scan(&range.start[..]..&range.end[..]).take(ACCESS_KEYS_PER_USER_MAX);
+    let rows = draft
+        .state
+        .scan(&range.start[..]..&range.end[..])
+        .take(ACCESS_KEYS_PER_USER_MAX + SERVICE_ACCOUNTS_PER_USER_MAX);
     rows.map(|row| {
         let (key, _) = row?;
         let id = String::from_utf8(key[prefix.len()..].to_vec());
@@ -97,20 +104,11 @@ pub(super) fn keys_of<S: CatalogRead>(
 }
 
 /// Refuses if the user would have too many permanent access keys, or too many active ones.
-fn check_count<S: CatalogRead>(draft: &Draft<'_, S>, command: &PutAccessKey, is_new: bool) -> Result<(), Halt> {
+fn check_count<S: CatalogRead>(draft: &Draft<'_, S>, command: &PutAccessKey) -> Result<(), Halt> {
     let row = &command.row;
-    let keys = keys_of(draft, &row.account, &row.user)?;
-    if is_new && keys.len() >= ACCESS_KEYS_PER_USER_MAX {
-        return refuse(Refusal::TooManyKeys);
+    let mut others = Vec::new();
+    for id in keys_of(draft, &row.account, &row.user)?.iter().filter(|id| **id != command.id) {
+        others.push(draft.required(&access_key_key(id))?);
     }
-    if row.state != AccessKeyState::Active {
-        return Ok(());
-    }
-    // Start at 1 for the command's own key, which is active.
-    let mut active = 1;
-    for id in keys.iter().filter(|id| **id != command.id) {
-        let other: AccessKeyRow = draft.required(&access_key_key(id))?;
-        active += usize::from(other.state == AccessKeyState::Active);
-    }
-    if active > ACTIVE_KEYS_PER_USER_MAX { refuse(Refusal::TooManyKeys) } else { Ok(()) }
+    if row.fits_beside(&others) { Ok(()) } else { refuse(Refusal::TooManyKeys) }
 }

@@ -5,11 +5,12 @@ use cairn_types::CanonicalId;
 use super::access_key::keys_of;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
+use super::identity_change::raise_revision;
 use crate::command::{DeleteUser, PutIdentityDocument, PutUser, VersionCheck};
 use crate::keys::{account_key, identity_document_key, user_key};
 use crate::limits::DOCUMENT_BYTES_MAX;
 use crate::reply::Refusal;
-use crate::rows::{AccountRow, IdentityDocumentRow, UserRow};
+use crate::rows::{AccountRow, HolderRow, IdentityDocumentRow, KMS_KEY_KIND};
 use crate::state::CatalogRead;
 
 /// Creates or replaces a user. Its account must exist.
@@ -17,20 +18,22 @@ pub(super) fn put_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutUs
     check_name(&[&command.account.digits, &command.name])?;
     check_account(draft, &command.account)?;
     let key = user_key(&command.account, &command.name);
-    let version = next_version(&command.check, draft.get::<UserRow>(&key)?.map(|row| row.version))?;
-    draft.put(key, &UserRow { version, ..command.row.clone() });
+    let version = next_version(&command.check, draft.get::<HolderRow>(&key)?.map(|row| row.version))?;
+    raise_revision(draft, &command.account)?;
+    draft.put(key, &HolderRow { version, ..command.row.clone() });
     Ok(version)
 }
 
 /// Removes a user that has no access keys.
 pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteUser) -> Result<(), Halt> {
     let key = user_key(&command.account, &command.name);
-    if draft.get::<UserRow>(&key)?.is_none() {
+    if draft.get::<HolderRow>(&key)?.is_none() {
         return refuse(Refusal::NoSuchEntity);
     }
     if !keys_of(draft, &command.account, &command.name)?.is_empty() {
         return refuse(Refusal::EntityInUse);
     }
+    raise_revision(draft, &command.account)?;
     draft.delete(key);
     Ok(())
 }
@@ -47,6 +50,9 @@ pub(super) fn put_document<S: CatalogRead>(
     let key = identity_document_key(&command.account, &command.kind, &command.name);
     let before = draft.get::<IdentityDocumentRow>(&key)?;
     let version = next_version(&command.check, before.as_ref().map(|row| row.version))?;
+    if command.kind != KMS_KEY_KIND {
+        raise_revision(draft, &command.account)?;
+    }
     let Some(document) = &command.document else {
         if before.is_none() {
             return refuse(Refusal::NoSuchEntity);

@@ -30,6 +30,7 @@ mod format;
 mod garbage;
 mod halt;
 mod identity;
+mod identity_change;
 mod job;
 mod key_edit;
 mod late_arrival;

@@ -12,7 +12,8 @@ use super::declaration::commands;
 use super::feed::{AddReader, AdvanceReader, CutFeed, NoteComparison, OpenGap, RemoveReader};
 use super::garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 use super::identity::{
-    DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
+    ChangeIdentities, DeleteAccessKey, DeleteAccount, DeleteUser, NoteKeyUse, PutAccessKey, PutAccount,
+    PutIdentityDocument, PutUser,
 };
 use super::job::{OrderJob, PutJobPlace, ReportJob};
 use super::lifecycle::{ChangeClasses, ExpireUploads, ExpireVersions};
@@ -33,8 +34,8 @@ use crate::reply::{Acted, Arrived, BucketChanged, Completed, Deleted, PartPublis
 use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster};
 
 commands! {
-    /// The action of a command. Commands 1–19 go to any shard. Commands 20–59 go to data shards (those with object keys).
-    /// All higher commands go to the root shard. There are two exceptions: `Fence` goes only to data shards, and
+    /// The action of a command. Commands 1–19 go to any shard. Commands 20–59 go to data shards (those with object
+    /// keys). All higher commands go to the root shard. There are two exceptions: `Fence` goes only to data shards, and
     /// `ForgetBuckets` to any shard. A shard refuses commands meant for another kind of shard.
     pub enum CommandBody {
         /// Does nothing. The reply shows whether the session is fenced.
@@ -487,6 +488,18 @@ commands! {
             shard: Root, session: Required, format: FIRST_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: Option<u64>, handler: identity::put_document;
+
+        /// Changes several users, access keys and identity documents of an account, or none of them.
+        126 => ChangeIdentities(Box<ChangeIdentities>),
+            shard: Root, session: Required, format: IAM_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: identity_change::change;
+
+        /// Records that an access key has signed a request.
+        127 => NoteKeyUse(NoteKeyUse),
+            shard: Root, session: Optional, format: IAM_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: identity_change::note_key_use;
 
         96 => DeleteAccount(DeleteAccount),
             shard: Root, session: Required, format: FIRST_FORMAT, roles: [Gateway],

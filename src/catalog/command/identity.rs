@@ -1,10 +1,12 @@
 //! Commands on accounts, users, access keys and other identity documents.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cairn_types::CanonicalId;
 use cairn_types::record::{record, record_choice};
 
-use crate::rows::{AccessKeyRow, AccountRow, UserRow};
+use crate::rows::{AccessKeyRow, AccountRow, HolderRow};
 
 record_choice! {
     /// Condition on the row that is replaced.
@@ -47,7 +49,7 @@ record! {
         2 => pub name: String,
         3 => pub check: VersionCheck,
         /// The user. Its `version` is ignored; the shard assigns the next version.
-        4 => pub row: UserRow,
+        4 => pub row: HolderRow,
     }
 }
 
@@ -70,8 +72,7 @@ record! {
         2 => pub only_new: bool,
         /// The access key. Its `version` is ignored; the shard assigns the next version.
         3 => pub row: AccessKeyRow,
-        /// Condition on the existing access key. A gateway records the last use of an access key by rewriting the whole
-        /// row. Without this condition, that write could re-enable an access key that was disabled in the meantime.
+        /// Condition on the existing access key.
         4 => pub check: VersionCheck,
     }
 }
@@ -94,5 +95,25 @@ record! {
         4 => pub check: VersionCheck,
         /// The new document. If absent, the document is removed.
         5 => pub document: Option<Bytes>,
+    }
+}
+
+record! {
+    /// Changes several rows of one account. An absent value removes its row. The shard assigns the versions.
+    pub struct ChangeIdentities {
+        1 => pub account: CanonicalId,
+        /// The revision of the account that the sender read before all other rows.
+        2 => pub revision: u64,
+        3 => pub users: BTreeMap<String, Option<HolderRow>>,
+        4 => pub keys: BTreeMap<String, Option<AccessKeyRow>>,
+        /// Identity documents by kind and name.
+        5 => pub documents: BTreeMap<(String, String), Option<Bytes>>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct NoteKeyUse {
+        1 => pub id: String,
     }
 }

@@ -46,7 +46,8 @@ pub use feed::{
 };
 pub use garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 pub use identity::{
-    DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser, VersionCheck,
+    ChangeIdentities, DeleteAccessKey, DeleteAccount, DeleteUser, NoteKeyUse, PutAccessKey, PutAccount,
+    PutIdentityDocument, PutUser, VersionCheck,
 };
 pub use job::{JobOrder, OrderJob, PutJobPlace, ReportJob, SWEEP_JOB};
 pub use lifecycle::{

@@ -40,8 +40,9 @@ pub use feed::{
     ListSetAside, ListUntidyShares, ListedReader, ListedShare, NewsPage, ReaderPage, SetAsidePage, SharePage,
 };
 pub use identity::{
-    AccessKeyFound, AccessKeyPage, AccountPage, FindAccessKey, FindAccount, FindIdentityDocument, FindUser,
-    IdentityDocumentPage, ListAccessKeys, ListAccounts, ListIdentityDocuments, NamedAccount, NamedUser, UserPage,
+    AccessKeyFound, AccessKeyPage, AccountPage, FindAccessKey, FindAccount, FindHolders, FindIdentityDocument,
+    FindSpelling, FindUser, GrantedPolicy, Grants, HoldersFound, IdentityDocumentPage, ListAccessKeys, ListAccounts,
+    ListIdentityDocuments, NamedAccount, NamedUser, SpellingFound, UserPage,
 };
 pub use job::{FindJobPlace, GetJobOrders, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets};
 pub use list::{
@@ -63,7 +64,7 @@ pub use walk::{ListSharesWithClasses, WalkPage, WalkVersions, WalkedVersion};
 use crate::command::BucketScope;
 use crate::reply::Refusal;
 use crate::rows::{
-    FormatRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow,
+    FormatRow, HolderRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow,
 };
 
 record_choice! {
@@ -151,6 +152,8 @@ record_choice! {
         65 => ListIdentityDocuments(ListIdentityDocuments),
         66 => ListAccounts(ListAccounts),
         67 => ListAccessKeys(ListAccessKeys),
+        68 => FindHolders(FindHolders),
+        69 => FindSpelling(FindSpelling),
         /// The operator's orders for all background jobs.
         101 => JobOrders,
         102 => ListJobReports(ListJobReports),
@@ -212,12 +215,14 @@ record_choice! {
         57 => RegionDocuments(RegionDocumentPage),
         60 => AccessKey(Box<AccessKeyFound>),
         61 => Account(Box<NamedAccount>),
-        62 => User(Box<UserRow>),
+        62 => User(Box<HolderRow>),
         63 => Users(UserPage),
         64 => IdentityDocument(Box<IdentityDocumentRow>),
         65 => IdentityDocuments(IdentityDocumentPage),
         66 => Accounts(AccountPage),
         67 => AccessKeys(AccessKeyPage),
+        68 => Holders(Box<HoldersFound>),
+        69 => Spelling(SpellingFound),
         100 => Refused(Refusal),
         101 => JobOrders(JobOrders),
         102 => JobReports(JobReportPage),

@@ -8,17 +8,17 @@ use super::walk::{ListSharesWithClasses, WalkPage, WalkVersions};
 use super::{
     AccessKeyFound, AccessKeyPage, AccountPage, Answer, ArrivingUploadPage, BucketFound, BucketPage, BucketUsage,
     CheckBlobs, CheckedBlobs, ClusterState, CursorRange, DegradedPage, DeletedBuckets, DigestPage, DigestVersions,
-    ExportPage, ExportVersions, FeedPage, FindAccessKey, FindAccount, FindBucket, FindIdentityDocument, FindUser,
-    FingerprintPage, FollowFeed, GarbagePage, GetUpload, GroupCounts, GroupCountsPage, IdentityDocumentPage,
-    ListAccessKeys, ListAccounts, ListBuckets, ListDegraded, ListDeletedBuckets, ListFingerprints, ListGarbage,
-    ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders, ListRegionDocuments, ListRuns, ListSetAside,
-    ListUntidyShares, ListUploads, ListVersions, LookupVersion, MapsFound, Members, NamedAccount, NewsPage, ObjectPage,
-    OpenSessions, PartPage, PartRows, Query, ReaderPage, RegionDocumentPage, RemovalPage, Roster, RunBlobs, RunPage,
-    RunsPage, SessionStanding, SessionState, SetAsidePage, ShareFound, SharePage, UploadPage, UserPage, VersionFound,
-    VersionPage,
+    ExportPage, ExportVersions, FeedPage, FindAccessKey, FindAccount, FindBucket, FindHolders, FindIdentityDocument,
+    FindSpelling, FindUser, FingerprintPage, FollowFeed, GarbagePage, GetUpload, GroupCounts, GroupCountsPage,
+    HoldersFound, IdentityDocumentPage, ListAccessKeys, ListAccounts, ListBuckets, ListDegraded, ListDeletedBuckets,
+    ListFingerprints, ListGarbage, ListIdentityDocuments, ListNews, ListObjects, ListParts, ListReaders,
+    ListRegionDocuments, ListRuns, ListSetAside, ListUntidyShares, ListUploads, ListVersions, LookupVersion, MapsFound,
+    Members, NamedAccount, NewsPage, ObjectPage, OpenSessions, PartPage, PartRows, Query, ReaderPage,
+    RegionDocumentPage, RemovalPage, Roster, RunBlobs, RunPage, RunsPage, SessionStanding, SessionState, SetAsidePage,
+    ShareFound, SharePage, SpellingFound, UploadPage, UserPage, VersionFound, VersionPage,
 };
 use crate::rows::{
-    FormatRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow, UserRow,
+    FormatRow, HolderRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow,
 };
 
 /// A query that knows the type of its answer.
@@ -157,10 +157,12 @@ typed_queries! {
     ListRegionDocuments as ListRegionDocuments(query) => RegionDocuments(RegionDocumentPage),
     FindAccessKey as FindAccessKey(query) => AccessKey(Box<AccessKeyFound>),
     FindAccount as FindAccount(query) => Account(Box<NamedAccount>),
-    FindUser as FindUser(query) => User(Box<UserRow>),
+    FindUser as FindUser(query) => User(Box<HolderRow>),
     ListAccountUsers as ListUsers(query.0) => Users(UserPage),
     FindIdentityDocument as FindIdentityDocument(query) => IdentityDocument(Box<IdentityDocumentRow>),
     ListIdentityDocuments as ListIdentityDocuments(query) => IdentityDocuments(IdentityDocumentPage),
     ListAccounts as ListAccounts(query) => Accounts(AccountPage),
     ListAccessKeys as ListAccessKeys(query) => AccessKeys(AccessKeyPage),
+    FindHolders as FindHolders(query) => Holders(Box<HoldersFound>),
+    FindSpelling as FindSpelling(query) => Spelling(SpellingFound),
 }

@@ -1,8 +1,12 @@
 //! Accounts, users and access keys: rows of the root shard.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{AccountId, CanonicalId, UnixMillis};
+
+use crate::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 
 record_enum! {
     pub enum AccountState {
@@ -52,16 +56,39 @@ record! {
 }
 
 record! {
+    /// A holder of policies. A user is a row of its own. A group, a role and an LDAP entry are identity documents.
     #[derive(Eq)]
-    pub struct UserRow {
-        1 => pub user_id: String,
+    pub struct HolderRow {
+        /// The unique id. A holder that is created again under the same name gets another one.
+        1 => pub id: String,
         2 => pub path: String,
-        /// Names of the attached policies.
+        /// Names of the attached policies. From format 2 on, `aws/NAME` is a built-in policy.
         3 => pub policies: Vec<String>,
         4 => pub created: UnixMillis,
         5 => pub tags: Vec<(String, String)>,
         /// Increases with every change to the row.
         6 => pub version: u64,
+        /// The inline policies by their names. This field and the following ones belong to format 2.
+        7 => pub inline: BTreeMap<String, String>,
+        /// The unique ids of a user's groups.
+        8 => pub groups: Vec<String>,
+        /// The name of the policy that is the permissions boundary, or empty.
+        9 => pub boundary: String,
+        /// Whether all access keys of a user are refused.
+        10 => pub is_disabled: bool,
+        11 => pub role: RoleSettings,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct RoleSettings {
+        /// The trust policy, encoded like the policy of a bucket.
+        1 => pub trust: Bytes,
+        2 => pub description: String,
+        3 => pub session_seconds_max: u64,
+        /// The number of revocations. A token is valid only while it has the same number.
+        4 => pub revocations: u64,
     }
 }
 
@@ -92,11 +119,46 @@ record! {
         8 => pub session: Option<Bytes>,
         /// Increases with every change to the row.
         9 => pub version: u64,
+        /// Present if the key is a service account (format 2).
+        10 => pub service: Option<ServiceAccount>,
     }
 }
 
-/// The `kind` of identity documents that hold user policies. [`UserRow::policies`] refers to them by name.
+record! {
+    /// The settings of a further access key, which the limit on active keys does not count.
+    #[derive(Eq)]
+    pub struct ServiceAccount {
+        /// A policy that narrows the rights of the key's owner, or empty.
+        1 => pub policy: String,
+        2 => pub expires: Option<UnixMillis>,
+        3 => pub name: String,
+        4 => pub description: String,
+    }
+}
+
+impl AccessKeyRow {
+    /// Returns whether a user with the keys `others` stays within the limits with this key too.
+    pub fn fits_beside(&self, others: &[Self]) -> bool {
+        let alike = || others.iter().filter(|other| other.service.is_some() == self.service.is_some());
+        if self.service.is_some() {
+            return alike().count() < SERVICE_ACCOUNTS_PER_USER_MAX;
+        }
+        let active = alike().filter(|other| other.state == AccessKeyState::Active).count();
+        alike().count() < ACCESS_KEYS_PER_USER_MAX
+            && (self.state == AccessKeyState::Inactive || active < ACTIVE_KEYS_PER_USER_MAX)
+    }
+}
+
+/// The `kind` of identity documents that hold user policies. [`HolderRow::policies`] refers to them by name.
 pub const POLICY_KIND: &str = "policy";
+/// Stands for users in the queries that take a kind of identity documents.
+pub const USER_KIND: &str = "user";
+/// The documents of this kind are [`HolderRow`]s.
+pub const GROUP_KIND: &str = "group";
+/// The name of a group, under its unique id. Users refer to a group by that id, so a rename leaves their rows alone.
+pub const GROUP_NAME_KIND: &str = "group-name";
+/// One document with an empty name. Its version is the account's revision.
+pub const REVISION_KIND: &str = "revision";
 
 record! {
     /// An identity document: a group, role, policy or provider. Accounts, users and access keys have their own rows.

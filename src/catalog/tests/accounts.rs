@@ -148,7 +148,7 @@ impl World {
         self.check_aliases(&accounts);
         self.check_keys(&accounts);
         self.check_buckets(&accounts);
-        for (raw, _) in recount::table::<UserRow>(&self.root, Table::User) {
+        for (raw, _) in recount::table::<HolderRow>(&self.root, Table::User) {
             let owner = raw[5..].split(|byte| *byte == 0).next().expect("an account");
             assert!(accounts.keys().any(|id| id.digits.as_bytes() == owner), "a user has no account");
         }

@@ -425,14 +425,14 @@ fn identities(golden: &mut Golden) {
     golden.row("account by e-mail", account_alias_key(AliasKind::Email, "me@example.com"), alias());
     golden.row("account by number", account_alias_key(AliasKind::Number, "123456789012"), alias());
     golden.row("account by namespace", account_alias_key(AliasKind::Namespace, "space"), alias());
-    let user = UserRow {
-        user_id: "AIDA".into(),
+    let user = HolderRow {
+        id: "AIDA".into(),
         path: "/".into(),
         policies: vec!["p".into()],
         created: UnixMillis(3),
         tags: vec![("k".into(), "v".into())],
         version: 4,
-        ..UserRow::default()
+        ..HolderRow::default()
     };
     golden.row("user", user_key(&canonical("a"), "joe"), user);
     let key = AccessKeyRow {
@@ -591,6 +591,37 @@ fn feeds(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
         ..TierRow::default()
     };
     golden.row("tiers", tiers_key(), TierList { version: 3, tiers: vec![tier], ..TierList::default() });
+}
+
+fn iam(golden: &mut Golden) {
+    let role = RoleSettings {
+        trust: "trust".into(),
+        description: "d".into(),
+        session_seconds_max: 3_600,
+        revocations: 2,
+        ..RoleSettings::default()
+    };
+    let holder = HolderRow {
+        inline: [("own".into(), "{}".into())].into(),
+        groups: vec!["AGPA".into()],
+        boundary: "limit".into(),
+        is_disabled: true,
+        role,
+        ..HolderRow::default()
+    };
+    golden.row("holder of format 2", user_key(&canonical("a"), "joe"), holder);
+    let service = ServiceAccount {
+        policy: "{}".into(),
+        expires: Some(UnixMillis(5)),
+        name: "n".into(),
+        description: "d".into(),
+        ..ServiceAccount::default()
+    };
+    golden.row(
+        "service account",
+        access_key_key("S"),
+        AccessKeyRow { service: Some(service), ..AccessKeyRow::default() },
+    );
 }
 
 fn jobs(golden: &mut Golden, bucket: BucketId) {
@@ -769,6 +800,7 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     arrivals(&mut golden, bucket, &key, upload);
     format_2(&mut golden, bucket, &key);
     jobs(&mut golden, bucket);
+    iam(&mut golden);
     tiered(&mut golden, bucket, &key, upload);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();

@@ -29,6 +29,7 @@ mod script {
     pub(crate) mod arrivals;
     pub(crate) mod edits;
     pub(crate) mod feeds;
+    pub(crate) mod iam;
     pub(crate) mod jobs;
     pub(crate) mod lifecycle;
     pub(crate) mod parse;

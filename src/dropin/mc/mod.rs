@@ -1,6 +1,7 @@
 //! A small replacement for MinIO's client `mc`. It has only the commands that set-up scripts and health checks use.
 //! Unknown commands and flags are errors.
 
+mod admin;
 mod aliases;
 mod buckets;
 mod flags;
@@ -15,15 +16,16 @@ use std::io;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use cairn_http_client::{HttpClient, RequestBody};
 use cairn_process::run_client;
 use cairn_s3_client::{Call, Keys, Refusal};
 use cairn_text::output::OutputFormat;
 use clap::{Parser, Subcommand};
-use http::{HeaderMap, HeaderValue, Method, Request, header};
-use serde_json::{Map, Value, json};
+use http::{Method, Request};
+use serde_json::json;
 
+use self::admin::Admin;
 use self::aliases::{Alias, Aliases};
 use self::buckets::{Anonymous, Mb, Rb, Versioning};
 use self::flags::GlobalFlags;
@@ -78,17 +80,9 @@ enum Command {
     Mirror(Mirror),
     /// Removes objects
     Rm(Rm),
-    /// `admin info ALIAS` prints the state of a server as JSON
+    /// Shows the state of a server, and manages users, groups, policies and service accounts
     #[command(subcommand)]
-    Admin(AdminCommand),
-}
-
-#[derive(Subcommand)]
-enum AdminCommand {
-    /// Prints the state of a server as JSON
-    Info { alias: String },
-    #[command(external_subcommand)]
-    Other(Vec<String>),
+    Admin(Admin),
 }
 
 #[derive(Subcommand)]
@@ -154,7 +148,7 @@ impl Command {
             Self::Cp(command) => command.run(&aliases).await,
             Self::Mirror(command) => command.run(&aliases).await,
             Self::Rm(command) => command.run(&aliases).await,
-            Self::Admin(command) => admin(&aliases, command).await,
+            Self::Admin(command) => command.run(&aliases).await,
         }
     }
 }
@@ -210,27 +204,4 @@ async fn wait_until_ready(client: &HttpClient, alias: &str) -> Result<()> {
         }
         client.clock().sleep(READY_PAUSE).await;
     }
-}
-
-async fn admin(aliases: &Aliases, command: AdminCommand) -> Result<()> {
-    let alias = match command {
-        AdminCommand::Info { alias } => alias,
-        AdminCommand::Other(words) => bail!(
-            "only `mc admin info ALIAS` works, not `{}`. For users, keys and policies, run `cairn admin` in the \
-             server's container: see \"Coming from MinIO\" in docs/start/from-minio.md",
-            words[0]
-        ),
-    };
-    // Pretend to be `madmin-go`, MinIO's library for administration. Otherwise Cairn reads the path below as the name
-    // of an object in the bucket `minio`.
-    let agent = HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static("cairn-mc (like madmin-go)"))]);
-    let call = Call::new(Method::GET, "minio/admin/v3/info").headers(agent);
-    let text = aliases.remote(&alias)?.client.text(call).await?;
-    if !report::is_json() {
-        return report::document(&text);
-    }
-    // The real `mc` puts the state into `info`. Scripts for Cairn's `mc` find its fields at the top.
-    let mut fields: Map<String, Value> = serde_json::from_str(&text).context("the server's answer is unexpected")?;
-    fields.insert("info".into(), fields.clone().into());
-    report::silent_success(fields.into())
 }

@@ -12,7 +12,11 @@ use cairn_text::text_file;
 const REFUSED: [(&str, &str); 4] = [
     ("MINIO_KMS_", "objects would not be encrypted with your keys (CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)"),
     ("MINIO_NOTIFY_", "no event would be delivered"),
-    ("MINIO_IDENTITY_", "your identity provider would not decide who gets access"),
+    (
+        "MINIO_IDENTITY_",
+        "your identity provider would not decide who gets access (use `cairn admin ldap set` or `cairn admin \
+         provider set`)",
+    ),
     ("MINIO_POLICY_", "your policy service would not decide which requests are allowed"),
 ];
 

@@ -5,6 +5,7 @@
 use std::cell::{Cell, OnceCell};
 
 use cairn_catalog::rows::ObjectMeta;
+use cairn_model::identity::Token;
 use cairn_model::kms::KeyId;
 use cairn_policy::{Action, ConditionKey, Fact, KeyGroup, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
@@ -26,6 +27,8 @@ pub(super) struct ConditionValues<'a> {
     pub(super) action: Action,
     pub(super) request: &'a RequestFacts,
     pub(super) user_tags: &'a [(String, String)],
+    /// The caller's session token, if the credentials are temporary.
+    pub(super) token: Option<&'a Token>,
     /// The caller's namespace. It applies to a copy source without a namespace.
     pub(super) caller_namespace: Namespace,
     /// The caller's account, used to resolve a KMS key name that is not an ARN. `None` for anonymous callers.
@@ -260,6 +263,13 @@ impl ConditionValues<'_> {
             Fact::Header(name) | Fact::OperationHeader(_, name) => Values::of(request.header(name)),
             // `cairn-policy` gets these values from the principal itself, so they are not needed here.
             Fact::UserName | Fact::UserId | Fact::PrincipalArn | Fact::PrincipalAccount | Fact::PrincipalType => {
+                Values::Absent
+            }
+            Fact::TokenIssueTime | Fact::FederatedProvider | Fact::Claim(_) => {
+                self.token.map(|token| token.values(key)).unwrap_or_default()
+            }
+            // `cairn-iam` adds these values for its calls.
+            Fact::Parameter(_) | Fact::RequestTag | Fact::TagKeys | Fact::ResourceTag | Fact::PermissionsBoundary => {
                 Values::Absent
             }
             Fact::CreatesObject | Fact::AlwaysAbsent => Values::Absent,

@@ -8,7 +8,8 @@ use cairn_catalog::rows::VersionRow;
 use cairn_model::buckets::Bucket;
 use cairn_model::kms::KeyId;
 use cairn_policy::{
-    AccessedResource, Acl, Action, Allowed, Decision, Denied, ObjectState, Principal, Question, decide,
+    AccessedResource, Acl, Action, Allowed, ConditionKey, Decision, Denied, ObjectState, Principal, RequestContext,
+    Values,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
@@ -214,7 +215,8 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
     ConditionValues {
         action,
         request: &exchange.facts,
-        user_tags: exchange.caller.tags(),
+        user_tags: &exchange.caller.permissions().tags,
+        token: exchange.caller.identity().and_then(|identity| identity.token()),
         caller_namespace: exchange.caller.namespace(),
         caller_account: exchange.caller.principal().account().map(|(_, number)| number),
         region: exchange.gateway.settings().region(),
@@ -226,6 +228,15 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
         prefix: None,
         object_tags: &[],
         new_tags: OnceCell::new(),
+    }
+}
+
+/// The condition keys that every request has, such as its address and its time.
+pub(crate) struct CommonValues<'a>(pub(crate) &'a Exchange);
+
+impl RequestContext for CommonValues<'_> {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        values_of_request(self.0, Action::GetCallerIdentity, "").values(key).into_owned()
     }
 }
 
@@ -248,7 +259,8 @@ pub(super) fn require_on_resource(
 /// # Errors
 /// `AccessDenied`
 pub(crate) fn require_key_use(exchange: &Exchange, action: Action, key: &KeyId) -> Result<(), S3Error> {
-    if exchange.caller.policies().is_empty() {
+    let permissions = exchange.caller.permissions();
+    if permissions.policies.is_empty() && permissions.ceilings.is_empty() {
         return Ok(());
     }
     let arn = key.arn(exchange.gateway.settings().region());
@@ -260,10 +272,7 @@ pub(crate) fn require_key_use(exchange: &Exchange, action: Action, key: &KeyId) 
 
 fn ask(exchange: &Exchange, resource: AccessedResource<'_>, values: &ConditionValues<'_>) -> Decision {
     let action = values.action;
-    let caller = &exchange.caller;
-    let principal = caller.principal();
-    let identity_policies = caller.policies();
-    let decision = decide(&Question { principal, identity_policies, action, resource, context: values });
+    let decision = exchange.caller.permissions().decide(action, resource, values);
     if let Decision::Deny(why) = decision {
         tracing::debug!(action = action.as_str(), ?why, "access denied");
     }
@@ -273,10 +282,7 @@ fn ask(exchange: &Exchange, resource: AccessedResource<'_>, values: &ConditionVa
 /// Returns whether the bucket's owner is replacing an access setting, such as the policy or the ACL. Only the owning
 /// account itself counts as the owner here, not its users.
 fn is_repair(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
-    let is_owner = match exchange.caller.principal() {
-        Principal::Account { id, .. } => *id == bucket.access.owner,
-        Principal::Anonymous | Principal::User { .. } | Principal::Service(_) => false,
-    };
+    let is_owner = matches!(exchange.caller.principal(), Principal::Account { id, .. } if *id == bucket.access.owner);
     let replaces_configuration = matches!(
         action,
         Action::PutBucketPolicy

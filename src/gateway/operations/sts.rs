@@ -1,25 +1,22 @@
-//! `GetCallerIdentity`, the only operation of STS (the AWS Security Token Service) that Cairn implements.
+//! Hands a call to STS or IAM to `cairn-iam`, which checks its rights.
 
-use cairn_policy::Action;
-use cairn_s3::operation::{GetCallerIdentityOutput, StsAction};
+use cairn_iam::{Parameters, QueryCall};
+use cairn_s3::S3Error;
+use cairn_s3::operation::QueryApi;
 use cairn_s3::response::IntoResponse;
-use cairn_s3::{S3Error, S3ErrorCode};
 
-use crate::access::{Access, OnAccount};
+use crate::access::CommonValues;
 use crate::request::{Answer, Exchange};
 
-/// Authorises and answers `POST /`. The body `form` is URL-encoded and names the STS action.
-pub(crate) async fn serve_sts(exchange: &Exchange, form: &[u8]) -> Result<Answer, S3Error> {
-    OnAccount { action: Action::GetCallerIdentity }.authorise(exchange, None).await?;
-    let StsAction::GetCallerIdentity = StsAction::parse(form)?;
-    let principal = exchange.caller.principal();
-    let (_, account) = exchange.require_account()?;
-    let denied = || S3Error::new(S3ErrorCode::AccessDenied);
-    let output = GetCallerIdentityOutput {
-        arn: principal.arn().ok_or_else(denied)?,
-        user_id: principal.unique_id().ok_or_else(denied)?,
-        account,
-        request_id: exchange.request_id.as_str().to_owned(),
+/// Answers `POST /`. The URL-encoded `form` or the query names the action.
+pub(crate) async fn serve_sts(exchange: &Exchange, form: &[u8], is_form_signed: bool) -> Result<Answer, S3Error> {
+    let head = exchange.facts.head();
+    let call = QueryCall {
+        parameters: &Parameters::parse(head.query, form)?,
+        caller: exchange.caller.identity(),
+        is_form_signed,
+        context: &CommonValues(exchange),
+        request_id: exchange.request_id.as_str(),
     };
-    Ok(output.into_response().into())
+    Ok(exchange.gateway.iam().answer(QueryApi::of(head.headers), call).await?.into_response().into())
 }

@@ -43,9 +43,9 @@ async fn verify_claim(gateway: &Gateway, claim: Claim) -> Result<Authenticated, 
         }
         Claim::Signed(claim) => claim,
     };
-    let identity = gateway.identities().find(claim.access_key()).await?;
-    identity.check_usable(claim.session_token(), gateway.context().clock.wall())?;
+    let identity = gateway.identities().find_usable(claim.access_key(), claim.session_token()).await?;
     let verified = claim.verify(identity.secret(), gateway.signing_keys())?;
+    gateway.identities().note_use(&identity);
     let signature = Some(verified.facts());
     Ok(Authenticated { caller: Caller::Authenticated(identity), signature, proof: verified.into_body() })
 }

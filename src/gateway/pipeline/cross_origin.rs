@@ -8,7 +8,7 @@
 
 use cairn_model::buckets::{Moment, QualifiedName};
 use cairn_s3::address::{Namespace, RequestAddress, Resource};
-use cairn_s3::auth::claimed_access_key;
+use cairn_s3::auth::{claimed_access_key, claimed_session_token};
 use cairn_s3::cors::CrossOriginRequest;
 use cairn_s3::operation::S3Request;
 use cairn_s3::{RequestHead, S3Error};
@@ -109,7 +109,11 @@ pub(super) async fn claimed_namespace(
         return named;
     }
     let Some(key) = claimed_access_key(head) else { return Namespace::shared() };
-    match gateway.identities().find(&key).await {
+    let found = match claimed_session_token(head) {
+        Some(token) => gateway.identities().find_usable(&key, Some(&token)).await,
+        None => gateway.identities().find(&key).await,
+    };
+    match found {
         Ok(identity) => identity.namespace().clone(),
         Err(_) => Namespace::shared(),
     }

@@ -4,9 +4,10 @@ use cairn_http_server::http1::RequestBody;
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_s3::S3Error;
 use cairn_s3::address::request_host;
-use cairn_s3::auth::Service;
+use cairn_s3::auth::{AuthScheme, Service};
 use cairn_s3::limits::STS_BODY_BYTES_MAX;
 use cairn_s3::operation::{Operation, PostObject, PreflightRequest, S3Request, Sts};
+use cairn_s3::payload::PayloadMode;
 use futures::future::BoxFuture;
 use http::Method;
 use sha2::{Digest, Sha256};
@@ -21,8 +22,8 @@ use crate::access::{Access, condition_keys_of};
 use crate::operations::{Serve, serve_preflight, serve_sts};
 use crate::request::{Answer, DocumentCheck, DocumentPlan, Sender, delete_answer_bytes, read_document};
 
-/// The service names that STS clients sign for.
-const STS: &[&str] = &["sts"];
+/// The service names that the clients of STS and IAM sign for.
+const STS: &[&str] = &["sts", "iam"];
 
 /// Authenticates and authorises a request, and serves its operation.
 #[allow(clippy::manual_async_fn, reason = "the `Future` of an async fn would hold two copies of the parsed request")]
@@ -138,7 +139,7 @@ impl Run for PreflightRequest {
     }
 }
 
-/// The signature of a call to STS (the AWS Security Token Service) covers the hash of the body, but clients do not send
+/// The signature of a call to STS or IAM covers the hash of the body, but clients do not send
 /// that hash. So the body, a small URL-encoded form, is read and hashed before authentication.
 impl Run for Sts {
     async fn run(self, incoming: &IncomingRequest<'_>, body: &mut RequestBody) -> Result<Answer, S3Error> {
@@ -150,9 +151,13 @@ impl Run for Sts {
             bytes_max: STS_BODY_BYTES_MAX,
         };
         let form = read_document(gateway, body, head.headers, plan).await?;
-        let service = Service::Query { names: STS, body_sha256: Sha256::digest(form.bytes()).into() };
-        let Authenticated { caller, signature, .. } = authenticate(gateway, &head, service).await?;
+        let body_sha256 = Sha256::digest(form.bytes()).into();
+        let Authenticated { caller, signature, .. } =
+            authenticate(gateway, &head, Service::Query { names: STS, body_sha256 }).await?;
         incoming.report_caller(&caller);
-        serve_sts(&incoming.exchange(caller, signature), form.bytes()).await
+        let is_form_signed = signature.is_some_and(|facts| {
+            facts.scheme == AuthScheme::HeaderV4 && facts.payload == PayloadMode::Signed(body_sha256)
+        });
+        serve_sts(&incoming.exchange(caller, signature), form.bytes(), is_form_signed).await
     }
 }

@@ -3,11 +3,16 @@
 //! The same paths also name objects in a bucket `minio`. A request goes to that bucket unless it is an unsigned health
 //! check or comes from MinIO's admin library (`docs/internals/design/s3-protocol.md#minios-paths`).
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_http_server::http1::ResponseBody;
-use cairn_policy::Principal;
-use cairn_s3::auth::Service;
+use cairn_http_server::http1::{RequestBody, ResponseBody};
+use cairn_iam::limits::MINIO_BODY_BYTES_MAX;
+use cairn_iam::minio::{AdminCall, Route};
+use cairn_model::identity::Identity;
+use cairn_s3::auth::{AuthScheme, Service};
+use cairn_s3::payload::BodyProof;
 use cairn_s3::response::ResponseHead;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
@@ -16,10 +21,10 @@ use http::{HeaderValue, Method, Response};
 use super::authenticate::{Authenticated, authenticate};
 use super::report::{CallerSlot, KnownCaller};
 use crate::gateway::Gateway;
-use crate::request::{Answer, Caller};
+use crate::request::{Answer, Caller, DocumentCheck, DocumentPlan, Sender, read_document};
 
-const REFUSAL: &str = "This server is Cairn. Of MinIO's admin commands it answers only `mc admin info`. Use `cairn \
-    admin` instead: docs/start/from-minio.md names the replacement for each command";
+const REFUSAL: &str = "This server is Cairn, and lacks this admin command of MinIO. Use `cairn admin` instead: \
+    docs/start/from-minio.md names the replacement for each command";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MinioPage {
@@ -43,6 +48,8 @@ pub trait MinioPages: Send + Sync + 'static {
 #[derive(Clone, Copy)]
 pub(super) enum MinioCall {
     Page(MinioPage),
+    /// A call about users, groups, policies or service accounts.
+    Identity(&'static Route),
     Unsupported,
 }
 
@@ -56,18 +63,26 @@ impl MinioCall {
         if let Some(page) = health_check(path, head) {
             return Some(Self::Page(page));
         }
-        let is_from_admin_library = head.headers.get(USER_AGENT)?.to_str().ok()?.contains("madmin-go");
+        let has = |name, part| {
+            head.headers.get(name).is_some_and(|value| value.to_str().is_ok_and(|text| text.contains(part)))
+        };
+        // The admin client of minio-py differs from its S3 client only in that it signs for no region.
+        let is_from_admin_library = has(USER_AGENT, "madmin-go")
+            || path.starts_with("admin/") && has(USER_AGENT, "minio-py") && has(AUTHORIZATION, "//s3/aws4_request");
         if !is_from_admin_library {
             return None;
         }
-        let asks_for_info = *head.method == Method::GET && matches!(path, "admin/v3/info" | "admin/v4/info");
-        Some(if asks_for_info { Self::Page(MinioPage::Info) } else { Self::Unsupported })
+        let name = path.strip_prefix("admin/v3/").or_else(|| path.strip_prefix("admin/v4/")).unwrap_or_default();
+        if *head.method == Method::GET && name == "info" {
+            return Some(Self::Page(MinioPage::Info));
+        }
+        Some(Route::find(head.method, name).map_or(Self::Unsupported, Self::Identity))
     }
 
     /// Returns the name of the operation in metrics and logs.
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Page(MinioPage::Info) | Self::Unsupported => "MinioAdmin",
+            Self::Page(MinioPage::Info) | Self::Identity(_) | Self::Unsupported => "MinioAdmin",
             Self::Page(_) => "MinioHealth",
         }
     }
@@ -76,26 +91,33 @@ impl MinioCall {
         self,
         gateway: &Gateway,
         head: &RequestHead<'_>,
+        body: &mut RequestBody,
         caller_slot: &CallerSlot,
     ) -> Result<Answer, S3Error> {
+        if let Self::Identity(route) = self {
+            let (administrator, proof) = authenticate_administrator(gateway, head, caller_slot).await?;
+            body.note_authenticated();
+            let proof = proof.ok_or_else(|| denied("An admin call needs Signature Version 4 over its body"))?;
+            let plan = DocumentPlan {
+                sender: Sender::Authenticated,
+                check: DocumentCheck::Now(proof),
+                bytes_max: MINIO_BODY_BYTES_MAX,
+            };
+            let document = read_document(gateway, body, head.headers, plan).await?;
+            let call = AdminCall {
+                route,
+                administrator: &administrator,
+                query: head.query.unwrap_or_default(),
+                body: document.bytes(),
+            };
+            let (status, answer) = gateway.iam().answer_minio(call).await?;
+            return Ok(Answer { head: ResponseHead::new(status), body: ResponseBody::Whole(answer.into()) });
+        }
         let (Self::Page(page), Some(pages)) = (self, gateway.minio_pages()) else {
             return Err(S3Error::with_message(S3ErrorCode::NotImplemented, REFUSAL));
         };
         if page == MinioPage::Info {
-            let Authenticated { caller, signature, .. } = authenticate(gateway, head, Service::S3).await?;
-            caller_slot.get_or_init(|| KnownCaller { caller: caller.clone(), namespace: Some(caller.namespace()) });
-            // A presigned URL with this path was meant for an object in the bucket `minio`. Its holder must not be able
-            // to turn it into an admin call by choosing the `User-Agent`.
-            if signature.is_some_and(|facts| facts.scheme.is_presigned()) {
-                let message = "An admin call must be signed in its Authorization header, not in its URL";
-                return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
-            }
-            if !is_administrator(&caller) {
-                return Err(S3Error::with_message(
-                    S3ErrorCode::AccessDenied,
-                    "The access key is not an administrator's",
-                ));
-            }
+            authenticate_administrator(gateway, head, caller_slot).await?;
         }
         let (parts, body) = pages.page(page).await.into_parts();
         Ok(Answer {
@@ -131,7 +153,27 @@ fn health_check(path: &str, head: &RequestHead<'_>) -> Option<MinioPage> {
     }
 }
 
-fn is_administrator(caller: &Caller) -> bool {
-    let Caller::Authenticated(identity) = caller else { return false };
-    matches!(identity.principal(), Principal::Account { .. }) && identity.administers()
+/// Returns the administrator, and the hash of the body if the signature covers the body and the query.
+async fn authenticate_administrator(
+    gateway: &Gateway,
+    head: &RequestHead<'_>,
+    caller_slot: &CallerSlot,
+) -> Result<(Arc<Identity>, Option<BodyProof>), S3Error> {
+    let Authenticated { caller, signature, proof } = authenticate(gateway, head, Service::S3).await?;
+    caller_slot.get_or_init(|| KnownCaller { caller: caller.clone(), namespace: Some(caller.namespace()) });
+    // A presigned URL with this path was meant for an object in the bucket `minio`. Its holder must not be able to turn
+    // it into an admin call by choosing the `User-Agent`.
+    if signature.is_some_and(|facts| facts.scheme.is_presigned()) {
+        return Err(denied("An admin call must be signed in its Authorization header, not in its URL"));
+    }
+    let covers_all =
+        signature.is_some_and(|facts| facts.scheme == AuthScheme::HeaderV4) && matches!(proof, BodyProof::Sha256(_));
+    match caller {
+        Caller::Authenticated(identity) if identity.administers() => Ok((identity, covers_all.then_some(proof))),
+        _ => Err(denied("The access key is not an administrator's")),
+    }
+}
+
+fn denied(message: &'static str) -> S3Error {
+    S3Error::with_message(S3ErrorCode::AccessDenied, message)
 }

@@ -130,12 +130,13 @@ impl Details {
         let Some(log) = &self.gateway.settings().access_log else { return };
         let principal = known.map(|known| known.caller.principal());
         let namespace = known.and_then(|known| known.namespace.as_ref());
+        let session = principal.filter(|principal| matches!(principal, Principal::Session(_))).and_then(Principal::arn);
         let line = AccessLine {
             time: self.time.to_string(),
             request_id: self.request_id.as_str(),
             client: self.client.address,
             account: principal.and_then(Principal::account).map(|(_, account)| account.to_string()),
-            user: if let Some(Principal::User { name, .. }) = principal { Some(name) } else { None },
+            user: session.as_deref().or_else(|| principal?.user_name()),
             operation: self.operation,
             namespace: namespace.map(Namespace::as_str).filter(|name| !name.is_empty()),
             bucket: self.bucket.as_ref().map(BucketName::as_str),

@@ -9,7 +9,7 @@ use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
-use cairn_s3::operation::{Operation, S3Request, sts_error_response};
+use cairn_s3::operation::{Operation, QueryApi, S3Request, sts_error_response};
 use cairn_s3::response::ResponseHead;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
@@ -57,16 +57,16 @@ pub(crate) async fn answer(
     }
     if let Some(call) = MinioCall::of(&gateway, &RequestHead::of(&parts)) {
         let report = responder.begin_report(&mut parts, call.name());
-        let mut answer = Box::pin(responder.answer_minio(call, &parts, report.caller_slot())).await;
+        let mut answer = Box::pin(responder.answer_minio(call, &parts, &mut body, report.caller_slot())).await;
         add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
-        return responder.finish(answer, report, decide_ending(&connection, request_number, &body), BODY_UNREAD);
+        return responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
     }
 
     let parsed = S3Request::parse(&RequestHead::of(&parts), &gateway.settings().addressing);
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
     }
-    let operation = parsed.as_ref().map_or(UNKNOWN, |request| reported_name(&request.operation));
+    let operation = parsed.as_ref().map_or(UNKNOWN, |request| reported_name(&request.operation, &parts));
     let error_format = ErrorFormat::of(&parsed);
     let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
@@ -104,9 +104,10 @@ pub(crate) async fn answer(
 }
 
 /// Returns the name of an operation in logs and metrics.
-fn reported_name(operation: &Operation) -> &'static str {
+fn reported_name(operation: &Operation, parts: &Parts) -> &'static str {
     match operation {
         Operation::PutObject(put) if Unpacking::is_requested(put) => "UnpackArchive",
+        Operation::Sts(_) if QueryApi::of(&parts.headers) == QueryApi::Iam => "Iam",
         other => other.name(),
     }
 }
@@ -138,8 +139,14 @@ impl Responder<'_> {
         self.refuse(parts, error, ErrorFormat::S3)
     }
 
-    async fn answer_minio(&self, call: MinioCall, parts: &Parts, caller_slot: &CallerSlot) -> Answer {
-        call.answer(self.gateway, &RequestHead::of(parts), caller_slot).await.unwrap_or_else(|error| {
+    async fn answer_minio(
+        &self,
+        call: MinioCall,
+        parts: &Parts,
+        body: &mut RequestBody,
+        caller_slot: &CallerSlot,
+    ) -> Answer {
+        call.answer(self.gateway, &RequestHead::of(parts), body, caller_slot).await.unwrap_or_else(|error| {
             self.log_refusal(parts, call.name(), caller_slot.get().map(|known| &known.caller), &error);
             self.refuse(parts, &error, ErrorFormat::Minio)
         })
@@ -165,7 +172,9 @@ impl Responder<'_> {
                 ErrorFormat::S3 => {
                     error.to_response(&parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
                 }
-                ErrorFormat::Sts => sts_error_response(error, self.request_id.as_str()).into(),
+                ErrorFormat::Sts => {
+                    sts_error_response(QueryApi::of(&parts.headers), error, self.request_id.as_str()).into()
+                }
                 ErrorFormat::Minio => minio_refusal(error),
             }
         };

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use cairn_catalog::rows::Requester;
 use cairn_model::buckets::Moment;
-use cairn_model::identity::Identity;
+use cairn_model::identity::{Identity, Permissions};
 use cairn_model::limits::CATALOG_WAIT_MAX;
-use cairn_policy::{IdentityPolicy, Principal};
+use cairn_policy::Principal;
 use cairn_runtime::Instant;
 use cairn_s3::address::{Namespace, request_url};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -35,12 +35,16 @@ impl Caller {
         }
     }
 
-    /// Returns the policies attached to the user.
-    pub(crate) fn policies(&self) -> &[Arc<IdentityPolicy>] {
+    pub(crate) fn identity(&self) -> Option<&Identity> {
         match self {
-            Self::Anonymous => &[],
-            Self::Authenticated(identity) => identity.policies(),
+            Self::Anonymous => None,
+            Self::Authenticated(identity) => Some(identity),
         }
+    }
+
+    pub(crate) fn permissions(&self) -> &Permissions {
+        static ANONYMOUS: Permissions = Permissions::bare(Principal::Anonymous);
+        self.identity().map_or(&ANONYMOUS, Identity::permissions)
     }
 
     /// Returns the caller's default namespace, used for bucket names without an explicit namespace.
@@ -48,14 +52,6 @@ impl Caller {
         match self {
             Self::Anonymous => Namespace::shared(),
             Self::Authenticated(identity) => identity.namespace().clone(),
-        }
-    }
-
-    /// Returns the tags of the user.
-    pub(crate) fn tags(&self) -> &[(String, String)] {
-        match self {
-            Self::Anonymous => &[],
-            Self::Authenticated(identity) => identity.tags(),
         }
     }
 }

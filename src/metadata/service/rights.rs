@@ -71,6 +71,8 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::FindAccount(_)
         | Query::ListAccounts(_)
         | Query::FindUser(_)
+        | Query::FindHolders(_)
+        | Query::FindSpelling(_)
         | Query::ListUsers(_)
         | Query::FindIdentityDocument(_)
         | Query::ListIdentityDocuments(_) => &[Gateway],

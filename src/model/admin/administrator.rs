@@ -3,18 +3,17 @@
 use std::sync::{Arc, OnceLock};
 
 use cairn_catalog::command::TypedCommand;
-use cairn_catalog::query::{AccessKeyFound, FindAccessKey, FindUser, NamedAccount, TypedQuery};
-use cairn_catalog::rows::UserRow;
+use cairn_catalog::query::{AccessKeyFound, FindAccessKey, NamedAccount, TypedQuery};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::boxed;
 use cairn_types::CanonicalId;
 
 use super::disk_control::DiskControl;
 use super::error::{AdminError, Entity};
-use super::names::{AccountReference, UserName};
+use super::names::AccountReference;
 use super::sender::ProvenSender;
 use crate::Model;
-use crate::failover::{Standing, standing};
+use crate::failover::standing;
 use crate::kms::KeyCatalog;
 use crate::limits::CATALOG_WAIT_MAX;
 
@@ -73,13 +72,6 @@ impl Administrator {
     }
 
     #[boxed]
-    pub async fn user(&self, account: &CanonicalId, name: &UserName) -> Result<UserRow, AdminError> {
-        let find = FindUser { account: account.clone(), name: name.to_string(), ..FindUser::default() };
-        let row = self.ask(find).await.map_err(|error| AdminError::of(error, Entity::User(name.to_string())))?;
-        Ok(*row)
-    }
-
-    #[boxed]
     pub async fn key(&self, id: &str) -> Result<AccessKeyFound, AdminError> {
         let find = FindAccessKey { id: id.to_owned(), ..FindAccessKey::default() };
         let found = self.ask(find).await.map_err(|error| AdminError::of(error, Entity::Key(id.to_owned())))?;
@@ -89,18 +81,9 @@ impl Administrator {
     /// Checks that an account, with its users, keys and policies, can be changed in this region.
     #[boxed]
     pub async fn require_home(&self, account: &CanonicalId) -> Result<(), AdminError> {
-        match standing(&self.model, account).await? {
-            Standing::AtHome => {
-                self.changed_account.get_or_init(|| account.clone());
-                Ok(())
-            }
-            Standing::Leaving { region } => Err(AdminError::Refused(format!(
-                "the account is being handed over to region {region}: make the change there when the handover has ended"
-            ))),
-            Standing::Copy { region } => Err(AdminError::Refused(format!(
-                "the account is read-only here, because its home is region {region}: make the change there"
-            ))),
-        }
+        standing(&self.model, account).await?.require_home()?;
+        self.changed_account.get_or_init(|| account.clone());
+        Ok(())
     }
 
     /// Runs after an operation has changed an account. Checks that this region is still the account's home. If a
@@ -109,6 +92,7 @@ impl Administrator {
     #[boxed]
     pub async fn confirm_home(&self) -> Result<(), AdminError> {
         let Some(account) = self.changed_account.get() else { return Ok(()) };
+        self.model.identities().note_change(account);
         self.require_home(account).await.map_err(|error| error.after("the change was stored here".to_owned()))
     }
 }

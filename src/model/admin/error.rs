@@ -16,8 +16,9 @@ use http::StatusCode;
 use serde::{Deserialize, Serialize};
 
 use super::REQUEST_BYTES_MAX;
-use super::names::AccountReference;
+use super::names::{AccountReference, InvalidName};
 use crate::kms::KeyError;
+use crate::ldap::DirectoryError;
 
 /// The JSON body of an error.
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
@@ -49,6 +50,14 @@ pub enum AdminError {
     /// A chosen key pair is malformed or weak. The text never quotes the pair.
     #[error("{0}")]
     BadKeyPair(String),
+    /// A parameter is not valid. The text names the rule.
+    #[error("{0}")]
+    Invalid(String),
+    /// The change would pass a limit of IAM, which the text names.
+    #[error("{0}")]
+    Limit(String),
+    #[error("{0}")]
+    Directory(#[from] DirectoryError),
     /// The id of a chosen key pair is in use. `how` says how the stored key differs, and what to do.
     #[error("access key '{id}' exists already, {how}")]
     KeyDiffers { id: String, how: &'static str },
@@ -104,6 +113,8 @@ pub enum Entity {
     User(String),
     Key(String),
     Policy(String),
+    /// A part of IAM with its noun, such as "role".
+    Named(&'static str, String),
     KmsKey(String),
     Disk(String),
     Node(String),
@@ -138,6 +149,7 @@ impl fmt::Display for Entity {
             Self::User(name) => ("user", name),
             Self::Key(id) => ("access key", id),
             Self::Policy(name) => ("policy", name),
+            Self::Named(noun, name) => (*noun, name),
             Self::KmsKey(name) => ("key", name),
             Self::Region(name) => ("region", name),
             Self::Tier(name) => ("tier", name),
@@ -223,7 +235,9 @@ impl AdminError {
             | Self::Changed(_) => StatusCode::CONFLICT,
             Self::Unfinished { cause, .. } => cause.status(),
             Self::KeyLookupFailed(_) | Self::Replication(_) => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Link(_) => StatusCode::BAD_GATEWAY,
+            Self::Invalid(_) => StatusCode::BAD_REQUEST,
+            Self::Limit(_) => StatusCode::CONFLICT,
+            Self::Link(_) | Self::Directory(_) => StatusCode::BAD_GATEWAY,
             Self::KeyService(_) => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Catalog(error) => match error.kind() {
                 ErrorKind::Invalid => StatusCode::BAD_REQUEST,
@@ -243,6 +257,9 @@ impl AdminError {
             Self::Malformed(_) => "MalformedRequest",
             Self::NotFound(_) | Self::NoSuchRegion { .. } => "NoSuchEntity",
             Self::BadKeyPair(_) => "InvalidKeyPair",
+            Self::Invalid(_) => "ValidationError",
+            Self::Limit(_) => "LimitExceeded",
+            Self::Directory(_) => "DirectoryFailed",
             Self::Exists(_) | Self::KeyDiffers { .. } => "EntityAlreadyExists",
             Self::Taken(_) => "AliasTaken",
             Self::InUse { .. } => "EntityInUse",
@@ -258,6 +275,12 @@ impl AdminError {
             Self::Catalog(_) => "CatalogFailed",
         };
         AdminFailure { code: code.to_owned(), message: self.to_string() }
+    }
+}
+
+impl From<InvalidName> for AdminError {
+    fn from(error: InvalidName) -> Self {
+        Self::Invalid(error.to_string())
     }
 }
 

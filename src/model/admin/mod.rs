@@ -31,6 +31,7 @@ use std::time::Duration;
 mod administrator;
 mod disk_control;
 mod error;
+mod iam_error;
 mod names;
 mod operation;
 mod sender;
@@ -39,7 +40,8 @@ pub use administrator::Administrator;
 pub use disk_control::{DiskAction, DiskControl, DiskOrder};
 pub use error::{AdminError, AdminFailure, Entity};
 pub use names::{
-    AccountName, AccountReference, Email, InvalidName, KmsKeyName, NamespaceName, PolicyName, UserName, UserPath,
+    AccountName, AccountReference, Email, GroupName, InvalidName, KmsKeyName, NamespaceName, PolicyName, RoleName,
+    UserName, UserPath,
 };
 pub use operation::{Done, EnabledState, Perform};
 pub use sender::{ProvenSender, SignatureRules};

@@ -80,6 +80,14 @@ checked_name! {
 }
 
 checked_name! {
+    GroupName, is_policy_name, "a group's name: 1 to 128 letters, digits and +=,.@_-"
+}
+
+checked_name! {
+    RoleName, is_user_name, "a role's name: 1 to 64 letters, digits and +=,.@_-"
+}
+
+checked_name! {
     PolicyName, is_policy_name, "a policy's name: 1 to 128 letters, digits and +=,.@_-"
 }
 

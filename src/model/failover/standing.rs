@@ -4,9 +4,10 @@
 use cairn_metadata::MetadataError;
 use cairn_replication::homes::{self, Homes};
 use cairn_runtime::boxed;
-use cairn_types::CanonicalId;
+use cairn_types::{CanonicalId, FormatNumber};
 
 use crate::Model;
+use crate::admin::AdminError;
 use crate::limits::CATALOG_WAIT_MAX;
 
 /// Says whether an account can be changed in this region. `region` is the name of the other region.
@@ -17,6 +18,44 @@ pub enum Standing {
     Leaving { region: String },
     /// The other region is the home.
     Copy { region: String },
+}
+
+impl Standing {
+    pub fn require_home(self) -> Result<(), AdminError> {
+        match self {
+            Self::AtHome => Ok(()),
+            Self::Leaving { region } => Err(AdminError::Refused(format!(
+                "the account is being handed over to region {region}: make the change there when the handover has ended"
+            ))),
+            Self::Copy { region } => Err(AdminError::Refused(format!(
+                "the account is read-only here, because its home is region {region}: make the change there"
+            ))),
+        }
+    }
+}
+
+/// Fails if the account is carried to a region that is not known to have reached `format`.
+#[boxed]
+pub async fn require_format_of_copy(
+    model: &Model,
+    account: &CanonicalId,
+    format: FormatNumber,
+) -> Result<(), AdminError> {
+    let deadline = model.context().clock.now() + CATALOG_WAIT_MAX;
+    for (peer, homes) in homes::read_all(model.metadata(), deadline).await? {
+        if homes.home_of(account).is_some()
+            && homes.peer_format < format
+            && let Some(region) =
+                model.replication().regions.all_now().await?.iter().find(|region| region.cluster == peer)
+        {
+            return Err(AdminError::NeedsUpgrade(format!(
+                "the account is carried to region {}, which would misread this change. Upgrade that region, and run \
+                 `cairn cluster upgrade finish` there",
+                region.name
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether an account can be changed here. Call this only right before changing the account, because the call

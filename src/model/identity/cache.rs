@@ -1,21 +1,26 @@
-//! A cache of access keys and their owners (accounts or users).
+//! A cache of access keys, and of the sources of sessions, with their policies.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+mod sessions;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use cairn_catalog::query::FindAccessKey;
-use cairn_catalog::reply::Refusal;
-use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_catalog::command::NoteKeyUse;
+use cairn_metadata::{MetadataClient, Route};
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{ErrorKind, HasKind};
+use cairn_s3::S3Error;
+use cairn_types::{CanonicalId, ClusterId};
 use parking_lot::RwLock;
+use tokio::sync::Mutex;
 
+use self::sessions::KeptSession;
 use super::Identity;
-use super::found::OpenError;
+use super::lookup::{Finder, LookupError, Subject};
+use super::token::TokenKey;
 use crate::cluster_key::ClusterKey;
+use crate::ldap::Directory;
 use crate::limits::{
     ACCESS_KEY_BYTES_MAX, IDENTITIES_KEPT_MAX, IDENTITY_FIRST_WAIT_MAX, IDENTITY_FRESH_MAX, IDENTITY_REFRESH,
     IDENTITY_STALE_MAX, IDENTITY_WAIT_MAX, UNKNOWN_KEY_KEPT_MAX, UNKNOWN_KEYS_MAX,
@@ -33,12 +38,17 @@ pub struct Identities(Arc<Shared>);
 
 struct Shared {
     context: Context,
-    metadata: MetadataClient,
-    key: Arc<ClusterKey>,
-    kept: RwLock<FixedMap<String, Arc<Kept>>>,
+    finder: Finder,
+    token_key: TokenKey,
+    kept: RwLock<FixedMap<Subject, Arc<Kept>>>,
     /// Access key ids that the catalog did not find, each with the time of the lookup. Clients choose these ids, so the
     /// map has a small bound.
-    unknown: RwLock<FixedMap<String, Instant>>,
+    unknown: RwLock<FixedMap<Subject, Instant>>,
+    /// Opened tokens by their access keys.
+    sessions: RwLock<FixedMap<String, Arc<KeptSession>>>,
+    /// Counts the changes that this process has made. A lookup during which it rises may have missed one.
+    changes: AtomicU64,
+    turns: RwLock<FixedMap<CanonicalId, Weak<Mutex<()>>>>,
 }
 
 struct Kept {
@@ -46,11 +56,27 @@ struct Kept {
     /// When the lookup began. The entry's age is measured from this time.
     asked: Instant,
     is_refreshing: AtomicBool,
+    /// Whether this process has changed the account since. The entry then serves only while the catalog is silent.
+    is_outdated: AtomicBool,
 }
 
 impl Identities {
-    pub(crate) fn new(context: Context, metadata: MetadataClient, key: Arc<ClusterKey>) -> Self {
-        Self(Arc::new(Shared { context, metadata, key, kept: RwLock::default(), unknown: RwLock::default() }))
+    pub(crate) fn new(context: Context, metadata: MetadataClient, key: Arc<ClusterKey>, cluster: ClusterId) -> Self {
+        let directory = Directory::new(context.clone(), metadata.clone(), &key);
+        Self(Arc::new(Shared {
+            context,
+            token_key: TokenKey::new(&key, cluster),
+            finder: Finder { metadata, key, directory },
+            kept: RwLock::default(),
+            unknown: RwLock::default(),
+            sessions: RwLock::default(),
+            changes: AtomicU64::new(0),
+            turns: RwLock::default(),
+        }))
+    }
+
+    pub fn directory(&self) -> &Directory {
+        &self.0.finder.directory
     }
 
     /// Returns the identity of an access key.
@@ -59,92 +85,124 @@ impl Identities {
     /// `InvalidAccessKeyId` if the key does not exist; `ServiceUnavailable` if the cache has no recent enough entry and
     /// the catalog does not answer.
     pub async fn find(&self, id: &str) -> Result<Arc<Identity>, S3Error> {
+        self.find_subject(&Subject::Key(id.to_owned())).await
+    }
+
+    async fn find_subject(&self, subject: &Subject) -> Result<Arc<Identity>, S3Error> {
         let now = self.0.context.clock.now();
         // Treat an entry older than `IDENTITY_STALE_MAX` as missing. If the entry is missing, the lookup gets the
         // longer timeout, `IDENTITY_FIRST_WAIT_MAX`.
-        let known = self.0.kept.read().get(id).filter(|known| now < known.asked + IDENTITY_STALE_MAX).cloned();
+        let known = self.0.kept.read().get(subject).filter(|known| now < known.asked + IDENTITY_STALE_MAX).cloned();
         let Some(known) = known else {
-            if self.is_unknown(id, now) {
-                return Err(refusal(id, &LookupError::Unknown));
+            if self.is_unknown(subject, now) {
+                return Err(LookupError::Unknown.refusal(subject));
             }
-            return self.look_up(id, now + IDENTITY_FIRST_WAIT_MAX).await.map_err(|error| refusal(id, &error));
+            return self.look_up(subject, now + IDENTITY_FIRST_WAIT_MAX).await.map_err(|error| error.refusal(subject));
         };
         let age = now - known.asked;
-        if age < IDENTITY_FRESH_MAX {
+        if age < IDENTITY_FRESH_MAX && !known.is_outdated.load(Ordering::SeqCst) {
             if age >= IDENTITY_REFRESH {
-                self.refresh_in_background(id, &known);
+                self.refresh_in_background(subject, &known);
             }
             return Ok(Arc::clone(&known.identity));
         }
-        match self.look_up(id, now + IDENTITY_WAIT_MAX).await {
-            Err(error) if error.kind().is_retriable() => {
+        match self.look_up(subject, now + IDENTITY_WAIT_MAX).await {
+            Err(error) if error.is_silence() => {
                 tracing::warn!(%error, "an access key cannot be looked up in the catalog; its cached identity is used");
                 Ok(Arc::clone(&known.identity))
             }
-            result => result.map_err(|error| refusal(id, &error)),
+            result => result.map_err(|error| error.refusal(subject)),
         }
     }
 
-    /// Makes the next request with this access key ask the catalog.
-    pub fn forget(&self, id: &str) {
-        self.0.kept.write().remove(id);
-        self.0.unknown.write().remove(id);
+    /// Makes the next request of each caller of `account` ask the catalog. Call it after changing the account.
+    pub fn note_change(&self, account: &CanonicalId) {
+        self.0.changes.fetch_add(1, Ordering::SeqCst);
+        for known in self.0.kept.read().values() {
+            if known.identity.principal().account().is_some_and(|(own, _)| own == account) {
+                known.is_outdated.store(true, Ordering::SeqCst);
+            }
+        }
+        self.0.unknown.write().clear();
+    }
+
+    /// Returns the lock by which the changes of one account take turns in this process. It only saves retries.
+    pub fn turn(&self, account: &CanonicalId) -> Arc<Mutex<()>> {
+        let mut turns = self.0.turns.write();
+        turns.retain(|_, turn| turn.strong_count() > 0);
+        let turn = turns.get(account).and_then(Weak::upgrade).unwrap_or_default();
+        turns.insert(account.clone(), Arc::downgrade(&turn));
+        turn
+    }
+
+    /// Records in the background that the access key has signed a request, if the last record is old enough.
+    pub fn note_use(&self, identity: &Identity) {
+        let Context { clock, tasks, .. } = &self.0.context;
+        let Some(due) = identity.take_due_use(clock.wall()) else { return };
+        let note = NoteKeyUse { id: due.to_owned(), ..NoteKeyUse::default() };
+        let (metadata, deadline) = (self.0.finder.metadata.clone(), clock.now() + IDENTITY_WAIT_MAX);
+        // After a failure, the next refresh of the identity makes the record due again.
+        tasks.spawn("key use", OnExit::Ignore, async move { drop(metadata.submit(Route::ROOT, note, deadline).await) });
     }
 
     /// Refreshes an identity in a task of its own, unless such a task is already running.
-    fn refresh_in_background(&self, id: &str, known: &Arc<Kept>) {
+    fn refresh_in_background(&self, subject: &Subject, known: &Arc<Kept>) {
         if known.is_refreshing.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (identities, known, id) = (self.clone(), Arc::clone(known), id.to_owned());
+        let (identities, known, subject) = (self.clone(), Arc::clone(known), subject.clone());
         self.0.context.tasks.spawn("identity refresh", OnExit::Ignore, async move {
             let deadline = identities.0.context.clock.now() + IDENTITY_WAIT_MAX;
             // After a failure the old entry stays, so clear its flag to let the next request start another refresh.
             // After a success there is nothing to clear, because a new entry has replaced the old one.
-            if identities.look_up(&id, deadline).await.is_err() {
+            if identities.look_up(&subject, deadline).await.is_err() {
                 known.is_refreshing.store(false, Ordering::Relaxed);
             }
         });
     }
 
-    async fn look_up(&self, id: &str, deadline: Instant) -> Result<Arc<Identity>, LookupError> {
+    async fn look_up(&self, subject: &Subject, deadline: Instant) -> Result<Arc<Identity>, LookupError> {
         let asked = self.0.context.clock.now();
-        let query = FindAccessKey { id: id.to_owned(), ..FindAccessKey::default() };
-        let found = match self.0.metadata.query(Route::ROOT, query, deadline).await {
-            Ok(found) => *found,
-            Err(MetadataError::Refused(Refusal::NoSuchEntity)) => {
-                self.0.kept.write().remove(id);
-                self.keep_unknown(id, asked);
+        let changes = self.0.changes.load(Ordering::SeqCst);
+        let identity = match self.0.finder.find(subject, deadline).await {
+            Err(LookupError::Unknown) => {
+                self.0.kept.write().remove(subject);
+                self.keep_unknown(subject, asked);
+                if self.0.changes.load(Ordering::SeqCst) != changes {
+                    self.0.unknown.write().remove(subject);
+                }
                 return Err(LookupError::Unknown);
             }
-            Err(error) => return Err(LookupError::Metadata(error)),
+            found => Arc::new(found?),
         };
-        let identity = Arc::new(Identity::open(id, found, &self.0.key).map_err(LookupError::Open)?);
-        let kept = Kept { identity: Arc::clone(&identity), asked, is_refreshing: AtomicBool::new(false) };
-        self.keep(id, Arc::new(kept));
+        let kept =
+            Kept { identity: Arc::clone(&identity), asked, is_refreshing: false.into(), is_outdated: false.into() };
+        self.keep(subject, Arc::new(kept), changes);
         Ok(identity)
     }
 
     /// Returns whether an id is known not to exist: it is too long for an access key id, or a recent catalog lookup
     /// failed to find it.
-    fn is_unknown(&self, id: &str, now: Instant) -> bool {
+    fn is_unknown(&self, subject: &Subject, now: Instant) -> bool {
         let is_recent = |asked: &Instant| now - *asked < UNKNOWN_KEY_KEPT_MAX;
-        id.len() > ACCESS_KEY_BYTES_MAX || self.0.unknown.read().get(id).is_some_and(is_recent)
+        matches!(subject, Subject::Key(id) if id.len() > ACCESS_KEY_BYTES_MAX)
+            || self.0.unknown.read().get(subject).is_some_and(is_recent)
     }
 
-    fn keep_unknown(&self, id: &str, asked: Instant) {
+    fn keep_unknown(&self, subject: &Subject, asked: Instant) {
         let mut unknown = self.0.unknown.write();
-        if unknown.len() >= UNKNOWN_KEYS_MAX && !unknown.contains_key(id) {
+        if unknown.len() >= UNKNOWN_KEYS_MAX && !unknown.contains_key(subject) {
             // The map is full, so somebody is trying many ids. Forget them all. That costs only one more lookup for
             // each id that is tried again.
             unknown.clear();
         }
-        unknown.insert(id.to_owned(), asked);
+        unknown.insert(subject.clone(), asked);
     }
 
-    fn keep(&self, id: &str, entry: Arc<Kept>) {
+    fn keep(&self, subject: &Subject, entry: Arc<Kept>, changes_before: u64) {
         let mut kept = self.0.kept.write();
-        if kept.len() >= IDENTITIES_KEPT_MAX && !kept.contains_key(id) {
+        entry.is_outdated.store(self.0.changes.load(Ordering::SeqCst) != changes_before, Ordering::SeqCst);
+        if kept.len() >= IDENTITIES_KEPT_MAX && !kept.contains_key(subject) {
             // The cache is full, which is rare. Remove the expired entries. If it is still full, clear it.
             let oldest: Duration = IDENTITY_STALE_MAX;
             let now = self.0.context.clock.now();
@@ -154,41 +212,8 @@ impl Identities {
             }
         }
         // If two lookups race, keep the result of the lookup that began later.
-        if kept.get(id).is_none_or(|known| known.asked <= entry.asked) {
-            kept.insert(id.to_owned(), entry);
-        }
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-enum LookupError {
-    #[error("no such access key")]
-    Unknown,
-    #[error("cannot look up an access key in the catalog")]
-    Metadata(#[source] MetadataError),
-    #[error("cannot read a stored access key")]
-    Open(#[source] OpenError),
-}
-
-impl HasKind for LookupError {
-    fn kind(&self) -> ErrorKind {
-        match self {
-            Self::Unknown => ErrorKind::Denied,
-            Self::Metadata(source) => source.kind(),
-            Self::Open(source) => source.kind(),
-        }
-    }
-}
-
-fn refusal(id: &str, error: &LookupError) -> S3Error {
-    match error {
-        LookupError::Unknown => S3Error::new(S3ErrorCode::InvalidAccessKeyId).element("AWSAccessKeyId", id),
-        // The request has changed nothing yet, so the client may repeat it even if the outcome of the lookup is
-        // unknown.
-        LookupError::Metadata(source) if source.kind().is_retriable() => S3ErrorCode::ServiceUnavailable.into(),
-        LookupError::Metadata(_) | LookupError::Open(_) => {
-            tracing::error!(%error, source = ?std::error::Error::source(error).map(ToString::to_string), "an access key cannot be used");
-            S3ErrorCode::InternalError.into()
+        if kept.get(subject).is_none_or(|known| known.asked <= entry.asked) {
+            kept.insert(subject.clone(), entry);
         }
     }
 }

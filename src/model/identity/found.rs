@@ -1,17 +1,21 @@
-//! The identity behind an access key, built from the catalog's answer.
+//! The identity behind an access key or a session, built from the catalog's answer.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use bytes::Bytes;
-use cairn_catalog::query::AccessKeyFound;
-use cairn_catalog::rows::{AccessKeyState, AccountState};
-use cairn_policy::{IdentityPolicy, PolicyError, Principal};
+use cairn_catalog::query::{AccessKeyFound, GrantedPolicy, Grants, HoldersFound};
+use cairn_catalog::rows::{AccessKeyState, AccountRow, AccountState, HolderRow};
+use cairn_policy::{Ceiling, CeilingKind, IdentityPolicy, Issuer, PolicyError, Principal, SessionCaller};
 use cairn_s3::address::{Namespace, NamespaceError};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{ErrorKind, HasKind, UnixMillis};
+use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
+use super::built_in::policy_allowing;
+use super::permissions::{Permissions, compile, compile_all};
+use super::token::{KeySource, Source, Token};
 use crate::cluster_key::{ClusterKey, SecretOwner, UnreadableSecret};
+use crate::limits::KEY_USE_NOTED_EVERY;
 
 /// Why an existing access key cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -24,80 +28,151 @@ pub(super) enum OpenError {
     Namespace(#[from] NamespaceError),
 }
 
-impl HasKind for OpenError {
-    fn kind(&self) -> ErrorKind {
-        match self {
-            Self::Secret(source) => source.kind(),
-            Self::Policy(_) | Self::Namespace(_) => ErrorKind::Corrupt,
-        }
-    }
+/// Credentials, and the caller that they stand for.
+#[derive(Clone)]
+pub struct Identity {
+    permissions: Permissions,
+    /// The managed policies that the tokens of this source name. `None` if one of them was deleted.
+    session_policies: Option<Vec<Arc<IdentityPolicy>>>,
+    /// Whether the account, the user and the access key are all enabled.
+    is_enabled: bool,
+    is_of_administrator: bool,
+    namespace: Namespace,
+    /// The stored key, or the key that asked for the token.
+    key: Option<Arc<StoredKey>>,
+    session: Option<Arc<Session>>,
 }
 
-/// An access key, and the account or user that it belongs to.
-pub struct Identity {
-    principal: Principal,
-    policies: Vec<Arc<IdentityPolicy>>,
-    tags: Vec<(String, String)>,
+struct StoredKey {
+    source: KeySource,
     secret: SecretKey,
-    state: AccessKeyState,
-    account_state: AccountState,
-    administers: bool,
-    namespace: Namespace,
-    is_temporary: bool,
+    is_service_account: bool,
+    /// The row has fields of a stored temporary key. No release has issued a token for such a key.
+    needs_token: bool,
     expires: Option<UnixMillis>,
+    last_used: Option<UnixMillis>,
+    may_note_use: AtomicBool,
+}
+
+/// An opened session token.
+pub(super) struct Session {
+    pub(super) token: Token,
+    pub(super) secret: SecretKey,
+    pub(super) policy: Option<Arc<IdentityPolicy>>,
+}
+
+/// Returns the path of a user, group or role. An empty path in a row means `/`.
+pub fn path_of(row: &HolderRow) -> &str {
+    if row.path.is_empty() { "/" } else { &row.path }
+}
+
+pub fn user_principal(id: CanonicalId, account: AccountId, name: String, row: &HolderRow) -> Principal {
+    Principal::User { id, account, path: path_of(row).to_owned(), name, user_id: row.id.clone() }
 }
 
 impl Identity {
     pub(super) fn open(id: &str, found: AccessKeyFound, key: &ClusterKey) -> Result<Self, OpenError> {
-        let secret = key.unwrap(SecretOwner::of_row(id, &found.key), &found.key.wrapped_secret)?;
-        // All policies must compile. Ignoring a broken one could grant more access than intended.
-        let policies = found.policies.iter().map(compile).collect::<Result<_, _>>()?;
-        let tags = found.user.as_ref().map(|user| user.tags.clone()).unwrap_or_default();
-        let (canonical, account) = (found.key.account, found.account.account);
-        let namespace = Namespace::parse(&found.account.namespace)?;
-        let (account_state, administers) = (found.account.state, found.account.administrator);
-        let principal = match found.user {
-            None => Principal::Account { id: canonical, account },
-            Some(user) => {
-                // An empty path in a user's row means `/`.
-                let path = if user.path.is_empty() { "/".to_owned() } else { user.path };
-                Principal::User { id: canonical, account, path, name: found.key.user, user_id: user.user_id }
-            }
+        let AccessKeyFound { key: row, account, user, policies, grants, .. } = found;
+        let principal = match &user {
+            None => Principal::Account { id: row.account.clone(), account: account.account },
+            Some(user) => user_principal(row.account.clone(), account.account, row.user.clone(), user),
         };
-        let is_temporary = found.key.session.is_some() || found.key.expires.is_some();
-        let (state, expires) = (found.key.state, found.key.expires);
+        let user = user.unwrap_or_default();
+        let stored = StoredKey {
+            source: KeySource { id: id.to_owned(), created: row.created, user_id: user.id },
+            secret: key.unwrap(SecretOwner::of_row(id, &row), &row.wrapped_secret)?,
+            is_service_account: row.service.is_some(),
+            needs_token: row.session.is_some() || row.expires.is_some(),
+            expires: row.service.as_ref().map_or(row.expires, |service| service.expires),
+            last_used: row.last_used,
+            // A shard that sends `grants` also knows `NoteKeyUse`.
+            may_note_use: AtomicBool::new(grants.is_some()),
+        };
+        let of_format_1 = policies.into_iter().map(|document| GrantedPolicy { document, ..GrantedPolicy::default() });
+        let grants = grants.unwrap_or_else(|| Grants { policies: of_format_1.collect(), ..Grants::default() });
+        let mut identity = Self::new(Permissions::compile(principal, &grants, user.tags)?, &account, &grants)?;
+        if let Some(service) = row.service.filter(|service| !service.policy.is_empty()) {
+            let policies = vec![compile(service.policy.as_bytes())?];
+            identity.permissions.ceilings.push(Ceiling { kind: CeilingKind::Narrowing, policies });
+        }
+        identity.is_enabled &= row.state == AccessKeyState::Active && !user.is_disabled;
+        Ok(Self { key: Some(Arc::new(stored)), ..identity })
+    }
+
+    /// Returns the part that all sessions of a role or LDAP user share. Only [`Identity::in_session`] makes it usable.
+    pub(super) fn of_holders(caller: SessionCaller, found: HoldersFound) -> Result<Self, OpenError> {
+        let tags = found.holders.into_iter().flat_map(|holder| holder.tags).collect();
+        let permissions = Permissions::compile(Principal::Session(Box::new(caller)), &found.grants, tags)?;
+        Self::new(permissions, &found.account, &found.grants)
+    }
+
+    fn new(permissions: Permissions, account: &AccountRow, grants: &Grants) -> Result<Self, OpenError> {
         Ok(Self {
-            principal,
-            policies,
-            tags,
-            secret,
-            state,
-            account_state,
-            administers,
-            namespace,
-            is_temporary,
-            expires,
+            permissions,
+            session_policies: compile_all(&grants.session_policies).ok(),
+            is_enabled: account.state == AccountState::Active,
+            is_of_administrator: account.administrator,
+            namespace: Namespace::parse(&account.namespace)?,
+            key: None,
+            session: None,
         })
+    }
+
+    /// Returns the identity of a session whose source is `self`. `None` if a policy of the session was deleted.
+    pub(super) fn in_session(&self, session: &Arc<Session>) -> Option<Self> {
+        let (token, mut permissions) = (&session.token, self.permissions.clone());
+        let policies: Vec<_> = self.session_policies.as_ref()?.iter().chain(&session.policy).cloned().collect();
+        let kind = match (&token.source, &mut permissions.principal) {
+            (Source::Role(_), Principal::Session(caller)) => {
+                caller.name.clone_from(&token.name);
+                (!policies.is_empty()).then_some(CeilingKind::Session)
+            }
+            (Source::Key(key), principal) if !token.name.is_empty() => {
+                let user_id = matches!(principal, Principal::User { .. }).then(|| key.user_id.clone());
+                if user_id.is_none() {
+                    permissions.policies.push(compile(policy_allowing(&["*"]).as_bytes()).ok()?);
+                }
+                let (id, name, issuer) = (token.account.clone(), token.name.clone(), Issuer::Federation { user_id });
+                *principal =
+                    Principal::Session(Box::new(SessionCaller { id, account: principal.account()?.1, name, issuer }));
+                // A federated user without a session policy has no rights.
+                Some(CeilingKind::Session)
+            }
+            _ => (!policies.is_empty()).then_some(CeilingKind::Narrowing),
+        };
+        permissions.ceilings.extend(kind.map(|kind| Ceiling { kind, policies }));
+        permissions.tags.retain(|(own, _)| token.tags.iter().all(|(key, _)| key.to_lowercase() != own.to_lowercase()));
+        permissions.tags.extend(token.tags.iter().cloned());
+        Some(Self { permissions, session: Some(Arc::clone(session)), ..self.clone() })
     }
 
     #[inline]
     pub fn principal(&self) -> &Principal {
-        &self.principal
+        &self.permissions.principal
     }
 
     #[inline]
-    pub fn policies(&self) -> &[Arc<IdentityPolicy>] {
-        &self.policies
+    pub fn permissions(&self) -> &Permissions {
+        &self.permissions
     }
 
+    /// Returns the contents of the session token, if the credentials are temporary.
     #[inline]
-    pub fn tags(&self) -> &[(String, String)] {
-        &self.tags
+    pub fn token(&self) -> Option<&Token> {
+        self.session.as_ref().map(|session| &session.token)
+    }
+
+    /// Returns the stored access key behind the credentials.
+    pub fn key(&self) -> Option<&KeySource> {
+        self.key.as_ref().map(|key| &key.source)
     }
 
     #[inline]
     pub fn secret(&self) -> &SecretKey {
-        &self.secret
+        match &self.session {
+            Some(session) => &session.secret,
+            None => &self.key.as_ref().expect("the source of sessions stays inside the cache").secret,
+        }
     }
 
     /// Returns the namespace of the account's buckets.
@@ -106,33 +181,49 @@ impl Identity {
         &self.namespace
     }
 
-    /// Returns whether the account may administer the cluster.
-    #[inline]
-    pub fn administers(&self) -> bool {
-        self.administers
+    /// Returns whether the credentials are a stored key of a user or account, and not a service account.
+    pub fn is_plain_key(&self) -> bool {
+        self.session.is_none() && self.key.as_ref().is_some_and(|key| !key.is_service_account)
     }
 
-    /// Checks that the access key may be used now. `token` is the session token of the request, if it has one.
+    /// Returns whether the credentials are a service account, or a token that one has asked for.
+    pub fn is_service_account(&self) -> bool {
+        self.key.as_ref().is_some_and(|key| key.is_service_account)
+    }
+
+    /// Returns when the stored access key behind the credentials expires.
+    pub fn key_expires(&self) -> Option<UnixMillis> {
+        self.key.as_ref()?.expires
+    }
+
+    /// Returns whether the caller may administer the cluster. No policy and no call to STS can lead to that.
+    pub fn administers(&self) -> bool {
+        self.is_of_administrator && self.is_plain_key() && matches!(self.principal(), Principal::Account { .. })
+    }
+
+    /// Returns the id of the access key if its use is due to be recorded. Later calls return `None`.
+    #[inline]
+    pub(super) fn take_due_use(&self, now: UnixMillis) -> Option<&str> {
+        let key = self.key.as_ref()?;
+        let is_due = key.last_used.is_none_or(|used| now.since(used) >= KEY_USE_NOTED_EVERY);
+        (is_due && key.may_note_use.swap(false, Ordering::Relaxed)).then_some(&key.source.id)
+    }
+
+    /// Checks that the credentials may be used now. `token` is the session token of the request, if it has one.
     ///
     /// # Errors
-    /// `InvalidAccessKeyId` for a disabled key or account, and for a temporary key without a token; `InvalidToken` for
-    /// a token that does not belong to the key; `ExpiredToken`.
+    /// `InvalidAccessKeyId` for a disabled or expired key, and for a disabled user or account; `InvalidToken` for a
+    /// token that does not belong to the key; `ExpiredToken`.
     pub fn check_usable(&self, token: Option<&str>, now: UnixMillis) -> Result<(), S3Error> {
-        if self.state == AccessKeyState::Inactive || self.account_state == AccountState::Disabled {
-            return Err(S3ErrorCode::InvalidAccessKeyId.into());
-        }
-        match (self.is_temporary, token) {
-            (false, None) => Ok(()),
-            (true, None) => Err(S3ErrorCode::InvalidAccessKeyId.into()),
-            (true, Some(_)) if self.expires.is_some_and(|expires| expires <= now) => {
-                Err(S3ErrorCode::ExpiredToken.into())
-            }
-            // Cairn does not issue session tokens yet, so every token is wrong.
-            (_, Some(_)) => Err(S3ErrorCode::InvalidToken.into()),
-        }
+        let has_expired = self.key_expires().is_some_and(|expires| expires <= now);
+        let needs_token = self.key.as_ref().is_some_and(|key| key.needs_token);
+        let code = match token {
+            _ if !self.is_enabled => S3ErrorCode::InvalidAccessKeyId,
+            None if has_expired || needs_token => S3ErrorCode::InvalidAccessKeyId,
+            Some(_) if has_expired => S3ErrorCode::ExpiredToken,
+            Some(_) if self.session.is_none() => S3ErrorCode::InvalidToken,
+            _ => return Ok(()),
+        };
+        Err(code.into())
     }
-}
-
-fn compile(document: &Bytes) -> Result<Arc<IdentityPolicy>, PolicyError> {
-    IdentityPolicy::parse(document).map(Arc::new)
 }

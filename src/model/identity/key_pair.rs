@@ -28,3 +28,8 @@ impl KeyPair {
 pub fn draw(entropy: &Entropy, letters: &[u8], count: usize) -> String {
     (0..count).map(|_| letters[entropy.below(letters.len() as u64) as usize] as char).collect()
 }
+
+/// Returns a unique id in the form of IAM, with `length` characters in all.
+pub fn draw_id(entropy: &Entropy, prefix: &str, length: usize) -> String {
+    format!("{prefix}{}", draw(entropy, b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", length - prefix.len()))
+}

@@ -1,4 +1,4 @@
-//! Finds the account or user that an access key belongs to, and generates and checks key pairs.
+//! Finds the caller behind an access key or a session token, and generates and checks credentials.
 //!
 //! # Invariants
 //! A revoked access key is refused within 5 s while the root shard answers (invariant X6 in
@@ -9,12 +9,20 @@
 //! Secrets are decrypted here, and leave this module only as [`SecretKey`](cairn_s3::auth::SecretKey), so that they are
 //! never logged (X5).
 
+mod built_in;
 mod cache;
 mod chosen_pair;
+pub mod documents;
 mod found;
 mod key_pair;
+mod lookup;
+mod permissions;
+mod token;
 
+pub use built_in::{BUILT_IN_POLICIES, BUILT_IN_PREFIX, built_in_policy, policy_allowing};
 pub use cache::Identities;
 pub use chosen_pair::ChosenPair;
-pub use found::Identity;
-pub use key_pair::{KeyPair, draw};
+pub use found::{Identity, path_of, user_principal};
+pub use key_pair::{KeyPair, draw, draw_id};
+pub use permissions::Permissions;
+pub use token::{DirectorySource, KeySource, RoleSource, Source, TemporaryCredentials, Token};

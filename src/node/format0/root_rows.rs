@@ -12,8 +12,8 @@ use cairn_catalog::keys::{
 };
 use cairn_catalog::rows::{
     AccessKeyRow, AccountAliasRow, AccountRow, AliasKind, BucketDocumentRow, BucketRow, BucketState, ClusterRow,
-    DeletedBucketRow, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, MapKind, MapRow, NodeProfile, NodeRow, POLICY_KIND,
-    Row, UserRow,
+    DeletedBucketRow, HolderRow, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, MapKind, MapRow, NodeProfile, NodeRow,
+    POLICY_KIND, Row,
 };
 use cairn_directories as directories;
 use cairn_placement::ShardMap;
@@ -321,8 +321,8 @@ fn bucket_policy(old: &dyn KvRead, bucket: &BucketRow, text: &[u8]) -> Result<By
 fn user_id(old: &dyn KvRead, account: AccountId, path_and_name: &str) -> Result<Option<String>> {
     let alias = read::<AccountAliasRow>(old, &account_alias_key(AliasKind::Number, &account.to_string()))?;
     let Some((alias, (path, name))) = alias.zip(path_and_name.rsplit_once('/')) else { return Ok(None) };
-    let user = read::<UserRow>(old, &user_key(&alias.account, name))?;
-    Ok(user.filter(|user| user.path.trim_end_matches('/') == path).map(|user| user.user_id))
+    let user = read::<HolderRow>(old, &user_key(&alias.account, name))?;
+    Ok(user.filter(|user| user.path.trim_end_matches('/') == path).map(|user| user.id))
 }
 
 /// Returns the id at the end of the key of a node or a bucket.

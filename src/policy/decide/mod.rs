@@ -33,6 +33,15 @@
 //!
 //! Everything else is refused.
 //!
+//! # Sessions and ceilings
+//! A session counts as a user of its account. A `Deny` in a [`Ceiling`] counts in step 2. After step 7, each ceiling
+//! must allow the action too. As on AWS there is one exception for boundaries and session policies: a rule of the
+//! caller's own account on the resource's side that names the user, the session or everybody.
+//!
+//! # Roles
+//! The trust policy must allow a caller to assume a role. The caller's side must allow it too, unless the caller
+//! belongs to the role's account and the trust policy names more than that account.
+//!
 //! # Services
 //! A service, such as `s3.amazonaws.com`, belongs to no account. Only the bucket's policy can allow it an action. For
 //! the public access block, it counts as a caller of the account for which it acts.
@@ -49,21 +58,23 @@
 mod question;
 mod sides;
 
-pub use question::{AccessedResource, Allowed, BucketAccess, Decision, Denied, ObjectState, Question};
+pub use question::{
+    AccessedResource, Allowed, BucketAccess, Ceiling, CeilingKind, Decision, Denied, ObjectState, Question,
+};
 
 use cairn_types::CanonicalId;
 
 use crate::Principal;
 use crate::action::{Action, ActionScope};
+use crate::document::Effect;
 use sides::{Evaluation, IdentitySide, ResourceSide};
+
+const IAM_CEILINGS: &[CeilingKind] = &[CeilingKind::Boundary, CeilingKind::Session];
 
 /// Decides whether the request is allowed. The module comment lists the steps.
 pub fn decide(question: &Question<'_>) -> Decision {
     if question.action == Action::GetCallerIdentity {
-        return match question.principal {
-            Principal::Anonymous | Principal::Service(_) => Decision::Deny(Denied::NoGrant),
-            Principal::Account { .. } | Principal::User { .. } => Decision::Allow(Allowed::Anyone),
-        };
+        return question.account().map_or(Decision::Deny(Denied::NoGrant), |_| Decision::Allow(Allowed::Anyone));
     }
     let evaluation = Evaluation::new(question);
     if let Some(refused) = evaluation.explicit_deny() {
@@ -72,6 +83,29 @@ pub fn decide(question: &Question<'_>) -> Decision {
     if matches!(question.resource, AccessedResource::KmsKey(_)) && question.account().is_some() {
         return Decision::Allow(Allowed::Anyone);
     }
+    let decision = match question.resource {
+        AccessedResource::Role { owner, .. } => by_trust(question, &evaluation, owner),
+        _ => by_sides(question, &evaluation),
+    };
+    evaluation.limit(decision, &[CeilingKind::Narrowing])
+}
+
+fn by_trust(question: &Question<'_>, evaluation: &Evaluation<'_>, owner: &CanonicalId) -> Decision {
+    let found = evaluation.find_in_resource_policy(Effect::Allow);
+    let Some(statement) = found.any() else { return Decision::Deny(Denied::NoGrant) };
+    let allowed = Decision::Allow(Allowed::BucketPolicy { statement });
+    let is_inside = question.account() == Some(owner) || matches!(question.principal, Principal::WebIdentity(_));
+    // Unlike on a bucket, the ceilings always count. Otherwise a role that trusts `*` would lift every session policy.
+    if is_inside && found.directly.or(found.by_issuer).is_some()
+        || matches!(evaluation.identity_side(), IdentitySide::Allows(_))
+    {
+        evaluation.limit(allowed, IAM_CEILINGS)
+    } else {
+        Decision::Deny(Denied::NoIdentityPolicy)
+    }
+}
+
+fn by_sides(question: &Question<'_>, evaluation: &Evaluation<'_>) -> Decision {
     let is_upload = matches!(question.resource.state(), Some(ObjectState::Upload { .. }));
     if is_upload && *question.principal == Principal::Anonymous {
         return Decision::Deny(Denied::AnonymousUpload);
@@ -79,9 +113,9 @@ pub fn decide(question: &Question<'_>) -> Decision {
     let Some(governor) = question.governor() else { return Decision::NeedsObject };
     match (question.principal, question.account()) {
         (Principal::Account { id, .. }, _) if Some(id) == governor.account() => Decision::Allow(Allowed::Owner),
-        (Principal::User { id, .. }, _) if Some(id) == governor.account() => either_side(&evaluation, governor),
-        (_, Some(_)) => both_sides(&evaluation, governor),
-        (_, None) => resource_side_only(&evaluation, governor),
+        (_, Some(id)) if Some(id) == governor.account() => either_side(evaluation, governor),
+        (_, Some(_)) => evaluation.limit(both_sides(evaluation, governor), IAM_CEILINGS),
+        (_, None) => resource_side_only(evaluation, governor),
     }
 }
 
@@ -142,14 +176,20 @@ fn is_about_policy(action: Action) -> bool {
 
 /// Decides for a user of the governing account. Permission from either side is enough.
 fn either_side(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
-    let identity = evaluation.identity_side();
-    if let IdentitySide::Allows(allowed) = identity {
-        return Decision::Allow(allowed);
+    let own = match evaluation.identity_side() {
+        IdentitySide::Allows(allowed) => Decision::Allow(allowed),
+        IdentitySide::NeedsObject => Decision::NeedsObject,
+        IdentitySide::Silent => Decision::Deny(Denied::NoIdentityPolicy),
+    };
+    let own = evaluation.limit(own, IAM_CEILINGS);
+    if own.is_allowed() {
+        return own;
     }
-    match (evaluation.resource_side(governor), identity) {
-        (ResourceSide { directly: Some(allowed), .. }, _) => Decision::Allow(allowed),
-        (ResourceSide { needs_object: true, .. }, _) | (_, IdentitySide::NeedsObject) => Decision::NeedsObject,
-        (_, IdentitySide::Silent | IdentitySide::Allows(_)) => Decision::Deny(Denied::NoIdentityPolicy),
+    match evaluation.resource_side(governor) {
+        ResourceSide { directly: Some(allowed), .. } => Decision::Allow(allowed),
+        ResourceSide { needs_object: true, .. } => Decision::NeedsObject,
+        ResourceSide { by_issuer: Some(allowed), .. } => evaluation.limit(Decision::Allow(allowed), IAM_CEILINGS),
+        ResourceSide { .. } => own,
     }
 }
 
@@ -160,7 +200,7 @@ fn both_sides(evaluation: &Evaluation<'_>, governor: Governor<'_>) -> Decision {
         return Decision::Deny(Denied::NoIdentityPolicy);
     }
     let resource = evaluation.resource_side(governor);
-    match (resource.directly.or(resource.by_account), identity) {
+    match (resource.directly.or(resource.by_issuer).or(resource.by_account), identity) {
         (Some(_), IdentitySide::Allows(_)) if is_about_policy(evaluation.action()) => {
             Decision::Deny(Denied::OtherAccount)
         }

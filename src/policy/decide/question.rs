@@ -11,18 +11,37 @@ use crate::acl::Acl;
 use crate::action::Action;
 use crate::arn::{BucketRef, ResourceArns};
 use crate::context::RequestContext;
-use crate::document::{BucketPolicy, IdentityPolicy};
+use crate::document::{BucketPolicy, IdentityPolicy, TrustPolicy};
 
 /// May `principal` do `action` on `resource`?
 #[derive(Clone, Copy)]
 pub struct Question<'a> {
     pub principal: &'a Principal,
-    /// The policies attached to the calling user. An account itself has none.
+    /// The policies of the calling user and its groups, or of the role. An account itself has none.
     pub identity_policies: &'a [Arc<IdentityPolicy>],
+    pub ceilings: &'a [Ceiling],
     pub action: Action,
     pub resource: AccessedResource<'a>,
     /// Provides the values of condition keys.
     pub context: &'a dyn RequestContext,
+}
+
+/// Policies that grant nothing, and limit a caller to the actions that one of them allows.
+#[derive(Clone, Debug)]
+pub struct Ceiling {
+    pub kind: CeilingKind,
+    pub policies: Vec<Arc<IdentityPolicy>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CeilingKind {
+    /// The permissions boundary of a user or role.
+    Boundary,
+    /// The session policies of a role's session or of a federated user.
+    Session,
+    /// The policy of credentials that act under the name of their owner, such as a service account. It limits every
+    /// grant, because a bucket's policy cannot tell these credentials from the owner's.
+    Narrowing,
 }
 
 /// The resource that an action works on.
@@ -44,6 +63,14 @@ pub enum AccessedResource<'a> {
     },
     /// The key of the key service that has this ARN.
     KmsKey(&'a str),
+    /// Any other resource of the caller's account, by its ARN. An example is a user.
+    Named(&'a str),
+    /// A role that the caller wants to assume.
+    Role {
+        arn: &'a str,
+        owner: &'a CanonicalId,
+        trust: &'a TrustPolicy,
+    },
 }
 
 /// Everything about a bucket that decisions depend on. The gateway keeps this value with the bucket, and builds a new
@@ -105,14 +132,20 @@ impl<'a> AccessedResource<'a> {
     /// Returns the bucket itself, or the bucket of the object.
     pub(super) fn bucket(&self) -> Option<&'a BucketAccess> {
         match self {
-            Self::OwnAccount | Self::NewBucket(_) | Self::KmsKey(_) => None,
+            Self::OwnAccount | Self::NewBucket(_) | Self::KmsKey(_) | Self::Named(_) | Self::Role { .. } => None,
             Self::Bucket(bucket) | Self::AllKeys(bucket) | Self::Object { bucket, .. } => Some(bucket),
         }
     }
 
     pub(super) fn state(&self) -> Option<ObjectState<'a>> {
         match self {
-            Self::OwnAccount | Self::NewBucket(_) | Self::Bucket(_) | Self::AllKeys(_) | Self::KmsKey(_) => None,
+            Self::OwnAccount
+            | Self::NewBucket(_)
+            | Self::Bucket(_)
+            | Self::AllKeys(_)
+            | Self::KmsKey(_)
+            | Self::Named(_)
+            | Self::Role { .. } => None,
             Self::Object { state, .. } => Some(*state),
         }
     }
@@ -124,7 +157,7 @@ impl<'a> AccessedResource<'a> {
             Self::Bucket(bucket) => ResourceArns::new(bucket.names(), None),
             Self::AllKeys(bucket) => ResourceArns::of_all_keys(bucket.names()),
             Self::Object { bucket, key, .. } => ResourceArns::new(bucket.names(), Some(key)),
-            Self::KmsKey(arn) => ResourceArns::of_kms_key(arn),
+            Self::KmsKey(arn) | Self::Named(arn) | Self::Role { arn, .. } => ResourceArns::of_text(arn),
         }
     }
 }
@@ -152,6 +185,7 @@ pub enum Allowed {
         /// Index of the statement in the policy.
         statement: usize,
     },
+    /// The policy of the bucket, or the trust policy of the role.
     BucketPolicy {
         /// Index of the statement in the policy.
         statement: usize,
@@ -172,11 +206,15 @@ pub enum Denied {
         /// Index of the statement in the policy.
         statement: usize,
     },
-    /// The bucket's policy denies the action explicitly.
+    /// The policy of the bucket, or the trust policy of the role, denies the action explicitly.
     BucketPolicy {
         /// Index of the statement in the policy.
         statement: usize,
     },
+    /// A policy of a ceiling denies the action explicitly.
+    Ceiling { kind: CeilingKind, policy: usize, statement: usize },
+    /// A ceiling does not allow the action.
+    AboveCeiling(CeilingKind),
     /// No policy of the user allows the action.
     NoIdentityPolicy,
     /// Neither the bucket's policy nor an ACL allows the action.

@@ -1,13 +1,17 @@
 //! Finds out whether each of the two sides allows an action. The caller's side is the user's policies. The resource's
 //! side is the bucket's policy and the ACLs.
 
-use super::{Allowed, Decision, Denied, Governor, ObjectState, Question, is_about_policy};
+use std::sync::Arc;
+
+use super::{
+    AccessedResource, Allowed, CeilingKind, Decision, Denied, Governor, ObjectState, Question, is_about_policy,
+};
 use crate::Principal;
 use crate::acl::GrantScope;
 use crate::action::Action;
 use crate::arn::{AcceptedArns, ResourceArns};
 use crate::context::{CachedContext, Keys};
-use crate::document::{AccessRequest, Effect, MatchingStatements, PrincipalMatch};
+use crate::document::{AccessRequest, Effect, IdentityPolicy, MatchingStatements, PrincipalMatch};
 use crate::public_access::PublicAcls;
 
 /// The answer of the caller's side: the caller's account and the user's policies.
@@ -25,6 +29,8 @@ pub(super) enum IdentitySide {
 pub(super) struct ResourceSide {
     /// The rule that grants the action to the caller itself or to everybody.
     pub(super) directly: Option<Allowed>,
+    /// The rule that grants the action to the role or user behind a session.
+    pub(super) by_issuer: Option<Allowed>,
     /// The rule that grants the action to the caller's account.
     pub(super) by_account: Option<Allowed>,
     /// Whether a further rule might allow the action once the object has been read.
@@ -38,6 +44,7 @@ impl ResourceSide {
         match principal_match {
             None => {}
             Some(PrincipalMatch::Account) => self.by_account = self.by_account.or(Some(allowed)),
+            Some(PrincipalMatch::Issuer) => self.by_issuer = self.by_issuer.or(Some(allowed)),
             Some(PrincipalMatch::Directly) => self.directly = self.directly.or(Some(allowed)),
         }
     }
@@ -79,19 +86,42 @@ impl<'a> Evaluation<'a> {
     /// Returns a refusal if a policy explicitly denies the request. Returns `NeedsObject` if a deny depends on the
     /// object.
     pub(super) fn explicit_deny(&self) -> Option<Decision> {
-        let (policy, identity) = self.find_in_identity_policies(Effect::Deny);
+        let (policy, identity) = self.find_in_identity_policies(self.question.identity_policies, Effect::Deny);
         if let Some(statement) = identity.directly {
             return Some(Decision::Deny(Denied::IdentityPolicy { policy, statement }));
+        }
+        let mut needs_object = identity.needs_object;
+        for ceiling in self.question.ceilings {
+            let (policy, found) = self.find_in_identity_policies(&ceiling.policies, Effect::Deny);
+            if let Some(statement) = found.directly {
+                return Some(Decision::Deny(Denied::Ceiling { kind: ceiling.kind, policy, statement }));
+            }
+            needs_object |= found.needs_object;
         }
         let bucket = if self.manages_own_policy() {
             MatchingStatements::default()
         } else {
-            self.find_in_bucket_policy(Effect::Deny)
+            self.find_in_resource_policy(Effect::Deny)
         };
-        if let Some(statement) = bucket.directly.or(bucket.by_account) {
+        if let Some(statement) = bucket.any() {
             return Some(Decision::Deny(Denied::BucketPolicy { statement }));
         }
-        (identity.needs_object || bucket.needs_object).then_some(Decision::NeedsObject)
+        (needs_object || bucket.needs_object).then_some(Decision::NeedsObject)
+    }
+
+    /// Returns `decision` if the ceilings of these kinds allow the action too.
+    pub(super) fn limit(&self, mut decision: Decision, kinds: &[CeilingKind]) -> Decision {
+        if matches!(decision, Decision::Deny(_)) {
+            return decision;
+        }
+        for ceiling in self.question.ceilings.iter().filter(|ceiling| kinds.contains(&ceiling.kind)) {
+            match self.find_in_identity_policies(&ceiling.policies, Effect::Allow).1 {
+                MatchingStatements { directly: Some(_), .. } => {}
+                MatchingStatements { needs_object: true, .. } => decision = Decision::NeedsObject,
+                MatchingStatements { .. } => return Decision::Deny(Denied::AboveCeiling(ceiling.kind)),
+            }
+        }
+        decision
     }
 
     pub(super) fn denies_trusted_source(&self) -> bool {
@@ -108,20 +138,22 @@ impl<'a> Evaluation<'a> {
             (Principal::Account { id, .. }, Some(bucket)) => *id == bucket.owner,
             _ => false,
         };
-        is_owner && is_about_policy(self.question.action)
+        is_owner && self.question.ceilings.is_empty() && is_about_policy(self.question.action)
     }
 
     pub(super) fn identity_side(&self) -> IdentitySide {
         match self.question.principal {
-            Principal::Anonymous | Principal::Service(_) => IdentitySide::Silent,
+            Principal::Anonymous | Principal::Service(_) | Principal::WebIdentity(_) => IdentitySide::Silent,
             Principal::Account { .. } => IdentitySide::Allows(Allowed::Owner),
-            Principal::User { .. } => match self.find_in_identity_policies(Effect::Allow) {
-                (policy, MatchingStatements { directly: Some(statement), .. }) => {
-                    IdentitySide::Allows(Allowed::IdentityPolicy { policy, statement })
+            Principal::User { .. } | Principal::Session(_) => {
+                match self.find_in_identity_policies(self.question.identity_policies, Effect::Allow) {
+                    (policy, MatchingStatements { directly: Some(statement), .. }) => {
+                        IdentitySide::Allows(Allowed::IdentityPolicy { policy, statement })
+                    }
+                    (_, MatchingStatements { needs_object: true, .. }) => IdentitySide::NeedsObject,
+                    (_, MatchingStatements { .. }) => IdentitySide::Silent,
                 }
-                (_, MatchingStatements { needs_object: true, .. }) => IdentitySide::NeedsObject,
-                (_, MatchingStatements { .. }) => IdentitySide::Silent,
-            },
+            }
         }
     }
 
@@ -138,20 +170,22 @@ impl<'a> Evaluation<'a> {
 
     fn ask_bucket_policy(&self, side: &mut ResourceSide) {
         let Some(bucket) = self.question.resource.bucket() else { return };
-        let found = self.find_in_bucket_policy(Effect::Allow);
+        let found = self.find_in_resource_policy(Effect::Allow);
         let is_outsider = match self.question.principal {
             Principal::Service(service) => service.source_owner != bucket.owner,
             _ => self.question.account() != Some(&bucket.owner),
         };
         let is_public = bucket.policy.as_ref().is_some_and(|policy| policy.is_public());
         if bucket.public_access_block.restrict_public_buckets && is_outsider && is_public {
-            side.is_restricted = found.directly.or(found.by_account).is_some();
+            side.is_restricted = found.any().is_some();
             return;
         }
         side.needs_object |= found.needs_object;
-        for (statement, principal_match) in
-            [(found.directly, PrincipalMatch::Directly), (found.by_account, PrincipalMatch::Account)]
-        {
+        for (statement, principal_match) in [
+            (found.directly, PrincipalMatch::Directly),
+            (found.by_issuer, PrincipalMatch::Issuer),
+            (found.by_account, PrincipalMatch::Account),
+        ] {
             if let Some(statement) = statement {
                 side.add(Some(principal_match), Allowed::BucketPolicy { statement });
             }
@@ -216,15 +250,19 @@ impl<'a> Evaluation<'a> {
     /// policy that has one, and a `MatchingStatements` whose field `directly` is the index of that statement. If no
     /// statement matches, the policy index is meaningless, and `needs_object` tells whether a statement might match
     /// once the object has been read.
-    fn find_in_identity_policies(&self, effect: Effect) -> (usize, MatchingStatements) {
+    fn find_in_identity_policies(
+        &self,
+        policies: &[Arc<IdentityPolicy>],
+        effect: Effect,
+    ) -> (usize, MatchingStatements) {
         let mut all = MatchingStatements::default();
-        if self.question.identity_policies.is_empty() {
+        if policies.is_empty() {
             return (0, all);
         }
         let owner = self.question.resource.bucket().map(|bucket| &bucket.owner);
         let is_other_account = owner.is_some() && owner != self.question.account();
         let arns = if is_other_account { self.arns.for_other_accounts() } else { self.arns.for_own_account() };
-        for (index, policy) in self.question.identity_policies.iter().enumerate() {
+        for (index, policy) in policies.iter().enumerate() {
             let found = policy.policy().find(effect, &self.request(arns));
             if found.directly.is_some() {
                 return (index, found);
@@ -234,11 +272,13 @@ impl<'a> Evaluation<'a> {
         (0, all)
     }
 
-    fn find_in_bucket_policy(&self, effect: Effect) -> MatchingStatements {
-        match self.question.resource.bucket().and_then(|bucket| bucket.policy.as_ref()) {
-            None => MatchingStatements::default(),
-            Some(policy) => policy.policy().find(effect, &self.request(self.arns.for_own_account())),
-        }
+    /// Searches the policy of the bucket, or the trust policy of the role.
+    pub(super) fn find_in_resource_policy(&self, effect: Effect) -> MatchingStatements {
+        let policy = match self.question.resource {
+            AccessedResource::Role { trust, .. } => Some(&trust.0),
+            other => other.bucket().and_then(|bucket| Some(bucket.policy.as_ref()?.policy())),
+        };
+        policy.map(|policy| policy.find(effect, &self.request(self.arns.for_own_account()))).unwrap_or_default()
     }
 
     fn request<'p>(&'p self, arns: AcceptedArns<'p>) -> AccessRequest<'p> {

@@ -26,8 +26,13 @@ pub(super) fn parse(element: Negatable, attached: Attached<'_>, resources: &Reso
     let (mut actions, mut replicating) = (ActionSet::default(), ActionSet::default());
     for text in texts(name, json, Scalars::TextOnly)? {
         let named = actions_matching(&text);
-        let is_known = matches!(attached, Attached::ToIdentity)
-            || named.iter().any(|action| action.scope() != ActionScope::KmsKey);
+        let is_known = match attached {
+            Attached::ToIdentity => true,
+            Attached::ToRole => text == "*" || text.to_ascii_lowercase().starts_with("sts:") && !named.is_empty(),
+            Attached::ToBucket(_) => {
+                named.iter().any(|action| !matches!(action.scope(), ActionScope::KmsKey | ActionScope::Identity))
+            }
+        };
         if !is_action_text(&text) || !is_known {
             return Err(PolicyError::Action { text });
         }
@@ -46,7 +51,7 @@ pub(super) fn parse(element: Negatable, attached: Attached<'_>, resources: &Reso
 /// Returns whether the statement names a resource of the kind that `action` works on.
 fn may_be_done_to(action: Action, resources: &Resources) -> bool {
     match action.scope() {
-        ActionScope::Account | ActionScope::KmsKey => false,
+        ActionScope::Account | ActionScope::KmsKey | ActionScope::Identity => false,
         ActionScope::Bucket => resources.may_name_bucket,
         ActionScope::Object | ActionScope::OwnedObject => resources.may_name_objects,
     }

@@ -6,6 +6,7 @@
 use super::PolicyError;
 use super::json::Json;
 use crate::condition::Instant;
+use crate::{ConditionKey, Fact};
 
 const KEYS_OF_FORMAT_2: [&str; 3] = ["s3:if-match", "s3:if-none-match", "s3:objectcreationoperation"];
 
@@ -42,7 +43,8 @@ fn text_of_format_2(statement: &Json) -> Option<&str> {
 }
 
 fn is_new_key(name: &str) -> bool {
-    KEYS_OF_FORMAT_2.iter().any(|key| key.eq_ignore_ascii_case(name))
+    let is_new = |key: ConditionKey| key.fact().is_of_identity_call() || matches!(key.fact(), Fact::Claim(_));
+    ConditionKey::parse(name).is_some_and(is_new) || KEYS_OF_FORMAT_2.iter().any(|key| key.eq_ignore_ascii_case(name))
 }
 
 fn has_new_variable(text: &str) -> bool {

@@ -2,7 +2,8 @@
 
 use cairn_types::record::record;
 
-use super::{BucketPolicy, PolicyError};
+use super::policy::{Attached, Policy, parse_object};
+use super::{BucketPolicy, PolicyError, TrustPolicy};
 use crate::arn::BucketRef;
 
 record! {
@@ -33,8 +34,19 @@ impl KeptPolicy {
     /// The same as for [`BucketPolicy::parse`].
     pub fn compile(&self, bucket: BucketRef<'_>) -> Result<BucketPolicy, PolicyError> {
         let mut policy = BucketPolicy::parse(self.text.as_bytes(), bucket)?;
-        policy.set_user_ids(|arn| self.users.iter().find(|user| user.arn == arn).map(|user| user.user_id.clone()));
+        policy.set_user_ids(|arn| self.user_id(arn));
         Ok(policy)
+    }
+
+    /// Compiles the trust policy of a role, which is stored in the same form.
+    pub fn compile_trust(&self) -> Result<TrustPolicy, PolicyError> {
+        let mut policy = Policy::parse(parse_object(self.text.as_bytes())?, Attached::ToRole)?;
+        policy.set_user_ids(|arn| self.user_id(arn));
+        Ok(TrustPolicy(policy))
+    }
+
+    fn user_id(&self, arn: &str) -> Option<String> {
+        self.users.iter().find(|user| user.arn == arn).map(|user| user.user_id.clone())
     }
 }
 
@@ -79,6 +91,7 @@ mod tests {
             decide(&Question {
                 principal: &principal,
                 identity_policies: &[own.into()],
+                ceilings: &[],
                 action: Action::GetObject,
                 resource: AccessedResource::Object {
                     bucket: &bucket,

@@ -16,7 +16,7 @@ pub use dialect::{DialectWarning, dialect_warnings};
 pub use error::PolicyError;
 pub use format_1::require_format_1;
 pub use kept::{KeptPolicy, KeptUser};
-pub use policy::{BucketPolicy, IdentityPolicy};
+pub use policy::{BucketPolicy, IdentityPolicy, TrustPolicy, policy_characters};
 pub(crate) use policy::{MatchingStatements, Policy};
 pub use principals::NamedPrincipal;
 pub(crate) use principals::PrincipalMatch;

@@ -14,9 +14,12 @@ use crate::public_access::is_public;
 
 /// The bucket or user that a policy belongs to. Policies of buckets and policies of users follow different rules.
 #[derive(Clone, Copy)]
+#[expect(clippy::enum_variant_names, reason = "the names complete the name of the type")]
 pub(super) enum Attached<'a> {
     ToBucket(BucketRef<'a>),
     ToIdentity,
+    /// The trust policy of a role.
+    ToRole,
 }
 
 /// The version of the policy language, from the element `Version`.
@@ -50,14 +53,22 @@ pub(crate) struct Policy {
 pub(crate) struct MatchingStatements {
     /// The first matching statement that names the principal itself or everybody.
     pub(crate) directly: Option<usize>,
+    /// The first matching statement that names the role or user behind a session.
+    pub(crate) by_issuer: Option<usize>,
     /// The first matching statement that names the principal's account.
     pub(crate) by_account: Option<usize>,
     /// Whether a further statement might match once the object has been read.
     pub(crate) needs_object: bool,
 }
 
+impl MatchingStatements {
+    pub(crate) fn any(self) -> Option<usize> {
+        self.directly.or(self.by_issuer).or(self.by_account)
+    }
+}
+
 impl Policy {
-    fn parse(json: Json, attached: Attached<'_>) -> Result<Self, PolicyError> {
+    pub(super) fn parse(json: Json, attached: Attached<'_>) -> Result<Self, PolicyError> {
         let mut elements = Elements::of("The policy", json)?;
         let language = match elements.take_text("Version")?.as_deref() {
             None | Some("2008-10-17") => Language::Of2008,
@@ -97,6 +108,20 @@ impl Policy {
         Self { allowed: of(Effect::Allow), denied: of(Effect::Deny), statements }
     }
 
+    pub(super) fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
+        let principals = self.statements.iter_mut().filter_map(|statement| statement.principals.as_mut());
+        principals.for_each(|principals| principals.set_user_ids(&id_of));
+    }
+
+    fn named_principals(&self) -> impl Iterator<Item = &NamedPrincipal> {
+        let principals = self.statements.iter().filter_map(|statement| statement.principals.as_ref());
+        principals.flat_map(|principals| principals.named())
+    }
+
+    fn sid(&self, statement: usize) -> Option<&str> {
+        self.statements.get(statement)?.sid.as_deref()
+    }
+
     pub(crate) fn statements(&self) -> &[Statement] {
         &self.statements
     }
@@ -117,6 +142,7 @@ impl Policy {
                 Applies::No => {}
                 Applies::NeedsObject => found.needs_object = true,
                 Applies::Yes(PrincipalMatch::Account) => found.by_account = found.by_account.or(Some(index)),
+                Applies::Yes(PrincipalMatch::Issuer) => found.by_issuer = found.by_issuer.or(Some(index)),
                 Applies::Yes(PrincipalMatch::Directly) => {
                     found.directly = Some(index);
                     break;
@@ -149,20 +175,23 @@ impl BucketPolicy {
     /// Sets the unique id of each user who is named in the policy. `id_of` finds the id by the user's ARN. If it
     /// returns `None`, that ARN matches no caller.
     pub fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
-        let principals = self.policy.statements.iter_mut().filter_map(|statement| statement.principals.as_mut());
-        principals.for_each(|principals| principals.set_user_ids(&id_of));
+        self.policy.set_user_ids(id_of);
     }
 
     /// Lists all principals that the policy names, so that the gateway can refuse a policy with unknown principals.
     pub fn named_principals(&self) -> impl Iterator<Item = &NamedPrincipal> {
-        let principals = self.policy.statements.iter().filter_map(|statement| statement.principals.as_ref());
-        principals.flat_map(|principals| principals.named())
+        self.policy.named_principals()
     }
 
     /// Returns whether the policy grants at least one action to everybody (S3's `PolicyStatus`). A statement is not
     /// public if a condition limits it to specific callers, such as those from one network or one account.
     pub fn is_public(&self) -> bool {
         self.is_public
+    }
+
+    /// Returns the `Sid` of the statement with this index.
+    pub fn sid(&self, statement: usize) -> Option<&str> {
+        self.policy.sid(statement)
     }
 
     pub(crate) fn policy(&self) -> &Policy {
@@ -179,9 +208,16 @@ impl IdentityPolicy {
     /// # Errors
     /// The document is not a valid policy for a user (IAM: `MalformedPolicyDocument`).
     pub fn parse(document: &[u8]) -> Result<Self, PolicyError> {
-        // Counts UTF-8 characters other than white space. A byte of the form `10xxxxxx` only continues a character.
-        let characters = document.iter().filter(|byte| !byte.is_ascii_whitespace() && **byte & 0xc0 != 0x80).count();
-        if document.len() > IDENTITY_POLICY_BYTES_MAX || characters > IDENTITY_POLICY_CHARACTERS_MAX {
+        if policy_characters(document) > IDENTITY_POLICY_CHARACTERS_MAX {
+            return Err(PolicyError::IdentityPolicyTooLarge);
+        }
+        Self::parse_inline(document)
+    }
+
+    /// Reads a policy whose number of characters the caller limits. A role's inline policy may be longer than a managed
+    /// policy.
+    pub fn parse_inline(document: &[u8]) -> Result<Self, PolicyError> {
+        if document.len() > IDENTITY_POLICY_BYTES_MAX {
             return Err(PolicyError::IdentityPolicyTooLarge);
         }
         let policy = Policy::parse(parse_object(document)?, Attached::ToIdentity)?;
@@ -189,12 +225,33 @@ impl IdentityPolicy {
         Ok(Self(policy))
     }
 
+    /// Returns the `Sid` of the statement with this index.
+    pub fn sid(&self, statement: usize) -> Option<&str> {
+        self.0.sid(statement)
+    }
+
     pub(crate) fn policy(&self) -> &Policy {
         &self.0
     }
 }
 
-fn parse_object(document: &[u8]) -> Result<Json, PolicyError> {
+/// The policy that says who may assume a role. [`super::KeptPolicy::compile_trust`] makes one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TrustPolicy(pub(crate) Policy);
+
+impl TrustPolicy {
+    pub fn named_principals(&self) -> impl Iterator<Item = &NamedPrincipal> {
+        self.0.named_principals()
+    }
+}
+
+/// Returns the size of a policy as IAM counts it: the UTF-8 characters other than white space.
+pub fn policy_characters(document: &[u8]) -> usize {
+    // A byte of the form `10xxxxxx` only continues a character.
+    document.iter().filter(|byte| !byte.is_ascii_whitespace() && **byte & 0xc0 != 0x80).count()
+}
+
+pub(super) fn parse_object(document: &[u8]) -> Result<Json, PolicyError> {
     match document.trim_ascii_start().first() {
         Some(b'{') => Json::parse(document),
         _ => Err(PolicyError::FirstByte),

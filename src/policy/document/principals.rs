@@ -5,7 +5,7 @@ use cairn_types::{AccountId, CanonicalId};
 use super::PolicyError;
 use super::elements::{Elements, Negatable, Scalars, texts};
 use super::json::Json;
-use crate::Principal;
+use crate::{Issuer, Principal};
 
 /// A principal that is named in a bucket's policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,8 +26,10 @@ pub enum NamedPrincipal {
     },
     /// A service, such as `s3.amazonaws.com`.
     Service(String),
-    /// A role or an identity provider. Cairn has no such callers, so this never matches.
-    Nobody,
+    /// The ARN of a role, or of one session. It matches by name, so a policy can name a role that does not exist yet.
+    Session(String),
+    /// The ARN of an OIDC provider.
+    Federated(String),
 }
 
 /// How a rule applies to a principal.
@@ -36,6 +38,8 @@ pub(crate) enum PrincipalMatch {
     /// The rule names the principal's account. For a user of that account, an `Allow` counts only if one of the user's
     /// own policies also allows the action.
     Account,
+    /// The rule names the role or user behind a session. The boundary and the session's policies limit such an `Allow`.
+    Issuer,
     /// The rule names the principal itself, or everybody.
     Directly,
 }
@@ -86,7 +90,7 @@ impl Principals {
     pub(super) fn principal_match(&self, principal: &Principal) -> Option<PrincipalMatch> {
         let principal_match = self.named.iter().filter_map(|named| named.principal_match(principal)).max();
         if self.is_negated {
-            (principal_match != Some(PrincipalMatch::Directly)).then_some(PrincipalMatch::Directly)
+            (principal_match < Some(PrincipalMatch::Issuer)).then_some(PrincipalMatch::Directly)
         } else {
             principal_match
         }
@@ -95,36 +99,33 @@ impl Principals {
 
 impl NamedPrincipal {
     fn principal_match(&self, principal: &Principal) -> Option<PrincipalMatch> {
-        let of_account = match principal {
-            Principal::Anonymous | Principal::User { .. } => PrincipalMatch::Account,
-            Principal::Account { .. } | Principal::Service(_) => PrincipalMatch::Directly,
-        };
-        let (canonical, number) = match (self, principal.account()) {
-            (Self::Everyone, _) => return Some(PrincipalMatch::Directly),
-            (Self::Service(name), _) => {
-                let is_named = matches!(principal, Principal::Service(service) if service.name == name);
-                return is_named.then_some(PrincipalMatch::Directly);
+        use PrincipalMatch::Directly;
+        let of_account =
+            if matches!(principal, Principal::Account { .. }) { Directly } else { PrincipalMatch::Account };
+        match (self, principal) {
+            (Self::Everyone, Principal::WebIdentity(_)) => Some(PrincipalMatch::Account),
+            (Self::Everyone, _) => Some(Directly),
+            (Self::Service(name), Principal::Service(service)) => (service.name == name).then_some(Directly),
+            (Self::Federated(arn), Principal::WebIdentity(provider)) => (arn == provider).then_some(Directly),
+            (Self::Session(arn), Principal::Session(session)) if *arn == session.arn() => Some(Directly),
+            (Self::Session(arn), Principal::Session(session)) => {
+                (*arn == session.role_arn()?).then_some(PrincipalMatch::Issuer)
             }
-            (_, None) => return None,
-            (_, Some(account)) => account,
-        };
-        let is_named = match self {
-            Self::Everyone | Self::Service(_) | Self::Nobody => false,
-            Self::Account(named) => *named == number,
-            Self::Canonical(named) => named == canonical,
-            Self::User { account, user_id, .. } => {
-                let is_user = *account == number && user_id.is_some() && user_id.as_deref() == id_of_user(principal);
-                return is_user.then_some(PrincipalMatch::Directly);
+            (Self::Account(named), _) => (*named == principal.account()?.1).then_some(of_account),
+            (Self::Canonical(named), _) => (named == principal.account()?.0).then_some(of_account),
+            (Self::User { account, user_id, .. }, _) => {
+                let (own_id, principal_match) = user_behind(principal)?;
+                (*account == principal.account()?.1 && user_id.as_deref() == Some(own_id)).then_some(principal_match)
             }
-        };
-        is_named.then_some(of_account)
+            (Self::Service(_) | Self::Federated(_) | Self::Session(_), _) => None,
+        }
     }
 
     /// Returns the ARN if this is a user.
     pub fn user_arn(&self) -> Option<String> {
         match self {
             Self::User { account, path_and_name, .. } => Some(format!("arn:aws:iam::{account}:user{path_and_name}")),
-            Self::Everyone | Self::Account(_) | Self::Canonical(_) | Self::Service(_) | Self::Nobody => None,
+            _ => None,
         }
     }
 
@@ -144,16 +145,23 @@ impl NamedPrincipal {
             ("iam", "user") if is_name => {
                 Some(Self::User { account, path_and_name: format!("/{name}"), user_id: None })
             }
-            ("iam", "role") | ("sts", "assumed-role" | "federated-user") if is_name => Some(Self::Nobody),
+            ("iam", "role") | ("sts", "assumed-role" | "federated-user") if is_name => {
+                Some(Self::Session(text.to_owned()))
+            }
             _ => None,
         }
     }
 }
 
-fn id_of_user(principal: &Principal) -> Option<&str> {
+/// Returns the unique id of a user. A federated session counts for its user, who could otherwise escape a `Deny`.
+fn user_behind(principal: &Principal) -> Option<(&str, PrincipalMatch)> {
     match principal {
-        Principal::User { user_id, .. } => Some(user_id),
-        Principal::Anonymous | Principal::Account { .. } | Principal::Service(_) => None,
+        Principal::User { user_id, .. } => Some((user_id, PrincipalMatch::Directly)),
+        Principal::Session(session) => match &session.issuer {
+            Issuer::Federation { user_id } => Some((user_id.as_deref()?, PrincipalMatch::Issuer)),
+            Issuer::Role { .. } | Issuer::Directory => None,
+        },
+        _ => None,
     }
 }
 
@@ -170,7 +178,7 @@ fn parse_kinds(json: Json) -> Result<Vec<NamedPrincipal>, PolicyError> {
             "AWS" => NamedPrincipal::parse_aws,
             "CanonicalUser" => parse_canonical,
             "Service" => |name| Some(NamedPrincipal::Service(name.to_owned())),
-            "Federated" => |_| Some(NamedPrincipal::Nobody),
+            "Federated" => |arn| Some(NamedPrincipal::Federated(arn.to_owned())),
             _ => return Err(PolicyError::Principal { text: kind }),
         };
         for text in texts("Principal", json, Scalars::TextOnly)? {

@@ -21,6 +21,11 @@ pub(crate) struct Resources {
 }
 
 impl Resources {
+    /// Returns the resources of a statement in a trust policy, which covers its role without naming it.
+    pub(super) fn any() -> Self {
+        Self { is_negated: true, patterns: Vec::new(), may_name_bucket: false, may_name_objects: false }
+    }
+
     /// # Errors
     /// Fails if a value is not an ARN. In a bucket policy, also fails if an ARN refers to something outside the bucket.
     pub(super) fn parse(element: Negatable, attached: Attached<'_>, language: Language) -> Result<Self, PolicyError> {
@@ -32,7 +37,7 @@ impl Resources {
             let bad = || PolicyError::Resource { text: text.clone() };
             let arn = match attached {
                 Attached::ToIdentity if text == "*" || text.starts_with("arn:") => text.clone(),
-                Attached::ToIdentity => return Err(bad()),
+                Attached::ToIdentity | Attached::ToRole => return Err(bad()),
                 Attached::ToBucket(bucket) => {
                     let inside = inside_bucket(&text, bucket).ok_or_else(bad)?;
                     resources.may_name_bucket |= inside.is_empty();

@@ -8,7 +8,7 @@ use super::policy::{Attached, Language};
 use super::principals::{PrincipalMatch, Principals};
 use super::resources::Resources;
 use crate::Principal;
-use crate::action::{Action, ActionSet};
+use crate::action::{Action, ActionScope, ActionSet};
 use crate::arn::AcceptedArns;
 use crate::condition::{Condition, Operator};
 use crate::condition_key::ConditionKey;
@@ -65,14 +65,27 @@ impl Statement {
         };
         let principals = parse_principals(&mut elements, attached, effect)?;
         let action = elements.take_either("Action", "NotAction")?.ok_or_else(|| missing("Action"))?;
-        let resource = elements.take_either("Resource", "NotResource")?.ok_or_else(|| missing("Resource"))?;
-        let resources = Resources::parse(resource, attached, language)?;
+        let resources = if matches!(attached, Attached::ToRole) {
+            Resources::any()
+        } else {
+            let resource = elements.take_either("Resource", "NotResource")?.ok_or_else(|| missing("Resource"))?;
+            Resources::parse(resource, attached, language)?
+        };
         let Actions { covered: actions, replicating } = actions::parse(action, attached, &resources)?;
         let conditions = match elements.take("Condition") {
             None => Vec::new(),
             Some(json) => parse_conditions(json, language)?,
         };
         elements.finish()?;
+        let covers_identities = || {
+            !matches!(attached, Attached::ToBucket(_))
+                && actions.iter().any(|action| action.scope() == ActionScope::Identity)
+        };
+        if let Some(condition) = conditions.iter().find(|condition| condition.key.fact().is_of_identity_call())
+            && !covers_identities()
+        {
+            return Err(PolicyError::ConditionKey { text: condition.key.to_string() });
+        }
         Ok(Self { sid, effect, actions, replicating, principals, resources, conditions })
     }
 
@@ -117,11 +130,11 @@ fn parse_principals(
     match (elements.take_either("Principal", "NotPrincipal")?, attached) {
         (None, Attached::ToIdentity) => Ok(None),
         (Some(_), Attached::ToIdentity) => Err(PolicyError::PrincipalInIdentityPolicy),
-        (None, Attached::ToBucket(_)) => Err(PolicyError::MissingElement { name: "Principal" }),
-        (Some(Negatable { is_negated: true, .. }), Attached::ToBucket(_)) if effect == Effect::Allow => {
+        (None, _) => Err(PolicyError::MissingElement { name: "Principal" }),
+        (Some(Negatable { is_negated: true, .. }), _) if effect == Effect::Allow => {
             Err(PolicyError::NotPrincipalWithAllow)
         }
-        (Some(principal), Attached::ToBucket(_)) => Principals::parse(principal).map(Some),
+        (Some(principal), _) => Principals::parse(principal).map(Some),
     }
 }
 

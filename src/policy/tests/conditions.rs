@@ -217,6 +217,7 @@ fn typed_values_are_also_compared_as_text() {
         decide(&Question {
             principal: &Principal::Anonymous,
             identity_policies: &[],
+            ceilings: &[],
             action: Action::GetObject,
             resource: AccessedResource::Object { bucket: &bucket, key: &key("k"), state },
             context: &Typed,
@@ -282,6 +283,7 @@ fn each_condition_key_is_looked_up_once_per_decision() {
     let decision = decide(&Question {
         principal: &Principal::Anonymous,
         identity_policies: &[],
+        ceilings: &[],
         action: Action::GetObject,
         resource: AccessedResource::Object { bucket: &bucket, key: &key("k"), state },
         context: &context,
@@ -313,6 +315,7 @@ fn all_condition_keys_are_absent_without_a_context() {
     let question = Question {
         principal: &principal,
         identity_policies: &[policy],
+        ceilings: &[],
         action: Action::ListBucket,
         resource: AccessedResource::Bucket(&bucket),
         context: &NoContext,

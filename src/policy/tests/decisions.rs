@@ -449,6 +449,7 @@ fn a_right_on_all_keys_needs_an_allow_for_every_key_and_a_deny_for_none() {
         let question = Question {
             principal: &Caller::user(OWNER, "Bob").principal,
             identity_policies: &[policy.into()],
+            ceilings: &[],
             action: Action::ReplicateObject,
             resource: AccessedResource::AllKeys(&private_bucket()),
             context: &NoContext,
@@ -489,6 +490,7 @@ fn a_deny_that_tests_a_client_stops_a_trusted_source_only_if_it_names_replicatio
         denies_trusted_source(&Question {
             principal: &Caller::account(OWNER).principal,
             identity_policies: &[],
+            ceilings: &[],
             action: Action::ReplicateObject,
             resource: AccessedResource::AllKeys(&bucket_with(&document)),
             context: &NoContext,

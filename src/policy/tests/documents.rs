@@ -272,7 +272,11 @@ fn principals_are_accounts_users_canonical_ids_or_everybody() {
         json!({"AWS": "arn:aws:iam::222222222222:role/Reader"}),
         json!({"AWS": "arn:aws:sts::222222222222:assumed-role/Reader/session"}),
     ] {
-        assert_eq!(named(nobody), [NamedPrincipal::Nobody]);
+        let expected = match (nobody["AWS"].as_str(), nobody["Federated"].as_str()) {
+            (Some(arn), _) => NamedPrincipal::Session(arn.to_owned()),
+            (None, provider) => NamedPrincipal::Federated(provider.unwrap().to_owned()),
+        };
+        assert_eq!(named(nobody), [expected]);
     }
 }
 

@@ -4,15 +4,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cairn_policy::{AccessedResource, Acl, Action, BucketAccess, BucketPolicy, Decision, ObjectState};
+use cairn_policy::{
+    AccessedResource, Acl, Action, BucketAccess, BucketPolicy, Ceiling, CeilingKind, Decision, ObjectState,
+};
 use cairn_types::s3::{Grant, Grantee, Group, ObjectOwnership, Permission, PublicAccessBlock};
 use proptest::collection::vec;
 use proptest::prelude::{Just, Strategy, any, prop_assert_eq, prop_assert_ne, prop_oneof, proptest};
 use proptest::sample::{select, subsequence};
 use serde_json::json;
 
-use crate::naive::{Bucket, GrantText, KeyContent, Not, Request, Requester, Statement, may};
-use crate::support::{Caller, canonical, cases, identity_policy, parse_bucket_policy, private_bucket};
+use crate::naive::{Bucket, GrantText, IAM_RESOURCE, KeyContent, Not, Request, Requester, Statement, may};
+use crate::support::{Caller, canonical, cases, identity_policy, parse_bucket_policy, private_bucket, session};
 
 const ACTIONS: &[&str] = &[
     "s3:GetObject",
@@ -27,6 +29,7 @@ const ACTIONS: &[&str] = &[
     "s3:PutBucketAcl",
     "s3:GetBucketPolicy",
     "s3:DeleteBucket",
+    "iam:CreateAccessKey",
 ];
 /// Action patterns for the random policies. Requests use `ACTIONS`.
 const NAMED_ACTIONS: &[&str] = &[
@@ -36,6 +39,7 @@ const NAMED_ACTIONS: &[&str] = &[
     "S3:getobject",
     "s3:*Object*",
     "s3:Put*",
+    "iam:Create*",
     "s3:DeleteObject",
     "s3:ListBucket",
     "s3:?*Bucket*",
@@ -47,6 +51,7 @@ const RESOURCES: &[&str] = &[
     "arn:aws:s3:::examplebucket/*",
     "arn:aws:s3:::examplebucket/a*",
     "arn:aws:s3:::examplebucket/?b",
+    "arn:aws:iam::*:user/${aws:username}",
     "arn:aws:s3:::examplebucket/${aws:username}",
     "arn:aws:s3:::examplebucket/${s3:x-amz-acl}*",
     "arn:aws:s3:::examplebucket/${s3:ExistingObjectTag/t}*",
@@ -55,6 +60,9 @@ const PRINCIPALS: &[&str] = &[
     "*",
     "111111111111",
     "222222222222",
+    "arn:aws:iam::111111111111:role/ab",
+    "arn:aws:iam::222222222222:role/ab",
+    "arn:aws:sts::111111111111:assumed-role/ab/s",
     "arn:aws:iam::222222222222:root",
     "arn:aws:iam::111111111111:user/ab",
     "arn:aws:iam::222222222222:user/ab",
@@ -143,19 +151,30 @@ fn content() -> impl Strategy<Value = KeyContent> {
     ]
 }
 
+fn requester() -> impl Strategy<Value = Requester> {
+    let ceiling = || proptest::option::weighted(0.25, vec(statement(false), 1..3));
+    let account = proptest::option::weighted(0.9, select(&['a', 'b', 'c'][..]));
+    (account, 0..3, [ceiling(), ceiling(), ceiling()]).prop_map(|(account, kind, [boundary, session, narrowing])| {
+        let user = (kind > 0 && account.is_some()).then_some("ab");
+        let is_role = kind == 2 && user.is_some();
+        let session_policy = session.filter(|_| is_role);
+        Requester {
+            account,
+            user,
+            is_role,
+            boundary: user.and(boundary),
+            session_policy,
+            narrowing: account.and(narrowing),
+        }
+    })
+}
+
 fn request() -> impl Strategy<Value = Request> {
-    let requester = (proptest::option::weighted(0.9, select(&['a', 'b', 'c'][..])), any::<bool>());
     let said = |key| vec(select(SAID), 0..3).prop_map(move |values| (key, values));
-    (requester, select(ACTIONS), select(&["ab", "b", "a/x"][..]), said("s3:x-amz-acl"), said("s3:prefix")).prop_map(
-        |((account, is_user), action, key, x, y)| {
-            let user = (is_user && account.is_some()).then_some("ab");
-            let is_about_bucket = action.contains("Bucket");
-            Request {
-                requester: Requester { account, user },
-                action,
-                key: (!is_about_bucket).then_some(key),
-                says: vec![x, y],
-            }
+    (requester(), select(ACTIONS), select(&["ab", "b", "a/x"][..]), said("s3:x-amz-acl"), said("s3:prefix")).prop_map(
+        |(requester, action, key, x, y)| {
+            let is_about_bucket = action.contains("Bucket") || action.starts_with("iam:");
+            Request { requester, action, key: (!is_about_bucket).then_some(key), says: vec![x, y] }
         },
     )
 }
@@ -198,8 +217,18 @@ impl Engine {
         let mut caller = match (request.requester.account, request.requester.user) {
             (None, _) => Caller::anonymous(),
             (Some(account), None) => Caller::account(account),
+            (Some(account), Some(name)) if request.requester.is_role => Caller::new(session(account, name)),
             (Some(account), Some(name)) => Caller::user(account, name),
         };
+        let Requester { boundary, session_policy, narrowing, .. } = &request.requester;
+        for (kind, policy) in [
+            (CeilingKind::Boundary, boundary),
+            (CeilingKind::Session, session_policy),
+            (CeilingKind::Narrowing, narrowing),
+        ] {
+            let policy = policy.as_ref().map(|policy| serde_json::from_str(&document(policy)).expect("JSON"));
+            caller.ceilings.extend(policy.map(|policy| Ceiling { kind, policies: vec![identity_policy(&policy)] }));
+        }
         for (key, values) in &request.says {
             caller = values.iter().fold(caller, |caller, value| caller.says(key, value));
         }
@@ -233,6 +262,9 @@ impl Engine {
 
     fn decide(&self, state: ObjectState<'_>) -> Decision {
         match self.key {
+            None if self.action == Action::CreateAccessKey => {
+                self.caller.ask(self.action, AccessedResource::Named(IAM_RESOURCE))
+            }
             None => self.caller.ask(self.action, AccessedResource::Bucket(&self.bucket)),
             Some(key) => self.caller.ask_object(self.action, &self.bucket, key, state),
         }
@@ -259,7 +291,7 @@ impl Engine {
 }
 
 proptest! {
-    #![proptest_config(cases(1_000))]
+    #![proptest_config(cases(2_000))]
 
     #[test]
     fn the_engine_agrees_with_the_naive_evaluator(

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::command::{PutAccount, VersionCheck};
+use cairn_catalog::format::IAM_FORMAT;
 use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, VersioningMode};
@@ -17,7 +18,7 @@ use cairn_model::failover::{FormerHolder, former_holder};
 use cairn_model::kms::KeySettings;
 use cairn_replication::homes::{self, CarriedAccount, Homes};
 use cairn_types::record::record;
-use cairn_types::{CanonicalId, ClusterId};
+use cairn_types::{CanonicalId, ClusterId, FormatNumber, ShardId};
 
 use super::calls::{HomeCall, NewAccount};
 use super::image::{Image, Side, StoredAccount};
@@ -30,6 +31,8 @@ record! {
         1 => pub digests: BTreeMap<CanonicalId, Bytes>,
         /// The accounts that the region no longer carries. See [`CarriedAccount::is_detached`].
         2 => pub detached: Vec<CanonicalId>,
+        /// The format of the answering region. A release of format 1 leaves it out.
+        3 => pub format: FormatNumber,
     }
 }
 
@@ -88,6 +91,8 @@ impl PeerRegion {
         if self.exchange_moves().await?.home_of(&id) == Some(self.cluster) {
             return Ok(());
         }
+        self.ask_for_digests().await?;
+        self.image_for_peer(&id).await?;
         let new = NewAccount { id: id.clone(), row, ..NewAccount::default() };
         self.call::<()>(HomeCall::Carry(new)).await?;
         self.note_home(&id, self.ends().here).await
@@ -143,7 +148,7 @@ impl PeerRegion {
         if homes.accounts.iter().all(|carried| carried.is_detached) {
             return Ok(());
         }
-        let AccountDigests { digests, detached, .. } = self.call(HomeCall::Digests).await?;
+        let AccountDigests { digests, detached, .. } = self.ask_for_digests().await?;
         for carried in homes.accounts.iter().filter(|carried| !carried.is_detached && detached.contains(&carried.id)) {
             self.note_detached(&carried.id).await?;
         }
@@ -192,6 +197,9 @@ impl PeerRegion {
         original: Image,
         copy: StoredAccount,
     ) -> Result<Mirror<'a>, HomeError> {
+        if original.needs_format_2() && self.own_format().await? < IAM_FORMAT {
+            return Err(HomeError::Refused(format!("account {id} needs a finished upgrade in the receiving region")));
+        }
         let mut wanted = wanted_copy(id, original, &copy.image)?;
         // This region waits about a week before it deletes a KMS key, even if the home asks for an earlier date. Put
         // that later date into `wanted`, so that it does not count as a difference.
@@ -220,7 +228,7 @@ impl PeerRegion {
         let digests = accounts.into_iter().zip(digests).collect();
         let detached = homes.accounts.into_iter().filter(|carried| carried.is_detached && !carried.is_detached_by_peer);
         let detached = detached.map(|carried| carried.id).collect();
-        Ok(AccountDigests { digests, detached, ..AccountDigests::default() })
+        Ok(AccountDigests { digests, detached, format: self.own_format().await?, ..AccountDigests::default() })
     }
 
     async fn original_digest(&self, id: &CanonicalId) -> Result<Bytes, HomeError> {
@@ -231,7 +239,41 @@ impl PeerRegion {
         if self.homes().await?.home_of(id) != Some(self.ends().here) {
             return Err(HomeError::Refused("the region is not the home of this carried account".to_owned()));
         }
-        Ok(self.read_account(id, Side::Original).await?.image)
+        self.image_for_peer(id).await
+    }
+
+    /// Reads the original of an account. Fails if the other region could not hold all of it.
+    async fn image_for_peer(&self, id: &CanonicalId) -> Result<Image, HomeError> {
+        let image = self.read_account(id, Side::Original).await?.image;
+        if image.needs_format_2() && self.homes().await?.peer_format < IAM_FORMAT {
+            return Err(HomeError::Refused(format!(
+                "account '{}' has groups, roles or other parts of IAM. Upgrade the receiving region, and run `cairn \
+                 cluster upgrade finish` there",
+                image.account.unwrap_or_default().name
+            )));
+        }
+        Ok(image)
+    }
+
+    /// Also stores the other region's format, so that accounts can still be changed while that region is down.
+    async fn ask_for_digests(&self) -> Result<AccountDigests, HomeError> {
+        let answer: AccountDigests = self.call(HomeCall::Digests).await?;
+        self.note_peer_format(answer.format).await.map(|()| answer)
+    }
+
+    async fn note_peer_format(&self, format: FormatNumber) -> Result<(), HomeError> {
+        if format != self.homes().await?.peer_format && self.own_format().await? >= IAM_FORMAT {
+            let note = |homes: &mut Homes| {
+                homes.peer_format = format;
+                Ok(())
+            };
+            self.change_homes(note).await?;
+        }
+        Ok(())
+    }
+
+    async fn own_format(&self) -> Result<FormatNumber, HomeError> {
+        Ok(self.model.metadata().format(ShardId::ROOT, self.deadline()).await?.format)
     }
 
     /// Compares the two regions' rows of an account. The region that has the copy does the work.

@@ -12,14 +12,18 @@ use cairn_catalog::query::{
     TypedQuery,
 };
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AccessKeyRow, AccountRow, BucketAddress, POLICY_KIND, UserRow, VersioningMode};
+use cairn_catalog::rows::{AccessKeyRow, AccountRow, BucketAddress, HolderRow, POLICY_KIND, VersioningMode};
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::SecretOwner;
 use cairn_model::buckets::{Bucket, Moment, QualifiedName};
 use cairn_model::failover::is_copy;
+use cairn_model::identity::documents::{
+    CARRIED_KINDS, kept_policy_needs_format_2, policy_needs_format_2, user_needs_format_2,
+};
 use cairn_model::kms::KeySettings;
 use cairn_model::limits::BUCKETS_PER_QUERY;
 use cairn_s3::address::Namespace;
+use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, ShardId};
 use sha2::{Digest, Sha256};
@@ -34,11 +38,13 @@ record! {
     pub struct Image {
         /// Absent if the account does not exist. Everything else is then empty too.
         1 => pub account: Option<AccountRow>,
-        2 => pub users: BTreeMap<String, UserRow>,
+        2 => pub users: BTreeMap<String, HolderRow>,
         3 => pub keys: BTreeMap<String, KeyImage>,
         4 => pub policies: BTreeMap<String, Bytes>,
         5 => pub kms_keys: BTreeMap<String, KeySettings>,
         6 => pub buckets: BTreeMap<String, BucketImage>,
+        /// Groups, roles and the other identity documents of format 2, by kind and name.
+        7 => pub documents: BTreeMap<(String, String), Bytes>,
     }
 }
 
@@ -56,7 +62,8 @@ pub(super) struct RowVersions {
     pub(super) account: Option<u64>,
     pub(super) users: BTreeMap<String, u64>,
     pub(super) keys: BTreeMap<String, u64>,
-    pub(super) policies: BTreeMap<String, u64>,
+    /// Policies and all other identity documents, by kind and name.
+    pub(super) documents: BTreeMap<(String, String), u64>,
 }
 
 /// An account as this region has it.
@@ -74,6 +81,19 @@ pub(super) enum Side {
 }
 
 impl Image {
+    /// Returns whether a region of format 1 would drop or ignore a part of the account, and with it perhaps a `Deny`.
+    pub(super) fn needs_format_2(&self) -> bool {
+        !self.documents.is_empty()
+            || self.users.values().any(user_needs_format_2)
+            || self.keys.values().any(|key| key.row.service.is_some())
+            || self.policies.values().any(|document| policy_needs_format_2(document))
+            || self
+                .buckets
+                .values()
+                .filter_map(|bucket| bucket.documents.get(BucketConfiguration::Policy.parameter()))
+                .any(kept_policy_needs_format_2)
+    }
+
     pub(super) fn digest(&self) -> Bytes {
         Bytes::copy_from_slice(&Sha256::digest(self.encode()))
     }
@@ -96,7 +116,11 @@ impl PeerRegion {
         }
         self.read_users(id, &mut stored).await?;
         self.read_keys(id, &mut stored).await?;
-        self.read_policies(id, &mut stored).await?;
+        stored.image.policies = self.read_documents(id, POLICY_KIND, &mut stored.versions).await?;
+        for kind in CARRIED_KINDS {
+            let documents = self.read_documents(id, kind, &mut stored.versions).await?;
+            stored.image.documents.extend(documents.into_iter().map(|(name, bytes)| ((kind.to_owned(), name), bytes)));
+        }
         stored.image.kms_keys = self.model.key_catalog().settings_of(row.account).await?;
         stored.image.buckets = self.read_buckets(id, &row, side).await?;
         stored.versions.account = Some(row.version);
@@ -118,7 +142,7 @@ impl PeerRegion {
             let page = self.query(ListAccountUsers(list)).await?;
             for user in page.entries {
                 stored.versions.users.insert(user.name.clone(), user.row.version);
-                stored.image.users.insert(user.name, UserRow { version: 0, ..user.row });
+                stored.image.users.insert(user.name, HolderRow { version: 0, ..user.row });
             }
             if !page.more {
                 return Ok(());
@@ -126,16 +150,21 @@ impl PeerRegion {
         }
     }
 
-    async fn read_policies(&self, id: &CanonicalId, stored: &mut StoredAccount) -> Result<(), HomeError> {
+    async fn read_documents(
+        &self,
+        id: &CanonicalId,
+        kind: &str,
+        versions: &mut RowVersions,
+    ) -> Result<BTreeMap<String, Bytes>, HomeError> {
+        let mut documents = BTreeMap::new();
         loop {
-            let list = next_page(id, POLICY_KIND, &stored.image.policies);
-            let page = self.query(list).await?;
+            let page = self.query(next_page(id, kind, &documents)).await?;
             for (name, row) in page.entries {
-                stored.versions.policies.insert(name.clone(), row.version);
-                stored.image.policies.insert(name, row.document);
+                versions.documents.insert((kind.to_owned(), name.clone()), row.version);
+                documents.insert(name, row.document);
             }
             if !page.more {
-                return Ok(());
+                return Ok(documents);
             }
         }
     }
@@ -158,7 +187,13 @@ impl PeerRegion {
     }
 
     async fn keys_of(&self, id: &CanonicalId, user: String) -> Result<Vec<(String, AccessKeyRow)>, HomeError> {
-        let list = ListAccessKeys { account: id.clone(), user, max: IDENTITIES_PER_QUERY, ..ListAccessKeys::default() };
+        let list = ListAccessKeys {
+            account: id.clone(),
+            user,
+            max: IDENTITIES_PER_QUERY,
+            with_service_accounts: true,
+            ..ListAccessKeys::default()
+        };
         let page = self.query(list).await?;
         Ok(page.entries)
     }

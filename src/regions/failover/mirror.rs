@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use bytes::Bytes;
 use cairn_catalog::command::{
     CommandBody, DeleteAccessKey, DeleteAccount, DeleteUser, PutAccessKey, PutAccount, PutIdentityDocument, PutUser,
     VersionCheck,
@@ -17,8 +18,11 @@ use cairn_metadata::{MetadataError, Route};
 use cairn_model::SecretOwner;
 use cairn_model::admin::{AccountName, Email, NamespaceName, PolicyName, UserName, UserPath};
 use cairn_model::failover::note_deletion;
+use cairn_model::identity::documents::CARRIED_KINDS;
 use cairn_model::kms::{KeyError, KeyId, KeyName, KeySettings};
-use cairn_model::limits::{ACCESS_KEY_BYTES_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, POLICIES_PER_USER_MAX};
+use cairn_model::limits::{
+    ACCESS_KEY_BYTES_MAX, GROUPS_PER_USER_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, POLICIES_PER_USER_MAX,
+};
 use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 
@@ -32,9 +36,12 @@ pub(super) enum AccountPart {
     RevokedKey(String),
     Account,
     Policy(String),
+    /// A group, role or other identity document, by kind and name.
+    Document((String, String)),
     User(String),
     ActiveKey(String),
     RemovedUser(String),
+    RemovedDocument((String, String)),
     RemovedPolicy(String),
     KmsKey(String),
     Bucket(String),
@@ -48,6 +55,7 @@ impl fmt::Display for AccountPart {
             Self::RevokedKey(id) | Self::ActiveKey(id) => write!(f, "access key '{id}'"),
             Self::Policy(name) | Self::RemovedPolicy(name) => write!(f, "policy '{name}'"),
             Self::User(name) | Self::RemovedUser(name) => write!(f, "user '{name}'"),
+            Self::Document((kind, name)) | Self::RemovedDocument((kind, name)) => write!(f, "{kind} '{name}'"),
             Self::KmsKey(name) => write!(f, "KMS key '{name}'"),
             Self::Bucket(name) => write!(f, "the configuration of bucket '{name}'"),
         }
@@ -80,6 +88,7 @@ pub(super) fn wanted_copy(id: &CanonicalId, mut original: Image, copy: &Image) -
         UserName::parse(name).is_ok()
             && (user.path.is_empty() || UserPath::parse(&user.path).is_ok())
             && user.policies.len() <= POLICIES_PER_USER_MAX
+            && user.groups.len() <= GROUPS_PER_USER_MAX
     });
     let keys_are_valid = original
         .keys
@@ -90,7 +99,11 @@ pub(super) fn wanted_copy(id: &CanonicalId, mut original: Image, copy: &Image) -
             && (1..=KEY_VERSIONS_MAX as u64).contains(&key.versions)
             && key.shared_with.len() <= KEY_SHARES_MAX
     });
-    let policies_are_valid = original.policies.keys().all(|name| PolicyName::parse(name).is_ok());
+    let policies_are_valid = original.policies.keys().all(|name| PolicyName::parse(name).is_ok())
+        && original
+            .documents
+            .keys()
+            .all(|(kind, name)| CARRIED_KINDS.contains(&kind.as_str()) && !name.contains(char::is_control));
     if !(keeps_number && users_are_valid && keys_are_valid && kms_keys_are_valid && policies_are_valid) {
         return Err(invalid());
     }
@@ -139,6 +152,13 @@ pub(super) fn differing(wanted: &Image, copy: &Image) -> BTreeSet<AccountPart> {
     items.extend(names_that_differ(&wanted.policies, &copy.policies).map(|name| {
         if wanted.policies.contains_key(&name) { AccountPart::Policy(name) } else { AccountPart::RemovedPolicy(name) }
     }));
+    items.extend(names_that_differ(&wanted.documents, &copy.documents).map(|name| {
+        if wanted.documents.contains_key(&name) {
+            AccountPart::Document(name)
+        } else {
+            AccountPart::RemovedDocument(name)
+        }
+    }));
     items.extend(names_that_differ(&wanted.kms_keys, &copy.kms_keys).map(AccountPart::KmsKey));
     items.extend(names_that_differ(&wanted.buckets, &copy.buckets).map(AccountPart::Bucket));
     items
@@ -149,10 +169,10 @@ fn has_other_user(id: &str, wanted: &Image, copy: &Image) -> bool {
     wanted.keys.get(id).zip(copy.keys.get(id)).is_some_and(|(wanted, copy)| wanted.row.user != copy.row.user)
 }
 
-fn names_that_differ<'a, T: PartialEq>(
-    wanted: &'a BTreeMap<String, T>,
-    copy: &'a BTreeMap<String, T>,
-) -> impl Iterator<Item = String> + 'a {
+fn names_that_differ<'a, K: Ord + Clone, T: PartialEq>(
+    wanted: &'a BTreeMap<K, T>,
+    copy: &'a BTreeMap<K, T>,
+) -> impl Iterator<Item = K> + 'a {
     wanted.keys().chain(copy.keys()).filter(|name| wanted.get(*name) != copy.get(*name)).cloned()
 }
 
@@ -224,14 +244,10 @@ impl Mirror<'_> {
                 CommandBody::DeleteUser(DeleteUser { account, name: name.clone(), ..DeleteUser::default() })
             }
             AccountPart::Policy(name) | AccountPart::RemovedPolicy(name) => {
-                CommandBody::PutIdentityDocument(Box::new(PutIdentityDocument {
-                    account,
-                    kind: POLICY_KIND.to_owned(),
-                    name: name.clone(),
-                    check: unchanged(versions.policies.get(name)),
-                    document: wanted.policies.get(name).cloned(),
-                    ..PutIdentityDocument::default()
-                }))
+                self.document_command((POLICY_KIND.to_owned(), name.clone()), wanted.policies.get(name))
+            }
+            AccountPart::Document(name) | AccountPart::RemovedDocument(name) => {
+                self.document_command(name.clone(), wanted.documents.get(name))
             }
         };
         let is_removal =
@@ -240,6 +256,19 @@ impl Mirror<'_> {
             Err(MetadataError::Refused(Refusal::NoSuchEntity)) if is_removal => Ok(()),
             other => Ok(other.map(drop)?),
         }
+    }
+
+    fn document_command(&self, place: (String, String), document: Option<&Bytes>) -> CommandBody {
+        let check = unchanged(self.copy.versions.documents.get(&place));
+        let ((kind, name), account, document) = (place, self.id.clone(), document.cloned());
+        CommandBody::PutIdentityDocument(Box::new(PutIdentityDocument {
+            account,
+            kind,
+            name,
+            check,
+            document,
+            ..Default::default()
+        }))
     }
 
     /// Fails if another account of this region has an access key with this id. Administrators can choose ids.
@@ -301,7 +330,7 @@ fn unchanged(version: Option<&u64>) -> VersionCheck {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use cairn_catalog::rows::{KmsKeyState, UserRow};
+    use cairn_catalog::rows::{HolderRow, KmsKeyState};
     use cairn_types::AccountId;
 
     use super::super::image::KeyImage;
@@ -332,12 +361,12 @@ mod tests {
     fn revocations_come_first_and_rows_follow_the_rows_that_they_need() {
         let (mut original, mut copy) = (shop(), shop());
         original.policies.insert("new".into(), Bytes::new());
-        original.users.insert("ann".into(), UserRow::default());
+        original.users.insert("ann".into(), HolderRow::default());
         original.keys.insert("A".into(), key(AccessKeyState::Active));
         original.keys.insert("D".into(), key(AccessKeyState::Inactive));
         copy.keys.insert("D".into(), key(AccessKeyState::Active));
         copy.keys.insert("X".into(), key(AccessKeyState::Active));
-        copy.users.insert("bob".into(), UserRow::default());
+        copy.users.insert("bob".into(), HolderRow::default());
         copy.policies.insert("old".into(), Bytes::new());
         let expected = [
             AccountPart::RevokedKey("D".into()),
@@ -372,7 +401,7 @@ mod tests {
             |image| image.account.as_mut().unwrap().administrator = true,
             |image| image.account.as_mut().unwrap().account.number += 1,
             |image| image.keys.get_mut("A").unwrap().row.account.digits = "cd".repeat(32),
-            |image| drop(image.users.insert("a\nb".into(), UserRow::default())),
+            |image| drop(image.users.insert("a\nb".into(), HolderRow::default())),
             |image| drop(image.kms_keys.insert("k".into(), KeySettings { versions: u64::MAX, ..Default::default() })),
         ];
         let mut honest = shop();

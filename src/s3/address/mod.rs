@@ -19,5 +19,6 @@ pub use namespace::{Namespace, NamespaceError};
 pub use percent::{PercentError, encode_key, percent_decode};
 pub use resource::{RequestAddress, Resource};
 
-pub(crate) use percent::{ESCAPED, check_escapes, form_decode};
+pub use percent::form_decode;
+pub(crate) use percent::{ESCAPED, check_escapes};
 pub(crate) use resource::{key_too_long, parse_bucket, parse_key, parse_version_id};

@@ -19,7 +19,7 @@ pub fn percent_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
 }
 
 /// Decodes the value of a query or form, where `+` is a space.
-pub(crate) fn form_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
+pub fn form_decode(text: &str) -> Result<Cow<'_, [u8]>, PercentError> {
     if text.contains(['%', '+']) { decode(text, b' ').map(Cow::Owned) } else { Ok(Cow::Borrowed(text.as_bytes())) }
 }
 

@@ -70,6 +70,11 @@ pub fn claimed_access_key(head: &RequestHead<'_>) -> Option<String> {
     }
 }
 
+/// Returns the session token of a request, without verifying anything.
+pub fn claimed_session_token(head: &RequestHead<'_>) -> Option<String> {
+    query_v4::session_token(head.headers, &QueryParameters::parse(head.query).ok()?).ok()?
+}
+
 #[cfg(test)]
 mod tests {
     use http::header::AUTHORIZATION;

@@ -48,7 +48,7 @@ mod tests;
 pub use chunk_chain::ChunkChain;
 pub use claim::{AnonymousClaim, AuthScheme, Claim, SignatureFacts, SignedClaim, Verified};
 pub use encoding::{uri_encode, uri_encode_path};
-pub use mechanism::claimed_access_key;
+pub use mechanism::{claimed_access_key, claimed_session_token};
 pub use post_policy::PostPolicyFields;
 pub use secret::{SecretKey, SigningKey, SigningKeyCache};
 

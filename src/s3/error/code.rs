@@ -123,6 +123,14 @@ error_codes! {
     NoSuchBucketPolicy 404 "The bucket policy does not exist";
     NoSuchCORSConfiguration 404 "The CORS configuration does not exist";
     NoSuchConfiguration 404 "The specified configuration does not exist.";
+    ConcurrentModification 409 "The entity was changed by another request at the same time.";
+    ExpiredTokenException 400 "The web identity token that was passed is expired.";
+    IDPCommunicationError 400 "The identity provider could not be reached.";
+    IDPRejectedClaim 403 "The claims of the identity provider were rejected.";
+    LimitExceeded 409 "The request would exceed a limit of the account.";
+    MalformedPolicyDocument 400 "The policy document is malformed.";
+    PackedPolicyTooLarge 400 "The session policies and session tags do not fit into a token.";
+    ValidationError 400 "A parameter of the request is not valid.";
     NoSuchEntity 404 "The specified entity does not exist.";
     NoSuchKey 404 "The specified key does not exist.";
     NoSuchLifecycleConfiguration 404 "The lifecycle configuration does not exist";

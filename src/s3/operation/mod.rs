@@ -145,7 +145,7 @@ macro_rules! with_operations {
             list_tags_for_resource::{ListTagsForResource, ListTagsForResourceOutput},
             tag_resource::{TagResource},
             untag_resource::{UntagResource},
-            sts::{Sts, StsAction, GetCallerIdentityOutput, sts_error_response},
+            sts::{Sts, QueryApi, QueryOutput, sts_error_response},
             preflight::{PreflightRequest},
         }
     };

@@ -1,21 +1,18 @@
 //! `Sts`: `POST /` with a URL-encoded form
 
-use cairn_types::{AccountId, BucketName, ObjectKey};
-use http::StatusCode;
+use cairn_types::{BucketName, ObjectKey};
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, StatusCode};
 
 use super::arguments::RequestParameters;
 use super::routing::{GuardedHeaders, S3Route, ServiceRoot};
 use super::{BodyKind, OperationName, S3Operation};
-use crate::address::form_decode;
-use crate::error::{S3Error, S3ErrorCode};
+use crate::error::S3Error;
 use crate::limits::STS_BODY_BYTES_MAX;
 use crate::response::{IntoResponse, Response};
-use crate::xml::XmlWriter;
+use crate::xml::{DECLARATION, XmlWriter};
 
-/// STS has its own XML namespace.
-const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
-
-/// A call to STS (AWS's Security Token Service) on the S3 port. The action is in the body ([`StsAction::parse`]).
+/// A call to STS (AWS's Security Token Service) or to IAM on the S3 port. `cairn-iam` reads its parameters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Sts;
 
@@ -26,7 +23,7 @@ impl S3Operation for Sts {
     const IS_WRITE: bool = false;
 
     type Resource = ServiceRoot;
-    type Output = GetCallerIdentityOutput;
+    type Output = QueryOutput;
 
     fn parse(_: RequestParameters<'_>, _: ServiceRoot) -> Result<Self, S3Error> {
         Ok(Self)
@@ -49,63 +46,62 @@ impl S3Operation for Sts {
     }
 }
 
+/// The services that speak AWS's Query protocol on the S3 port.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum StsAction {
-    /// Returns the identity that signed the request. Needs no permission.
-    GetCallerIdentity,
+pub enum QueryApi {
+    Iam,
+    Sts,
 }
 
-impl StsAction {
-    /// Reads the form.
-    ///
-    /// # Errors
-    ///
-    /// `NotImplemented` for other actions, `InvalidRequest` for a form without exactly one action.
-    pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
-        let bad = || S3Error::with_message(S3ErrorCode::InvalidRequest, "The form must have exactly one valid Action");
-        let text = std::str::from_utf8(body).map_err(|_| bad())?;
-        let mut actions = text.split('&').filter_map(|pair| pair.strip_prefix("Action="));
-        let (Some(action), None) = (actions.next(), actions.next()) else { return Err(bad()) };
-        let action = form_decode(action).map_err(|_| bad())?;
-        match action.as_ref() {
-            b"GetCallerIdentity" => Ok(Self::GetCallerIdentity),
-            b"" => Err(bad()),
-            _ => Err(S3Error::not_implemented_operation()),
+impl QueryApi {
+    /// Returns the service for which a request claims to be signed. Only STS takes unsigned calls.
+    pub fn of(headers: &HeaderMap) -> Self {
+        let signature = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        if signature.contains("/iam/aws4_request") { Self::Iam } else { Self::Sts }
+    }
+
+    fn namespace(self) -> &'static str {
+        match self {
+            Self::Iam => "https://iam.amazonaws.com/doc/2010-05-08/",
+            Self::Sts => "https://sts.amazonaws.com/doc/2011-06-15/",
         }
     }
 }
 
-/// The identity that signed the request.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct GetCallerIdentityOutput {
-    pub arn: String,
-    pub user_id: String,
-    pub account: AccountId,
+/// Has no `Debug`, because a result can hold a secret.
+pub struct QueryOutput {
+    pub api: QueryApi,
+    pub action: &'static str,
+    /// The elements of the result, from [`XmlWriter::fragment`].
+    pub result: XmlWriter,
     pub request_id: String,
 }
 
-impl IntoResponse for GetCallerIdentityOutput {
+impl IntoResponse for QueryOutput {
     fn into_response(self) -> Response {
-        let request_id = &self.request_id;
-        let mut xml = XmlWriter::in_namespace("GetCallerIdentityResponse", NAMESPACE);
-        xml.open("GetCallerIdentityResult").text("Arn", &self.arn).text("UserId", &self.user_id);
-        xml.value("Account", self.account).close();
-        xml.open("ResponseMetadata").text("RequestId", request_id).close();
-        let mut response = Response::xml(StatusCode::OK, xml.finish());
-        response.head.text("content-type", "text/xml");
-        response.head.text("x-amzn-requestid", request_id);
-        response
+        let Self { api, action, result, request_id } = self;
+        let document = format!(
+            "{DECLARATION}<{action}Response xmlns=\"{}\"><{action}Result>{}</{action}Result>\
+             <ResponseMetadata><RequestId>{request_id}</RequestId></ResponseMetadata></{action}Response>",
+            api.namespace(),
+            result.finish()
+        );
+        response(StatusCode::OK, document, &request_id)
     }
 }
 
-/// Builds an error in the format that clients of STS expect.
-pub fn sts_error_response(error: &S3Error, request_id: &str) -> Response {
+/// Builds an error in the format that clients of STS and IAM expect.
+pub fn sts_error_response(api: QueryApi, error: &S3Error, request_id: &str) -> Response {
     let status = error.code.status();
-    let mut xml = XmlWriter::in_namespace("ErrorResponse", NAMESPACE);
+    let mut xml = XmlWriter::in_namespace("ErrorResponse", api.namespace());
     let side = if status.is_server_error() { "Receiver" } else { "Sender" };
-    xml.open("Error").text("Type", side).text("Code", error.code.as_str()).text("Message", &error.message).close();
+    xml.open("Error").text("Type", side).text("Code", error.code.as_str()).remark("Message", &error.message).close();
     xml.text("RequestId", request_id);
-    let mut response = Response::xml(status, xml.finish());
+    response(status, xml.finish(), request_id)
+}
+
+fn response(status: StatusCode, document: String, request_id: &str) -> Response {
+    let mut response = Response::xml(status, document);
     response.head.text("content-type", "text/xml");
     response.head.text("x-amzn-requestid", request_id);
     response
@@ -113,43 +109,20 @@ pub fn sts_error_response(error: &S3Error, request_id: &str) -> Response {
 
 #[cfg(test)]
 mod tests {
-    use cairn_types::AccountId;
-
-    use super::{GetCallerIdentityOutput, StsAction, sts_error_response};
+    use super::{QueryApi, QueryOutput, XmlWriter, sts_error_response};
     use crate::error::{S3Error, S3ErrorCode};
     use crate::response::IntoResponse;
 
     #[test]
-    fn only_get_caller_identity_is_built() {
-        let good = StsAction::parse(b"Action=GetCallerIdentity&Version=2011-06-15");
-        assert_eq!(good, Ok(StsAction::GetCallerIdentity));
-        for (form, code) in [
-            (&b"Version=2011-06-15&Action=AssumeRole"[..], S3ErrorCode::NotImplemented),
-            (b"Action=ListUsers", S3ErrorCode::NotImplemented),
-            (b"", S3ErrorCode::InvalidRequest),
-            (b"Action=", S3ErrorCode::InvalidRequest),
-            (b"Action=%zz", S3ErrorCode::InvalidRequest),
-            (b"Action=GetCallerIdentity&Action=AssumeRole", S3ErrorCode::InvalidRequest),
-            (b"\xff", S3ErrorCode::InvalidRequest),
-        ] {
-            assert_eq!(StsAction::parse(form).expect_err("refused").code, code);
-        }
-    }
-
-    #[test]
     fn sts_responses_use_the_sts_xml_format() {
-        let output = GetCallerIdentityOutput {
-            arn: "arn:aws:iam::000000000007:root".into(),
-            user_id: "000000000007".into(),
-            account: AccountId { number: 7 },
-            request_id: "R".into(),
-        };
-        let response = output.into_response();
-        assert!(response.document_text().contains(
-            "<GetCallerIdentityResult><Arn>arn:aws:iam::000000000007:root</Arn><UserId>000000000007</UserId>\
-             <Account>000000000007</Account></GetCallerIdentityResult><ResponseMetadata><RequestId>R</RequestId>"
+        let mut result = XmlWriter::fragment();
+        result.text("Account", "000000000007");
+        let output = QueryOutput { api: QueryApi::Sts, action: "GetCallerIdentity", result, request_id: "R".into() };
+        assert!(output.into_response().document_text().contains(
+            "<GetCallerIdentityResult><Account>000000000007</Account></GetCallerIdentityResult>\
+             <ResponseMetadata><RequestId>R</RequestId>"
         ));
-        let error = sts_error_response(&S3Error::new(S3ErrorCode::NotImplemented), "R");
+        let error = sts_error_response(QueryApi::Sts, &S3Error::new(S3ErrorCode::NotImplemented), "R");
         assert_eq!(error.head.status.as_u16(), 501);
         assert!(error.document_text().contains("<Error><Type>Receiver</Type><Code>NotImplemented</Code>"));
     }

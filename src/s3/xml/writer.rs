@@ -45,6 +45,16 @@ impl XmlWriter {
         writer
     }
 
+    /// Begins elements that become part of another document.
+    pub fn fragment() -> Self {
+        Self { text: String::new(), open: Vec::new() }
+    }
+
+    /// Returns the number of bytes written so far.
+    pub fn bytes(&self) -> usize {
+        self.text.len()
+    }
+
     /// Reserves memory for a long document, to avoid repeated allocations.
     pub fn reserve(&mut self, bytes: usize) {
         self.text.reserve(bytes);

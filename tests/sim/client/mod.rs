@@ -23,6 +23,7 @@ use hyper::body::Body;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
 
 pub(crate) use self::answer::{Answer, unquoted};
 pub(crate) use self::request::{S3Request, encode};
@@ -51,6 +52,10 @@ impl S3Client {
     pub(crate) fn new(endpoints: Vec<SocketAddr>) -> Self {
         let secret = SecretKey::new(SECRET_KEY.to_owned());
         let signer = Signer::new(ACCESS_KEY.to_owned(), secret, REGION.to_owned());
+        Self::signing(endpoints, signer)
+    }
+
+    pub(crate) fn signing(endpoints: Vec<SocketAddr>, signer: Signer) -> Self {
         Self { context: Context::current(), endpoints, signer, idle: Mutex::default() }
     }
 
@@ -80,9 +85,10 @@ impl S3Client {
         let query = (!query.is_empty()).then_some(query);
         let unsigned = UnsignedRequest { method: &method, path: &path, query: query.as_deref() };
         let now = self.context.clock.wall();
-        self.signer
-            .sign_headers(unsigned, &mut all, PayloadMode::Unsigned, now)
-            .expect("the test request can be signed");
+        // IAM and STS are served at `/`, and want the body signed.
+        let payload =
+            if path == "/" { PayloadMode::Signed(Sha256::digest(&body).into()) } else { PayloadMode::Unsigned };
+        self.signer.sign_headers(unsigned, &mut all, payload, now).expect("the test request can be signed");
         let target = query.map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
         let mut request = Request::builder().method(method).uri(target).body(Full::new(body)).expect("a good request");
         *request.headers_mut() = all;

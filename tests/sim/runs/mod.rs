@@ -11,6 +11,7 @@ mod lost_reply;
 pub(crate) mod old_cache;
 mod resolved_sequence;
 mod slow_disks;
+mod tokens;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -41,6 +41,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-tiers", 5),
     ("cairn-bench", 5),
     ("cairn-model", 6),
+    ("cairn-iam", 7),
     ("cairn-gateway", 7),
     ("cairn-admin", 7),
     ("cairn-regions", 7),
@@ -63,9 +64,11 @@ const LAYERS: &[(&str, u8)] = &[
 
 /// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. `cairn-rpc` makes its
 /// connections with TLS. The test cluster starts metadata and storage nodes. Jobs keep their rows in the metadata,
-/// and are tested on the test cluster.
+/// and are tested on the test cluster. The S3 port and the admin port are two doors to `cairn-iam`.
 const SIDEWAYS: &[(&str, &str)] = &[
+    ("cairn-admin", "cairn-iam"),
     ("cairn-fragments", "cairn-journal"),
+    ("cairn-gateway", "cairn-iam"),
     ("cairn-jobs", "cairn-metadata"),
     ("cairn-jobs", "cairn-test-cluster"),
     ("cairn-rpc", "cairn-tls"),

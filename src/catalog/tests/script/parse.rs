@@ -233,6 +233,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         verb if verb.starts_with("tiered-") => super::tiered::command(words),
         "raise" => CommandBody::RaiseFormat(words.release().format),
         verb if verb.starts_with("job-") => super::jobs::command(words),
+        verb if verb.starts_with("iam-") => super::iam::command(words),
         _ => of_shards(words),
     }
 }
@@ -410,6 +411,7 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
     let scope = words.scope();
     match words.verb {
         verb if verb.starts_with("?job-") => super::jobs::query(words),
+        verb if verb.starts_with("?iam-") => super::iam::query(words),
         "?tiered" => super::tiered::query(words),
         "?lookup" => Query::LookupVersion(LookupVersion {
             scope,

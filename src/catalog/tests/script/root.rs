@@ -136,7 +136,7 @@ pub(crate) fn of_identities(words: &Words<'_>) -> CommandBody {
         "drop-account" => CommandBody::DeleteAccount(DeleteAccount { id: account, ..DeleteAccount::default() }),
         "user" => {
             let policies = words.text("policies").unwrap_or("").split_terminator('+').map(str::to_owned).collect();
-            let row = UserRow { policies, ..UserRow::default() };
+            let row = HolderRow { policies, ..HolderRow::default() };
             CommandBody::PutUser(Box::new(PutUser { account, name, check, row, ..PutUser::default() }))
         }
         "drop-user" => CommandBody::DeleteUser(DeleteUser { account, name, ..DeleteUser::default() }),

@@ -231,7 +231,7 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::DeletedBucket => row::<DeletedBucketRow>(value),
         Table::Lease => row::<LeaseRow>(value),
         Table::Account => row::<AccountRow>(value),
-        Table::User => row::<UserRow>(value),
+        Table::User => row::<HolderRow>(value),
         Table::AccessKey => row::<AccessKeyRow>(value),
         Table::IdentityDocument => row::<IdentityDocumentRow>(value),
         Table::AccountAlias => row::<AccountAliasRow>(value),

@@ -64,6 +64,7 @@ fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'stati
         action,
         request,
         user_tags: &tags,
+        token: None,
         caller_namespace: Namespace::parse("team").expect("a namespace"),
         caller_account: Some(AccountId { number: 7 }),
         region: "eu-1",

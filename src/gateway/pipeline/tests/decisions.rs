@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::query::{AccessKeyFound, Answer, BodyRange, Query};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AccessKeyRow, ObjectMeta, Requester, UserRow, VersionRow};
+use cairn_catalog::rows::{AccessKeyRow, HolderRow, ObjectMeta, Requester, VersionRow};
 use cairn_http_server::entrance::Client;
 use cairn_metadata::ServiceError;
 use cairn_model::SecretOwner;
@@ -79,7 +79,7 @@ async fn known(context: &Context, photos: Photos, policy: Option<&'static str>) 
     };
     key.wrapped_secret =
         gateway.model().cluster_key().wrap(SecretOwner::of_row("AK", &key), &SecretKey::new("secret".to_owned()));
-    let user = policy.map(|_| UserRow::default());
+    let user = policy.map(|_| HolderRow::default());
     let policies = policy.map(|text| Bytes::from_static(text.as_bytes())).into_iter().collect();
     let knows = Photos { key: Some(AccessKeyFound { key, user, policies, ..AccessKeyFound::default() }), ..photos };
     root.answer(move |query| Ok(knows.answer(query)));

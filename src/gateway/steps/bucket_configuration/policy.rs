@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::FindUser;
-use cairn_catalog::reply::Refusal;
-use cairn_metadata::{MetadataError, Route};
+use cairn_catalog::format::IAM_FORMAT;
+use cairn_iam::store::{find_user_id, is_misspelled_role};
 use cairn_model::buckets::Bucket;
+use cairn_model::failover::require_format_of_copy;
+use cairn_model::identity::documents::policy_needs_format_2;
 use cairn_model::refusal_by_format;
 use cairn_policy::{BucketPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
 use cairn_s3::configuration::{BucketPolicyText, PolicyStatus};
 use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration};
 use cairn_s3::response::Response;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::AccountId;
 use cairn_types::record::Record;
 use http::StatusCode;
 
@@ -53,6 +53,9 @@ pub(crate) async fn change(
     {
         return Err(malformed(&error));
     }
+    if policy_needs_format_2(document) {
+        require_format_of_copy(exchange.gateway.model(), &access.owner, IAM_FORMAT).await?;
+    }
     kept.users = find_named_users(exchange, &policy).await?;
     // Compile again, so that the policy refers to its users by their ids.
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
@@ -89,7 +92,7 @@ fn malformed(error: &PolicyError) -> S3Error {
 /// The result of looking up a principal that a policy names.
 enum Found {
     User(KeptUser),
-    /// The policy stores ids only for users. This is an existing account, `Everyone` or `Nobody` (such as a service).
+    /// The policy stores ids only for users. This is an existing account, everyone, a role or a service.
     NeedsNoId,
     /// A principal that does not exist. The policy is refused, because a user created later with that name would
     /// otherwise get the rights.
@@ -98,7 +101,13 @@ enum Found {
 
 async fn find_principal(exchange: &Exchange, principal: &NamedPrincipal) -> Result<Found, S3Error> {
     match principal {
-        NamedPrincipal::Everyone | NamedPrincipal::Service(_) | NamedPrincipal::Nobody => Ok(Found::NeedsNoId),
+        NamedPrincipal::Session(arn) if is_misspelled_role(exchange.gateway.model(), arn).await? => {
+            Ok(Found::Missing(arn.clone()))
+        }
+        NamedPrincipal::Everyone
+        | NamedPrincipal::Service(_)
+        | NamedPrincipal::Session(_)
+        | NamedPrincipal::Federated(_) => Ok(Found::NeedsNoId),
         NamedPrincipal::Account(number) => {
             let exists = account_exists(exchange, AccountIdentifier::Number(*number)).await?;
             Ok(if exists { Found::NeedsNoId } else { Found::Missing(format!("arn:aws:iam::{number}:root")) })
@@ -107,9 +116,9 @@ async fn find_principal(exchange: &Exchange, principal: &NamedPrincipal) -> Resu
             let exists = account_exists(exchange, AccountIdentifier::Canonical(id.clone())).await?;
             Ok(if exists { Found::NeedsNoId } else { Found::Missing(id.digits.clone()) })
         }
-        NamedPrincipal::User { account, path_and_name, .. } => {
+        NamedPrincipal::User { .. } => {
             let arn = principal.user_arn().unwrap_or_default();
-            Ok(match find_user(exchange, *account, path_and_name).await? {
+            Ok(match find_user_id(exchange.gateway.model(), &arn).await? {
                 Some(user_id) => Found::User(KeptUser { arn, user_id }),
                 None => Found::Missing(arn),
             })
@@ -125,17 +134,4 @@ async fn account_exists(exchange: &Exchange, identifier: AccountIdentifier) -> R
         _ => false,
     };
     Ok(is_own || find_account(exchange, identifier).await?.is_some())
-}
-
-/// Returns the unique id of a user, or `None` if the user does not exist.
-async fn find_user(exchange: &Exchange, account: AccountId, path_and_name: &str) -> Result<Option<String>, S3Error> {
-    let Some(account) = find_account(exchange, AccountIdentifier::Number(account)).await? else { return Ok(None) };
-    let Some((path, name)) = path_and_name.rsplit_once('/') else { return Ok(None) };
-    let find = FindUser { account: account.id, name: name.to_owned(), ..FindUser::default() };
-    match exchange.gateway.metadata().query(Route::ROOT, find, exchange.deadline).await {
-        // The ARN's path must match too. `path` has no final slash, so compare the user's path without it.
-        Ok(user) if user.path.trim_end_matches('/') == path => Ok(Some(user.user_id)),
-        Ok(_) | Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
-        Err(error) => Err(catalog_failed(&error)),
-    }
 }

@@ -46,7 +46,9 @@ async fn require_rights_at_destinations(
     rules: &Rules,
 ) -> Result<(), S3Error> {
     let owner = &source.access().owner;
-    if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner) {
+    if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner)
+        && exchange.caller.permissions().ceilings.is_empty()
+    {
         return Ok(());
     }
     for rule in &rules.rules {

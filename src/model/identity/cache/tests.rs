@@ -11,8 +11,9 @@ use cairn_metadata::ServiceError;
 use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
 use cairn_s3::auth::SecretKey;
-use cairn_types::UnixMillis;
+use cairn_types::{ClusterId, UnixMillis};
 
+use super::super::token::{KeySource, Source, Token};
 use super::Identities;
 use crate::cluster_key::{ClusterKey, SecretOwner};
 use crate::fake_root::FakeRoot;
@@ -52,7 +53,7 @@ async fn code(identities: &Identities) -> Option<S3ErrorCode> {
 /// Returns a cache that already holds one key, and its root shard.
 async fn in_use(context: &Context) -> (Identities, FakeRoot) {
     let root = FakeRoot::new(knows(AccessKeyRow { wrapped_secret: wrapped(context), ..AccessKeyRow::default() }));
-    let identities = Identities::new(context.clone(), root.client(context), key(context));
+    let identities = Identities::new(context.clone(), root.client(context), key(context), ClusterId::default());
     assert_eq!(code(&identities).await, None);
     (identities, root)
 }
@@ -72,10 +73,29 @@ fn a_key_with_an_unreadable_policy_cannot_be_used() {
         let readable = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}"#;
         for (policy, wanted) in [(readable, None), ("", Some(S3ErrorCode::InternalError))] {
             let root = FakeRoot::new(knows_with(row.clone(), policy));
-            let identities = Identities::new(context.clone(), root.client(&context), key(&context));
+            let identities =
+                Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
             let found = identities.find("AK").await;
             assert_eq!(found.as_ref().err().map(|error| error.code), wanted, "{policy}");
-            assert!(found.is_err() || found.is_ok_and(|identity| identity.policies().len() == 1));
+            assert!(found.is_err() || found.is_ok_and(|identity| identity.permissions().policies.len() == 1));
+        }
+    });
+}
+
+#[test]
+fn a_token_in_use_expires_on_time() {
+    sim::run(1, |context| async move {
+        let (identities, _root) = in_use(&context).await;
+        let token = Token {
+            source: Source::Key(KeySource { id: "AK".to_owned(), ..KeySource::default() }),
+            expires: UnixMillis(context.clock.wall().0 + 900_000),
+            ..Token::default()
+        };
+        let issued = identities.issue(&token).unwrap();
+        for (seconds, expected) in [(0, None), (899, None), (1, Some(S3ErrorCode::ExpiredToken))] {
+            context.clock.sleep(Duration::from_secs(seconds)).await;
+            let found = identities.find_usable(&issued.pair.access_key, Some(&issued.token)).await;
+            assert_eq!(found.err().map(|error| error.code), expected);
         }
     });
 }
@@ -139,7 +159,7 @@ fn cached_identities_work_for_a_minute_without_the_root_shard() {
 fn an_unknown_key_is_looked_up_once_in_five_seconds() {
     sim::run(4, |context| async move {
         let root = FakeRoot::new(knows_nobody);
-        let identities = Identities::new(context.clone(), root.client(&context), key(&context));
+        let identities = Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
         for _ in 0..1_000 {
             assert_eq!(code(&identities).await, Some(S3ErrorCode::InvalidAccessKeyId));
         }
@@ -159,7 +179,7 @@ fn a_secret_wrapped_with_another_cluster_key_is_an_internal_error() {
         let wrapped_secret =
             other.wrap(SecretOwner::of_row("AK", &AccessKeyRow::default()), &SecretKey::new("secret".to_owned()));
         let root = FakeRoot::new(knows(AccessKeyRow { wrapped_secret, ..AccessKeyRow::default() }));
-        let identities = Identities::new(context.clone(), root.client(&context), key(&context));
+        let identities = Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
         assert_eq!(code(&identities).await, Some(S3ErrorCode::InternalError));
     });
 }
@@ -179,7 +199,8 @@ fn inactive_keys_and_bad_session_tokens_are_refused() {
             (&temporary, Some("t"), 1_000, Some(S3ErrorCode::ExpiredToken)),
         ] {
             let root = FakeRoot::new(knows(row.clone()));
-            let identities = Identities::new(context.clone(), root.client(&context), key(&context));
+            let identities =
+                Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
             let identity = identities.find("AK").await.unwrap();
             let admitted = identity.check_usable(token, UnixMillis(now));
             assert_eq!(admitted.err().map(|error| error.code), expected, "{token:?} at {now}");

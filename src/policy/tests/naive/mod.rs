@@ -45,6 +45,11 @@ pub(crate) struct Requester {
     pub(crate) account: Option<char>,
     /// The user's name. `None` for the account itself.
     pub(crate) user: Option<&'static str>,
+    /// Whether `user` names a role, whose session `s` is the caller.
+    pub(crate) is_role: bool,
+    pub(crate) boundary: Option<Vec<Statement>>,
+    pub(crate) session_policy: Option<Vec<Statement>>,
+    pub(crate) narrowing: Option<Vec<Statement>>,
 }
 
 impl Requester {
@@ -88,8 +93,11 @@ pub(crate) struct Bucket {
     pub(crate) is_public: bool,
 }
 
+pub(crate) const IAM_RESOURCE: &str = "arn:aws:iam::111111111111:user/ab";
 const OBJECT_OWNER_ACTIONS: &[&str] =
     &["s3:GetObject", "s3:GetObjectAcl", "s3:PutObjectAcl", "s3:GetObjectTagging", "s3:PutObjectTagging"];
+/// The level of a rule that names the caller's role. Level 2 outranks it.
+const ROLE_LEVEL: u8 = 3;
 const POLICY_ACTIONS: &[&str] = &["s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"];
 
 /// Returns whether the request is allowed.
@@ -100,7 +108,18 @@ pub(crate) fn may(request: &Request, own_policies: &[Statement], bucket: &Bucket
     let applies = |statement: &&Statement| match_level(statement, request, content) > 0;
     let own_denies = own_policies.iter().filter(|statement| statement.denies).any(|statement| applies(&statement));
     let bucket_denies = bucket.policy.iter().filter(|statement| statement.denies).any(|statement| applies(&statement));
-    if own_denies || bucket_denies && !(is_root && requester.account == Some('a') && of_policy) {
+    let says = |policy: &[Statement], denies: bool| policy.iter().any(|s| s.denies == denies && applies(&s));
+    let permits = |ceiling: &Option<Vec<Statement>>| ceiling.as_ref().is_none_or(|policy| says(policy, false));
+    let ceilings = [&requester.boundary, &requester.session_policy, &requester.narrowing];
+    if ceilings.into_iter().flatten().any(|policy| says(policy, true)) || !permits(&requester.narrowing) {
+        return false;
+    }
+    let is_within = permits(&requester.boundary) && permits(&requester.session_policy);
+    if request.action.starts_with("iam:") {
+        return !own_denies && (is_root || says(own_policies, false) && is_within);
+    }
+    let is_whole_root = is_root && ceilings.into_iter().all(Option::is_none);
+    if own_denies || bucket_denies && !(is_whole_root && requester.account == Some('a') && of_policy) {
         return false;
     }
     if requester.account.is_none() && matches!(content, KeyContent::Upload { .. }) {
@@ -117,11 +136,11 @@ pub(crate) fn may(request: &Request, own_policies: &[Statement], bucket: &Bucket
     let resource_grants = resource_grants(request, bucket, content, governor);
     // Level 2 means that a rule names the caller or everybody, not just the caller's account.
     if requester.account == Some(governor) {
-        return own_allows || resource_grants.contains(&2);
+        return (own_allows || resource_grants.contains(&ROLE_LEVEL)) && is_within || resource_grants.contains(&2);
     }
     let resource_allows =
         if requester.account.is_some() { !resource_grants.is_empty() } else { resource_grants.contains(&2) };
-    resource_allows && (own_allows || requester.account.is_none()) && !of_policy
+    resource_allows && is_within && (own_allows || requester.account.is_none()) && !of_policy
 }
 
 /// Finds the rules that allow the request: statements of the bucket's policy, ACL grants, and the right to abort one's
@@ -205,6 +224,7 @@ fn match_level(statement: &Statement, request: &Request, content: &KeyContent) -
         is_named != (*not == Not::Yes)
     };
     let arn = match request.key {
+        None if request.action.starts_with("iam:") => IAM_RESOURCE.to_owned(),
         None => "arn:aws:s3:::examplebucket".to_owned(),
         Some(key) => format!("arn:aws:s3:::examplebucket/{key}"),
     };
@@ -213,12 +233,15 @@ fn match_level(statement: &Statement, request: &Request, content: &KeyContent) -
         return 0;
     }
     let Some((not, principals)) = &statement.principals else { return 2 };
-    let found =
-        principals.iter().map(|principal| principal_match_level(principal, &request.requester)).max().unwrap_or(0);
+    let found = principals
+        .iter()
+        .map(|principal| principal_match_level(principal, &request.requester))
+        .max_by_key(|level| (*level == 2, *level))
+        .unwrap_or(0);
     match not {
         Not::No => found,
         Not::Yes => {
-            if found == 2 {
+            if found >= 2 {
                 0
             } else {
                 2
@@ -230,7 +253,14 @@ fn match_level(statement: &Statement, request: &Request, content: &KeyContent) -
 fn principal_match_level(named: &str, requester: &Requester) -> u8 {
     let Some(number) = requester.number() else { return if named == "*" { 2 } else { 0 } };
     let is_account = named == number || named == format!("arn:aws:iam::{number}:root");
-    let is_user = requester.user.is_some_and(|user| named == format!("arn:aws:iam::{number}:user/{user}"));
+    let name = requester.user.unwrap_or_default();
+    if requester.is_role && named == format!("arn:aws:iam::{number}:role/{name}") {
+        return ROLE_LEVEL;
+    }
+    let is_user = match requester.is_role {
+        true => named == format!("arn:aws:sts::{number}:assumed-role/{name}/s"),
+        false => named == format!("arn:aws:iam::{number}:user/{name}"),
+    };
     match (named == "*" || is_user, is_account, requester.user) {
         (true, _, _) | (_, true, None) => 2,
         (_, true, Some(_)) => 1,
@@ -255,6 +285,7 @@ fn filled(pattern: &str, request: &Request, content: &KeyContent) -> Option<Stri
 /// Returns the request's values for a condition key.
 fn said(key: &str, request: &Request, content: &KeyContent) -> Vec<String> {
     match (key, content) {
+        ("aws:username", _) if request.requester.is_role => Vec::new(),
         ("aws:username", _) => request.requester.user.iter().map(|user| (*user).to_owned()).collect(),
         ("s3:ExistingObjectTag/t", KeyContent::Object { tag, .. }) => tag.iter().map(|tag| (*tag).to_owned()).collect(),
         _ => {

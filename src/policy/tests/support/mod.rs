@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_policy::{
-    AccessedResource, Acl, AclTarget, Action, BucketAccess, BucketPolicy, BucketRef, ConditionKey, Decision,
-    IdentityPolicy, ObjectState, PolicyError, Principal, Question, RequestContext, Values, decide,
+    AccessedResource, Acl, AclTarget, Action, BucketAccess, BucketPolicy, BucketRef, Ceiling, ConditionKey, Decision,
+    IdentityPolicy, Issuer, ObjectState, PolicyError, Principal, Question, RequestContext, SessionCaller, Values,
+    decide,
 };
 use cairn_types::s3::CannedAcl;
 use cairn_types::{AccountId, BucketName, CanonicalId, ObjectKey};
@@ -40,6 +41,17 @@ pub(crate) fn user(account: char, name: &str) -> Principal {
         name: name.to_owned(),
         user_id: user_id(name),
     }
+}
+
+/// Returns the session `s` of a role.
+pub(crate) fn session(account: char, role: &str) -> Principal {
+    let issuer = Issuer::Role { path: "/".to_owned(), name: role.to_owned(), role_id: "AROA1".to_owned() };
+    Principal::Session(Box::new(SessionCaller {
+        id: canonical(account),
+        account: number(account),
+        name: "s".to_owned(),
+        issuer,
+    }))
 }
 
 pub(crate) fn bucket_name(text: &str) -> BucketName {
@@ -118,12 +130,13 @@ impl RequestContext for Facts {
 pub(crate) struct Caller {
     pub(crate) principal: Principal,
     pub(crate) policies: Vec<Arc<IdentityPolicy>>,
+    pub(crate) ceilings: Vec<Ceiling>,
     pub(crate) facts: Facts,
 }
 
 impl Caller {
     pub(crate) fn new(principal: Principal) -> Self {
-        Self { principal, policies: Vec::new(), facts: Facts::default() }
+        Self { principal, policies: Vec::new(), ceilings: Vec::new(), facts: Facts::default() }
     }
 
     pub(crate) fn anonymous() -> Self {
@@ -160,6 +173,7 @@ impl Caller {
         decide(&Question {
             principal: &self.principal,
             identity_policies: &self.policies,
+            ceilings: &self.ceilings,
             action,
             resource,
             context: &self.facts,

@@ -103,6 +103,10 @@ fn route(
         let operation = parse_first_match(request, RequestPath::S3(address.resource))?;
         return Ok(Routed { operation, namespace: address.namespace, ignored_headers: Vec::new() });
     }
+    // MinIO's SDKs put the parameters of STS into the query.
+    if *head.method == Method::POST && address.resource == Resource::Service && parameters.query.has("Action") {
+        return Ok(Routed { operation: Operation::Sts(super::Sts), namespace: None, ignored_headers: Vec::new() });
+    }
     request.sub_resource = sub_resource(head.method, &address.resource, parameters.query)?;
     let ignored_headers = check_header_names(parameters.headers)?;
     refuse_part_without_upload(request, &address.resource)?;

@@ -1,0 +1,328 @@
+//! Operations on the LDAP directory. A cluster has one, because a sign-in names no account.
+
+use async_trait::async_trait;
+use cairn_iam::store::HolderKind::Ldap;
+use cairn_iam::store::{Transaction, check_authority};
+use cairn_iam::transact;
+use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Perform, PolicyName};
+use cairn_model::identity::documents::DIRECTORY_KIND;
+use cairn_model::identity::draw_id;
+use cairn_model::ldap::{DirectorySettings, Entry, Inquiry, is_filter};
+use cairn_model::limits::LDAP_RECHECK_MAX;
+use cairn_types::record::Record;
+use http::Uri;
+use serde::{Deserialize, Serialize};
+
+use crate::identities::{all, to_change};
+use crate::key::ShownSecret;
+
+const ABOUT: &str = "the LDAP directory";
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LdapSearch {
+    /// The distinguished name below which entries are searched.
+    pub base: String,
+    /// `%s` stands for the login name. In the filter for groups, `%d` stands for the user's distinguished name.
+    pub filter: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct LdapInfo {
+    /// The name of the account in which the users act.
+    pub account: String,
+    pub url: String,
+    pub plain: bool,
+    pub bind_dn: String,
+    pub users: LdapSearch,
+    pub groups: Option<LdapSearch>,
+    pub recheck_seconds: u64,
+    /// Distinguished names with their policies.
+    pub attached: Vec<(String, Vec<String>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct LdapEntry {
+    pub dn: String,
+    pub groups: Vec<String>,
+    pub policies: Vec<String>,
+}
+
+/// Returns the settings of the directory, and the account of its users.
+async fn directory(by: &Administrator) -> Result<(DirectorySettings, Transaction), AdminError> {
+    let settings =
+        Transaction::of_root(&by.model).await?.record::<DirectorySettings>(DIRECTORY_KIND, DIRECTORY_KIND).await?;
+    let settings =
+        settings.ok_or_else(|| AdminError::Refused("there is no directory: run `cairn admin ldap set`".to_owned()))?;
+    let store = Transaction::of(&by.model, &settings.account.digits).await?;
+    Ok((settings, store))
+}
+
+async fn find(by: &Administrator, settings: &DirectorySettings, inquiry: Inquiry<'_>) -> Result<Entry, AdminError> {
+    let (Inquiry::Name(name) | Inquiry::User(name) | Inquiry::SignIn { user_name: name, .. }) = inquiry;
+    by.model
+        .identities()
+        .directory()
+        .ask(settings, inquiry)
+        .await?
+        .ok_or_else(|| AdminError::NotFound(Ldap.entity(name)))
+}
+
+/// Checks that the directory takes the password and shows both bases.
+async fn find_bases(by: &Administrator, settings: &DirectorySettings) -> Result<Entry, AdminError> {
+    if !settings.group_base.is_empty() {
+        find(by, settings, Inquiry::Name(&settings.group_base)).await?;
+    }
+    find(by, settings, Inquiry::Name(&settings.user_base)).await
+}
+
+/// Replaces or removes the settings. Sessions go on only if the account stays the same.
+async fn store_settings(by: &Administrator, mut settings: Option<DirectorySettings>) -> Result<(), AdminError> {
+    let mut root = Transaction::of_root(&by.model).await?;
+    root.require_upgrade()?;
+    let before = transact!(root, {
+        let before: DirectorySettings = root.record(DIRECTORY_KIND, DIRECTORY_KIND).await?.unwrap_or_default();
+        if let Some(settings) = &mut settings {
+            settings.id = if before.account == settings.account {
+                before.id
+            } else {
+                draw_id(&by.model.context().entropy, "", 16)
+            };
+        }
+        root.set(DIRECTORY_KIND, DIRECTORY_KIND, settings.as_ref().map(Record::encode));
+        before.account
+    });
+    by.model.identities().note_change(&before);
+    Ok(())
+}
+
+/// Replaces all settings of the directory. Stores nothing unless the directory answers.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetLdap {
+    /// The account in which the users act.
+    pub account: Option<AccountReference>,
+    /// `ldaps://HOST`, or `ldap://HOST` with StartTLS.
+    pub url: String,
+    /// Whether to use `ldap://` without StartTLS.
+    pub plain: bool,
+    /// Certificate authorities as PEM. Empty for those of the system.
+    pub authority: String,
+    /// The entry as which Cairn searches. Empty for anonymous searches.
+    pub bind_dn: String,
+    pub bind_password: ShownSecret,
+    pub users: LdapSearch,
+    pub groups: Option<LdapSearch>,
+    /// The time after which the groups of a user are checked again: 1 to 300.
+    pub recheck_seconds: u64,
+}
+
+#[async_trait]
+impl Perform for SetLdap {
+    type Answer = LdapInfo;
+
+    fn about(&self) -> String {
+        ABOUT.to_owned()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<LdapInfo, AdminError> {
+        if let Some(fault) = self.fault() {
+            return Err(AdminError::Invalid(fault.to_owned()));
+        }
+        check_authority(&self.authority)?;
+        let (group_base, group_filter) = self.groups.map(|groups| (groups.base, groups.filter)).unwrap_or_default();
+        let mut settings = DirectorySettings {
+            account: by.account(self.account.as_ref()).await?.id,
+            url: self.url,
+            is_plain: self.plain,
+            authority: self.authority,
+            bind_dn: self.bind_dn,
+            user_base: self.users.base,
+            user_filter: self.users.filter,
+            group_base,
+            group_filter,
+            recheck_seconds: self.recheck_seconds,
+            ..DirectorySettings::default()
+        };
+        settings.wrapped_password =
+            by.model.identities().directory().wrap_password(&settings, self.bind_password.expose());
+        find_bases(by, &settings).await?;
+        store_settings(by, Some(settings)).await?;
+        ShowLdap {}.perform(by).await
+    }
+}
+
+impl SetLdap {
+    fn fault(&self) -> Option<&'static str> {
+        let url = self.url.parse::<Uri>().ok().filter(|url| url.path() == "/" && !self.url.contains(['@', '?']));
+        let names_user = |search: &LdapSearch, marks: &[&str]| {
+            !search.base.is_empty()
+                && is_filter(&search.filter)
+                && marks.iter().any(|mark| search.filter.contains(mark))
+        };
+        Some(match url.as_ref().and_then(Uri::scheme_str) {
+            Some("ldaps") if self.plain => "--plain needs a URL with ldap://",
+            scheme if !matches!(scheme, Some("ldap" | "ldaps")) => {
+                "the URL must be ldaps://HOST[:PORT] or ldap://HOST[:PORT]"
+            }
+            _ if self.bind_dn.is_empty() != self.bind_password.expose().is_empty() => {
+                "--bind-dn and --bind-password-file need each other"
+            }
+            _ if !names_user(&self.users, &["%s"]) => "users need a base, and a filter with %s such as (uid=%s)",
+            _ if !self.groups.iter().all(|groups| names_user(groups, &["%s", "%d"])) => {
+                "groups need a base, and a filter with %d or %s such as (member=%d)"
+            }
+            _ if !(1..=LDAP_RECHECK_MAX.as_secs()).contains(&self.recheck_seconds) => {
+                "--recheck must be from 1s to 5min"
+            }
+            _ => return None,
+        })
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShowLdap {}
+
+#[async_trait]
+impl Perform for ShowLdap {
+    type Answer = LdapInfo;
+
+    fn about(&self) -> String {
+        ABOUT.to_owned()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<LdapInfo, AdminError> {
+        let (settings, store) = directory(by).await?;
+        Ok(LdapInfo {
+            attached: all(&store, Ldap, |entry| (entry.name, entry.row.policies)).await?,
+            account: store.account.row.name,
+            url: settings.url,
+            plain: settings.is_plain,
+            bind_dn: settings.bind_dn,
+            users: LdapSearch { base: settings.user_base, filter: settings.user_filter },
+            groups: Some(LdapSearch { base: settings.group_base, filter: settings.group_filter })
+                .filter(|groups| !groups.base.is_empty()),
+            recheck_seconds: settings.recheck_seconds,
+        })
+    }
+}
+
+/// Removes the directory and ends the sessions of its users. The attachments stay.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UnsetLdap {}
+
+#[async_trait]
+impl Perform for UnsetLdap {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        ABOUT.to_owned()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        store_settings(by, None).await.map(|()| Done {})
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TestLdap {
+    /// A login name. Without one, the answer shows the base of the users.
+    pub user: Option<String>,
+}
+
+#[async_trait]
+impl Perform for TestLdap {
+    type Answer = LdapEntry;
+
+    fn about(&self) -> String {
+        ABOUT.to_owned()
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<LdapEntry, AdminError> {
+        let (settings, store) = directory(by).await?;
+        let entry = match &self.user {
+            Some(name) => find(by, &settings, Inquiry::User(name)).await?,
+            None => find_bases(by, &settings).await?,
+        };
+        let granted = store.grants_of(Ldap, entry.names()).await?.policies;
+        Ok(LdapEntry {
+            dn: entry.dn,
+            groups: entry.groups,
+            policies: granted.into_iter().map(|policy| policy.name).collect(),
+        })
+    }
+}
+
+/// Attaches a policy to an entry, which the directory must have.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AttachLdapPolicy {
+    pub policy: PolicyName,
+    /// The distinguished name of a user or group.
+    pub dn: String,
+}
+
+#[async_trait]
+impl Perform for AttachLdapPolicy {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        format!("policy '{}', {}", self.policy, Ldap.entity(&self.dn))
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let (settings, mut store) = directory(by).await?;
+        let dn = find(by, &settings, Inquiry::Name(&self.dn)).await?.dn;
+        if [&settings.user_base, &settings.group_base].iter().any(|base| base.to_lowercase() == dn) {
+            return Err(AdminError::Invalid("a base passes no policy on: name a user or a group".to_owned()));
+        }
+        transact!(store, {
+            let mut entry = store.find_or_create(Ldap, &dn).await?;
+            entry.attach(&store.policy_to_attach(self.policy.as_str()).await?)?;
+            store.put(&entry);
+        });
+        Ok(Done {})
+    }
+}
+
+/// Detaches a policy. With the name that `ldap/show` lists, this works without the directory.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DetachLdapPolicy {
+    /// The account of the policy. `None` means the directory's account.
+    pub account: Option<AccountReference>,
+    pub policy: PolicyName,
+    /// The distinguished name of a user or group.
+    pub dn: String,
+}
+
+#[async_trait]
+impl Perform for DetachLdapPolicy {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        format!("policy '{}', {}", self.policy, Ldap.entity(&self.dn))
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let mut store =
+            if self.account.is_some() { to_change(by, self.account.as_ref()).await? } else { directory(by).await?.1 };
+        let dn = match store.find_holder(Ldap, &self.dn.to_lowercase()).await? {
+            Some(entry) => entry.name,
+            None => find(by, &directory(by).await?.0, Inquiry::Name(&self.dn)).await?.dn,
+        };
+        transact!(store, {
+            let mut entry = store.holder(Ldap, &dn).await?;
+            entry.detach_by_short_name(self.policy.as_str())?;
+            if entry.row.policies.is_empty() {
+                store.delete(&entry).await?;
+            } else {
+                store.put(&entry);
+            }
+        });
+        Ok(Done {})
+    }
+}

@@ -1,0 +1,152 @@
+//! Operations on OpenID Connect providers.
+//!
+//! Every account can add the same provider, but a call without a role names no account. So only an administrator sets
+//! the default role, and the account `root` stores it.
+
+use async_trait::async_trait;
+use cairn_iam::store::{Cursor, HolderKind, Transaction, provider_name};
+use cairn_iam::transact;
+use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
+use cairn_model::identity::documents::{DEFAULT_ROLE_KIND, PROVIDER_KIND};
+use serde::{Deserialize, Serialize};
+
+use crate::identities::{to_change, to_read};
+
+#[derive(Serialize, Deserialize)]
+pub struct ProviderList {
+    pub providers: Vec<ProviderInfo>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ProviderInfo {
+    pub url: String,
+    pub arn: String,
+    pub client_ids: Vec<String>,
+    pub has_authority: bool,
+    /// The ARN of the role for calls that name none.
+    pub default_role: Option<String>,
+}
+
+async fn describe(store: &Transaction, url: &str) -> Result<ProviderInfo, AdminError> {
+    let (provider, root) = (store.provider(url).await?, Transaction::of_root(&store.model).await?);
+    Ok(ProviderInfo {
+        url: provider.url,
+        arn: store.arn_of_provider(url),
+        client_ids: provider.client_ids,
+        has_authority: !provider.authority.is_empty(),
+        default_role: root.text(DEFAULT_ROLE_KIND, provider_name(url)).await?,
+    })
+}
+
+/// Sets the default role. `None` removes it if it is a role of the account `store`.
+async fn set_default_role(store: &Transaction, url: &str, arn: Option<String>) -> Result<(), AdminError> {
+    let (mut root, name) = (Transaction::of_root(&store.model).await?, provider_name(url));
+    transact!(root, {
+        let before = root.text(DEFAULT_ROLE_KIND, name).await?;
+        if arn.is_some() || before.is_some_and(|arn| arn.starts_with(&store.arn(""))) {
+            root.set(DEFAULT_ROLE_KIND, name, arn.clone().map(Into::into));
+        }
+    });
+    Ok(())
+}
+
+/// Adds a provider, or changes the settings that the request names.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetProvider {
+    pub account: Option<AccountReference>,
+    /// The issuer of the tokens.
+    pub url: String,
+    pub client_ids: Option<Vec<String>>,
+    /// Certificate authorities as PEM. Empty for those of the system.
+    pub authority: Option<String>,
+    /// The name of the role for calls that name none. Empty removes it.
+    pub default_role: Option<String>,
+}
+
+#[async_trait]
+impl Perform for SetProvider {
+    type Answer = ProviderInfo;
+
+    fn about(&self) -> String {
+        Entity::Named(PROVIDER_KIND, self.url.clone()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<ProviderInfo, AdminError> {
+        // The default role belongs to this region, so it can be set for the copy of a carried account too.
+        let mut store = to_read(by, self.account.as_ref()).await?;
+        let role = match self.default_role.as_deref() {
+            None | Some("") => None,
+            Some(name) => Some(store.arn_of(&store.holder(HolderKind::Role, name).await?)),
+        };
+        transact!(store, {
+            let before = store.find_provider(&self.url).await?.filter(|provider| provider.url == self.url);
+            let mut provider = match before.clone() {
+                Some(provider) => provider,
+                None if self.client_ids.is_none() => {
+                    return Err(AdminError::Invalid("a new provider needs --client-id".to_owned()));
+                }
+                None => store.new_provider(&self.url).await?,
+            };
+            provider.client_ids = self.client_ids.clone().unwrap_or(provider.client_ids);
+            provider.authority = self.authority.clone().unwrap_or(provider.authority);
+            if before.as_ref() != Some(&provider) {
+                store.put_provider(&provider)?;
+            }
+        });
+        if self.default_role.is_some() {
+            set_default_role(&store, &self.url, role)
+                .await
+                .map_err(|error| error.after("the provider was stored".to_owned()))?;
+        }
+        describe(&store, &self.url).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListProviders {
+    pub account: Option<AccountReference>,
+}
+
+#[async_trait]
+impl Perform for ListProviders {
+    type Answer = ProviderList;
+
+    fn about(&self) -> String {
+        Entity::Named(PROVIDER_KIND, "*".to_owned()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<ProviderList, AdminError> {
+        let store = to_read(by, self.account.as_ref()).await?;
+        let (mut names, mut providers) = (Cursor::new(PROVIDER_KIND, ""), Vec::new());
+        while let Some((name, _)) = names.next(&store).await? {
+            providers.push(describe(&store, &name).await?);
+        }
+        Ok(ProviderList { providers })
+    }
+}
+
+/// Deletes a provider. Sessions that began with its tokens go on until their role is revoked.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteProvider {
+    pub account: Option<AccountReference>,
+    pub url: String,
+}
+
+#[async_trait]
+impl Perform for DeleteProvider {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        Entity::Named(PROVIDER_KIND, self.url.clone()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        set_default_role(&store, &self.url, None).await?;
+        transact!(store, store.delete_provider(&store.provider(&self.url).await?));
+        Ok(Done {})
+    }
+}

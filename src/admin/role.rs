@@ -1,0 +1,166 @@
+//! Operations on roles.
+
+use async_trait::async_trait;
+use cairn_iam::store::HolderKind::Role;
+use cairn_iam::store::{Holder, Transaction};
+use cairn_iam::transact;
+use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Perform, RoleName, UserPath};
+use serde::{Deserialize, Serialize};
+
+use crate::group::HolderLine;
+use crate::identities::{all, to_change, to_read};
+
+#[derive(Serialize, Deserialize)]
+pub struct RoleList {
+    pub roles: Vec<HolderLine>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct RoleInfo {
+    #[serde(flatten)]
+    pub role: HolderLine,
+    /// The trust policy as JSON text.
+    pub trust: String,
+    pub session_seconds_max: u64,
+    /// The name of the permissions boundary, or empty.
+    pub boundary: String,
+}
+
+impl RoleInfo {
+    fn of(store: &Transaction, role: Holder) -> Result<Self, AdminError> {
+        Ok(Self {
+            trust: role.trust_text()?,
+            session_seconds_max: role.row.role.session_seconds_max,
+            boundary: role.row.boundary.clone(),
+            role: HolderLine::of(store, role),
+        })
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CreateRole {
+    pub account: Option<AccountReference>,
+    pub name: RoleName,
+    pub path: UserPath,
+    /// The trust policy as JSON text.
+    pub trust: String,
+    /// The longest session. A new role has 3,600 seconds by default.
+    pub session_seconds_max: Option<u64>,
+    /// Whether to change an existing role of this name. It keeps its path, policies and sessions.
+    pub replace: bool,
+}
+
+#[async_trait]
+impl Perform for CreateRole {
+    type Answer = RoleInfo;
+
+    fn about(&self) -> String {
+        Role.entity(self.name.as_str()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RoleInfo, AdminError> {
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        let role = transact!(store, {
+            let mut role = match store.find_holder(Role, self.name.as_str()).await? {
+                Some(role) if self.replace => role,
+                _ => store.create(Role, self.name.as_str(), &self.path).await?,
+            };
+            store.set_trust(&mut role, &self.trust).await?;
+            role.set_session_seconds(self.session_seconds_max.unwrap_or(role.row.role.session_seconds_max))?;
+            store.put(&role);
+            role
+        });
+        RoleInfo::of(&store, role)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListRoles {
+    pub account: Option<AccountReference>,
+}
+
+#[async_trait]
+impl Perform for ListRoles {
+    type Answer = RoleList;
+
+    fn about(&self) -> String {
+        Role.entity("*").of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RoleList, AdminError> {
+        let store = to_read(by, self.account.as_ref()).await?;
+        Ok(RoleList { roles: all(&store, Role, |role| HolderLine::of(&store, role)).await? })
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShowRole {
+    pub account: Option<AccountReference>,
+    pub name: RoleName,
+}
+
+#[async_trait]
+impl Perform for ShowRole {
+    type Answer = RoleInfo;
+
+    fn about(&self) -> String {
+        Role.entity(self.name.as_str()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<RoleInfo, AdminError> {
+        let store = to_read(by, self.account.as_ref()).await?;
+        RoleInfo::of(&store, store.holder(Role, self.name.as_str()).await?)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteRole {
+    pub account: Option<AccountReference>,
+    pub name: RoleName,
+}
+
+#[async_trait]
+impl Perform for DeleteRole {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        Role.entity(self.name.as_str()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        transact!(store, store.delete(&store.holder(Role, self.name.as_str()).await?).await?);
+        Ok(Done {})
+    }
+}
+
+/// Ends the sessions of a role within 5 seconds. Trusted callers can begin new ones.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RevokeRole {
+    pub account: Option<AccountReference>,
+    pub name: RoleName,
+}
+
+#[async_trait]
+impl Perform for RevokeRole {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        Role.entity(self.name.as_str()).of(self.account.as_ref())
+    }
+
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        transact!(store, {
+            let mut role = store.holder(Role, self.name.as_str()).await?;
+            role.row.role.revocations += 1;
+            store.put(&role);
+        });
+        Ok(Done {})
+    }
+}

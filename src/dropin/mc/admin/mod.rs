@@ -1,0 +1,67 @@
+//! `mc admin`: the commands of set-up scripts.
+
+mod policy;
+mod server;
+mod service_account;
+mod user;
+
+use anyhow::{Context as _, Result, bail};
+use clap::Subcommand;
+use http::Method;
+use serde_json::{Map, Value};
+
+use self::policy::Policy;
+use self::server::call;
+use self::service_account::ServiceAccount;
+use self::user::{Group, User};
+use super::aliases::Aliases;
+use super::location::Remote;
+use super::report;
+
+#[derive(Subcommand)]
+pub(super) enum Admin {
+    /// Prints the state of a server as JSON
+    Info { alias: String },
+    /// Manages users
+    #[command(subcommand)]
+    User(User),
+    /// Manages groups
+    #[command(subcommand)]
+    Group(Group),
+    /// Manages policies
+    #[command(subcommand)]
+    Policy(Policy),
+    /// Manages service accounts: further keys of a user
+    #[command(subcommand)]
+    Accesskey(ServiceAccount),
+    #[command(external_subcommand)]
+    Other(Vec<String>),
+}
+
+impl Admin {
+    pub(super) async fn run(self, aliases: &Aliases) -> Result<()> {
+        match self {
+            Self::Info { alias } => info(aliases, &alias).await,
+            Self::User(command) => command.run(aliases).await,
+            Self::Group(command) => command.run(aliases).await,
+            Self::Policy(command) => command.run(aliases).await,
+            Self::Accesskey(command) => command.run(aliases).await,
+            Self::Other(words) => bail!(
+                "this mc lacks `mc admin {}`. Run `cairn admin` in the server's container: see \"Coming from MinIO\" in \
+                 docs/start/from-minio.md",
+                words[0]
+            ),
+        }
+    }
+}
+
+async fn info(aliases: &Aliases, alias: &str) -> Result<()> {
+    let text = aliases.remote(alias)?.client.text(call(Method::GET, "info")).await?;
+    if !report::is_json() {
+        return report::document(&text);
+    }
+    // The real `mc` puts the state into `info`. Scripts for Cairn's `mc` find its fields at the top.
+    let mut fields: Map<String, Value> = serde_json::from_str(&text).context("the server's answer is unexpected")?;
+    fields.insert("info".into(), fields.clone().into());
+    report::silent_success(fields.into())
+}

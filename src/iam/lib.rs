@@ -1,0 +1,59 @@
+//! Users, groups, roles and policies, and three doors to them: IAM, STS, and the admin calls of MinIO's tools.
+//!
+//! [`store`] has the rules. The doors only read requests, check rights and write answers. `cairn-admin` is a fourth
+//! door.
+//!
+//! # Invariants
+//! A change is one command of the root shard, so no race leaves a name dangling. STS writes nothing. No call makes an
+//! administrator, unless an administrator sends it. No error or log line quotes a secret, password or token (X5).
+//!
+//! # Cancel safety
+//! A command that was sent to the root shard takes effect even if the client disconnects.
+//!
+//! # Limits
+//! [`limits`].
+//!
+//! # Not here
+//! Signatures (`cairn-gateway`), decisions (`cairn-policy`), tokens and the LDAP client (`cairn-model`).
+
+mod api;
+mod call;
+pub mod explain;
+mod json_text;
+pub mod limits;
+pub mod minio;
+mod oidc;
+mod parameters;
+pub mod store;
+mod sts;
+
+use cairn_model::Model;
+use cairn_runtime::boxed;
+use cairn_s3::S3Error;
+use cairn_s3::operation::{QueryApi, QueryOutput};
+
+pub use call::QueryCall;
+pub use parameters::Parameters;
+
+/// Answers the calls about identities that arrive at the S3 port of one gateway.
+pub struct Iam {
+    model: Model,
+    provider_keys: oidc::ProviderKeys,
+    derivations: minio::Derivations,
+}
+
+impl Iam {
+    pub fn new(model: Model) -> Self {
+        Self { model, provider_keys: oidc::ProviderKeys::default(), derivations: minio::Derivations::default() }
+    }
+
+    /// Authorises and answers a call to IAM or STS.
+    #[boxed]
+    pub async fn answer<'a>(&'a self, api: QueryApi, call: QueryCall<'a>) -> Result<QueryOutput, S3Error> {
+        let (action, result) = match api {
+            QueryApi::Iam => Box::pin(api::answer(&self.model, call)).await?,
+            QueryApi::Sts => Box::pin(sts::answer(self, call)).await?,
+        };
+        Ok(QueryOutput { api, action, result, request_id: call.request_id.to_owned() })
+    }
+}

@@ -1,0 +1,192 @@
+//! The admin calls with which MinIO's tools manage users, groups, policies and service accounts. They work on the
+//! administrator's own account.
+//!
+//! # Invariants
+//! A set-up script may run twice: a call that finds its result in place succeeds. No key is derived before the caller
+//! is known to be an administrator, and only one at a time.
+
+pub mod cipher;
+mod dialect;
+mod policies;
+mod service_accounts;
+mod users;
+
+use std::sync::Arc;
+
+use cairn_model::admin::AdminError;
+use cairn_model::identity::{ChosenPair, Identity, KeyPair};
+use cairn_runtime::{boxed, files};
+use cairn_s3::auth::SecretKey;
+use cairn_s3::{S3Error, S3ErrorCode};
+use futures::future::BoxFuture;
+use http::{Method, StatusCode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use self::Secrecy::{Answer, Both, Neither, Request};
+use crate::parameters::pairs;
+use crate::store::Transaction;
+use crate::{Iam, transact};
+
+/// The answer as JSON. `Null` stands for an empty body.
+type Outcome = Result<Value, AdminError>;
+
+/// The bodies of a call that are encrypted.
+#[derive(Clone, Copy)]
+enum Secrecy {
+    Neither,
+    Request,
+    Answer,
+    Both,
+}
+
+pub struct Route {
+    method: Method,
+    name: &'static str,
+    secrecy: Secrecy,
+    status: StatusCode,
+    run: for<'a> fn(Call<'a>) -> BoxFuture<'a, Outcome>,
+}
+
+macro_rules! routes {
+    ($($method:ident $name:literal, $secrecy:ident, $status:ident, $function:ident;)+) => {
+        static ROUTES: &[Route] = &[$(Route {
+            method: Method::$method,
+            name: $name,
+            secrecy: $secrecy,
+            status: StatusCode::$status,
+            run: |call| Box::pin(call.$function()),
+        },)+];
+    };
+}
+
+routes! {
+    PUT "add-user", Request, OK, add_user;
+    DELETE "remove-user", Neither, OK, remove_user;
+    GET "list-users", Answer, OK, list_users;
+    GET "user-info", Neither, OK, show_user;
+    PUT "set-user-status", Neither, OK, set_user_status;
+    PUT "update-group-members", Neither, OK, update_members;
+    GET "group", Neither, OK, show_group;
+    GET "groups", Neither, OK, list_groups;
+    PUT "add-canned-policy", Neither, OK, add_policy;
+    DELETE "remove-canned-policy", Neither, OK, remove_policy;
+    GET "info-canned-policy", Neither, OK, show_policy;
+    GET "list-canned-policies", Neither, OK, list_policies;
+    POST "idp/builtin/policy/attach", Both, OK, attach;
+    POST "idp/builtin/policy/detach", Both, OK, detach;
+    PUT "set-user-or-group-policy", Neither, OK, set_policies;
+    PUT "add-service-account", Both, OK, add_service_account;
+    GET "info-service-account", Answer, OK, show_service_account;
+    GET "info-access-key", Answer, OK, show_service_account;
+    POST "update-service-account", Request, NO_CONTENT, update_service_account;
+    DELETE "delete-service-account", Neither, NO_CONTENT, delete_service_account;
+    GET "list-service-accounts", Answer, OK, list_service_accounts;
+    GET "list-access-keys-bulk", Answer, OK, list_service_accounts_of_users;
+}
+
+impl Route {
+    /// Finds the call whose path ends with `name`, such as `add-user`.
+    pub fn find(method: &Method, name: &str) -> Option<&'static Self> {
+        ROUTES.iter().find(|route| route.method == method && route.name == name)
+    }
+}
+
+/// A call whose signature is verified, and whose caller is an administrator.
+pub struct AdminCall<'a> {
+    pub route: &'static Route,
+    pub administrator: &'a Identity,
+    pub query: &'a str,
+    pub body: &'a [u8],
+}
+
+/// Lets one derivation of a key run at a time.
+#[derive(Default)]
+pub(crate) struct Derivations(Arc<tokio::sync::Mutex<()>>);
+
+impl Derivations {
+    async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, S3Error> {
+        // The work holds the lock, because it goes on if the client leaves.
+        let turn = Arc::clone(&self.0).lock_owned().await;
+        let finished = files::blocking(async move { (work(), turn) }).await;
+        finished.map(|(result, _)| result).map_err(|_| S3ErrorCode::InternalError.into())
+    }
+}
+
+impl Iam {
+    #[boxed]
+    pub async fn answer_minio<'a>(&'a self, call: AdminCall<'a>) -> Result<(StatusCode, Vec<u8>), S3Error> {
+        let AdminCall { route, administrator, query, body } = call;
+        let query: Vec<_> = pairs(query).collect::<Option<_>>().ok_or(S3ErrorCode::InvalidURI)?;
+        let mut store = Transaction::of_root(&self.model).await?;
+        store.require_upgrade()?;
+        let (mut body, secret) = (body.to_vec(), administrator.secret().clone());
+        if matches!(route.secrecy, Request | Both) {
+            let secret = secret.clone();
+            let plain = self.derivations.run(move || cipher::decrypt(secret.expose(), &body)).await?;
+            body = plain
+                .ok_or_else(|| AdminError::Invalid("the body cannot be decrypted with your secret key".to_owned()))?;
+        }
+        let own_key = administrator.key().map_or("", |key| &key.id);
+        let answer =
+            transact!(store, (route.run)(Call { store: &mut store, own_key, query: &query, body: &body }).await?);
+        if route.method != Method::GET {
+            let about = query.iter().find(|(name, _)| ["accessKey", "name", "userOrGroup"].contains(&name.as_str()));
+            let about = about.map(|(_, value)| value);
+            tracing::info!(
+                operation = route.name,
+                about,
+                credential = own_key,
+                "administrative operation of MinIO done"
+            );
+        }
+        let mut answer = if answer.is_null() { Vec::new() } else { answer.to_string().into_bytes() };
+        if matches!(route.secrecy, Answer | Both) {
+            let entropy = self.model.context().entropy.clone();
+            answer = self.derivations.run(move || cipher::encrypt(secret.expose(), &entropy, &answer)).await?;
+        }
+        Ok((route.status, answer))
+    }
+}
+
+/// One attempt of a call.
+struct Call<'a> {
+    store: &'a mut Transaction,
+    /// The administrator's access key, which MinIO's tools take for the name of a user.
+    own_key: &'a str,
+    query: &'a [(String, String)],
+    body: &'a [u8],
+}
+
+impl<'a> Call<'a> {
+    /// Returns an empty text for a missing parameter.
+    fn parameter(&self, wanted: &str) -> &'a str {
+        self.query.iter().find(|(name, _)| name == wanted).map_or("", |(_, value)| value)
+    }
+
+    /// Drops the parser's message, which could quote a secret.
+    fn document<T: DeserializeOwned>(&self) -> Result<T, AdminError> {
+        serde_json::from_slice(self.body)
+            .map_err(|_| AdminError::Invalid("the body is not the JSON document of this call".to_owned()))
+    }
+}
+
+/// Checks the form of a pair. A weak secret passes, because the script that has it must keep working.
+fn chosen(pair: ChosenPair<'_>) -> Result<KeyPair, AdminError> {
+    let fault = pair.access_key_fault().map(|fault| format!("the access key {fault}"));
+    if let Some(fault) = fault.or_else(|| pair.secret_fault().map(|fault| format!("the secret key {fault}"))) {
+        return Err(AdminError::BadKeyPair(fault));
+    }
+    if pair.weakness().is_some() {
+        tracing::warn!("`mc admin` has set a secret key that is easy to guess");
+    }
+    Ok(KeyPair { access_key: pair.access_key.to_owned(), secret: SecretKey::new(pair.secret_key.to_owned()) })
+}
+
+fn is_enabled(status: &str) -> Result<bool, AdminError> {
+    match status {
+        "on" | "enabled" => Ok(true),
+        "off" | "disabled" => Ok(false),
+        _ => Err(AdminError::Invalid("the status must be enabled or disabled".to_owned())),
+    }
+}

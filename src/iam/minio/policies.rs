@@ -1,0 +1,134 @@
+//! `mc admin policy`, and the five policies that every MinIO has.
+
+use cairn_catalog::rows::POLICY_KIND;
+use cairn_model::admin::{AdminError, Entity, PolicyName};
+use cairn_model::identity::{BUILT_IN_PREFIX, policy_allowing};
+use cairn_runtime::boxed;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::dialect::in_own_dialect;
+use super::{Call, Outcome};
+use crate::store::HolderKind::{Group, User};
+use crate::store::{Cursor, Holder, ManagedPolicy, Transaction};
+
+/// Cairn has no `admin:` actions, and the use of a KMS key needs no `Allow`. So both kinds grant nothing.
+const CANNED: [(&str, &[&str]); 5] = [
+    ("consoleAdmin", &["admin:*", "kms:*", "s3:*"]),
+    ("diagnostics", &["admin:Prometheus", "admin:ServerInfo", "admin:ServerTrace"]),
+    // On MinIO, `s3:GetObject` covers versions too.
+    ("readonly", &["s3:GetBucketLocation", "s3:GetObject", "s3:GetObjectVersion"]),
+    ("readwrite", &["s3:*"]),
+    ("writeonly", &["s3:PutObject"]),
+];
+
+fn canned(name: &str) -> Option<String> {
+    let (_, actions) = CANNED.iter().find(|(known, _)| *known == name)?;
+    Some(policy_allowing(actions).replace(r#"["*"]"#, r#"["arn:aws:s3:::*"]"#))
+}
+
+impl Transaction {
+    /// Returns the policy that an administrator means: the account's own, else a built-in one, else one of MinIO's
+    /// five. That one becomes a policy of the account.
+    #[boxed]
+    pub async fn policy_to_attach(&mut self, name: &str) -> Result<ManagedPolicy, AdminError> {
+        for name in [name, &format!("{BUILT_IN_PREFIX}{name}")] {
+            if let Some(policy) = self.find_policy(name).await? {
+                return Ok(policy);
+            }
+        }
+        if let Some(document) = canned(name) {
+            self.set_policy_text(&PolicyName::parse(name)?, &document).await?;
+        }
+        self.policy(name).await
+    }
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Attachment {
+    policies: Vec<String>,
+    user: String,
+    group: String,
+}
+
+impl Call<'_> {
+    pub(super) async fn add_policy(self) -> Outcome {
+        let name = PolicyName::parse(self.parameter("name"))?;
+        self.store.set_policy_text(&name, &in_own_dialect(name.as_str(), self.body)?).await?;
+        Ok(Value::Null)
+    }
+
+    pub(super) async fn remove_policy(self) -> Outcome {
+        if let Some(policy) = self.store.find_policy(self.parameter("name")).await? {
+            self.store.delete_policy(&policy).await?;
+        }
+        Ok(Value::Null)
+    }
+
+    pub(super) async fn show_policy(self) -> Outcome {
+        let name = self.parameter("name");
+        let document = self.store.text(POLICY_KIND, name).await?.or_else(|| canned(name));
+        let policy = parsed(document.ok_or_else(|| AdminError::NotFound(Entity::Policy(name.to_owned())))?.as_bytes());
+        Ok(if self.parameter("v") == "2" { json!({"PolicyName": name, "Policy": policy}) } else { policy })
+    }
+
+    pub(super) async fn list_policies(self) -> Outcome {
+        let mut all: Map<_, _> = CANNED
+            .iter()
+            .filter_map(|(name, _)| Some(((*name).to_owned(), parsed(canned(name)?.as_bytes()))))
+            .collect();
+        let mut own = Cursor::new(POLICY_KIND, "");
+        while let Some((name, document)) = own.next(self.store).await? {
+            all.insert(name, parsed(&document));
+        }
+        Ok(all.into())
+    }
+
+    async fn attachment(&self) -> Result<(Holder, Vec<String>), AdminError> {
+        let Attachment { policies, user, group } = self.document()?;
+        if user.is_empty() == group.is_empty() || policies.is_empty() {
+            return Err(AdminError::Invalid("name at least one policy, and either a user or a group".to_owned()));
+        }
+        let (kind, name) = if group.is_empty() { (User, user) } else { (Group, group) };
+        Ok((self.store.holder(kind, &name).await?, policies))
+    }
+
+    pub(super) async fn attach(self) -> Outcome {
+        let (mut holder, names) = self.attachment().await?;
+        for name in &names {
+            holder.attach(&self.store.policy_to_attach(name).await?)?;
+        }
+        self.store.put(&holder);
+        Ok(json!({"policiesAttached": names, "updatedAt": self.store.now().to_string()}))
+    }
+
+    pub(super) async fn detach(self) -> Outcome {
+        let (mut holder, names) = self.attachment().await?;
+        for name in &names {
+            // A repeated call succeeds, but a misspelled name must not pass for a revocation.
+            if holder.detach_by_short_name(name).is_err() && canned(name).is_none() {
+                self.store.policy_to_attach(name).await?;
+            }
+        }
+        self.store.put(&holder);
+        Ok(json!({"policiesDetached": names, "updatedAt": self.store.now().to_string()}))
+    }
+
+    pub(super) async fn set_policies(self) -> Outcome {
+        let kind = if self.parameter("isGroup") == "true" { Group } else { User };
+        let mut holder = self.store.holder(kind, self.parameter("userOrGroup")).await?;
+        holder.row.policies.clear();
+        for name in self.parameter("policyName").split(',') {
+            if !name.trim().is_empty() {
+                holder.attach(&self.store.policy_to_attach(name.trim()).await?)?;
+            }
+        }
+        self.store.put(&holder);
+        Ok(Value::Null)
+    }
+}
+
+fn parsed(document: &[u8]) -> Value {
+    serde_json::from_slice(document).unwrap_or_default()
+}

@@ -1,0 +1,185 @@
+//! `mc admin user svcacct` and `mc admin accesskey`.
+
+use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, ServiceAccount};
+use cairn_model::admin::{AdminError, Entity};
+use cairn_model::identity::{ChosenPair, KeyPair};
+use cairn_policy::IdentityPolicy;
+use cairn_s3::header::parse_iso_date;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::dialect::in_own_dialect;
+use super::{Call, Outcome, chosen, is_enabled};
+use crate::limits::NARROWING_CHARACTERS_MAX;
+use crate::store::HolderKind::User;
+use crate::store::{check_description, check_size};
+
+/// The body of a creation, and under the aliases that of an update. An empty field changes nothing.
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct Settings {
+    target_user: String,
+    access_key: String,
+    #[serde(alias = "newSecretKey")]
+    secret_key: String,
+    #[serde(alias = "newPolicy")]
+    policy: Value,
+    #[serde(alias = "newName")]
+    name: String,
+    #[serde(alias = "newDescription")]
+    description: String,
+    #[serde(alias = "newExpiration")]
+    expiration: Option<String>,
+    new_status: String,
+}
+
+impl Call<'_> {
+    /// Returns the user in the rows of keys: empty for a key of the administrator.
+    async fn owner(&self, name: &str) -> Result<String, AdminError> {
+        if name.is_empty() || name == self.own_key {
+            return Ok(String::new());
+        }
+        Ok(self.store.holder(User, name).await?.name)
+    }
+
+    async fn service_account(&self, id: &str) -> Result<AccessKeyRow, AdminError> {
+        let row = Some(self.store.key(id).await?).filter(|row| row.service.is_some());
+        row.ok_or_else(|| AdminError::NotFound(Entity::Named("service account", id.to_owned())))
+    }
+
+    pub(super) async fn add_service_account(self) -> Outcome {
+        let settings: Settings = self.document()?;
+        let (owner, drawn) =
+            (self.owner(&settings.target_user).await?, KeyPair::generate(&self.store.model.context().entropy));
+        let pair = chosen(ChosenPair {
+            access_key: if settings.access_key.is_empty() { &drawn.access_key } else { &settings.access_key },
+            secret_key: if settings.secret_key.is_empty() { drawn.secret.expose() } else { &settings.secret_key },
+        })?;
+        let id = &pair.access_key;
+        let row = match self.store.find_key(id).await? {
+            None => {
+                self.store.add_key(&owner, &pair, Some(self.changed(ServiceAccount::default(), &settings)?)).await?
+            }
+            Some(mut row)
+                if row.account == self.store.account.id
+                    && row.user == owner
+                    && row.service.is_some()
+                    && self.store.has_secret(id, &row, &pair.secret) =>
+            {
+                row.service = Some(self.changed(row.service.take().unwrap_or_default(), &settings)?);
+                self.store.put_key(id, row.clone()).await.map(|()| row)?
+            }
+            Some(_) => return Err(AdminError::KeyDiffers { id: id.clone(), how: "with another owner or secret" }),
+        };
+        let expiration = row.service.and_then(|service| service.expires).unwrap_or_default().to_string();
+        Ok(json!({"credentials": {"accessKey": id, "secretKey": pair.secret.expose(), "expiration": expiration}}))
+    }
+
+    pub(super) async fn update_service_account(self) -> Outcome {
+        let (id, mut settings) = (self.parameter("accessKey"), self.document::<Settings>()?);
+        let mut row = self.service_account(id).await?;
+        let mut service = row.service.take().unwrap_or_default();
+        if settings.policy == json!({}) {
+            (settings.policy, service.policy) = (Value::Null, String::new());
+        }
+        row.service = Some(self.changed(service, &settings)?);
+        if !settings.secret_key.is_empty() {
+            self.store.set_secret(
+                id,
+                &mut row,
+                &chosen(ChosenPair { access_key: id, secret_key: &settings.secret_key })?.secret,
+            );
+        }
+        if !settings.new_status.is_empty() {
+            row.state =
+                if is_enabled(&settings.new_status)? { AccessKeyState::Active } else { AccessKeyState::Inactive };
+        }
+        self.store.put_key(id, row).await.map(|()| Value::Null)
+    }
+
+    fn changed(&self, mut service: ServiceAccount, settings: &Settings) -> Result<ServiceAccount, AdminError> {
+        if !settings.policy.is_null() {
+            service.policy = in_own_dialect("of a service account", settings.policy.to_string().as_bytes())?;
+            check_size(&service.policy, NARROWING_CHARACTERS_MAX, "the policy of a service account")?;
+            IdentityPolicy::parse(service.policy.as_bytes()).map_err(AdminError::BadPolicy)?;
+        }
+        for (stored, sent) in [(&mut service.name, &settings.name), (&mut service.description, &settings.description)] {
+            if !sent.is_empty() {
+                *stored = check_description(sent)?;
+            }
+        }
+        // MinIO's tools write "never" as Go's zero time, or as the start of 1970.
+        if let Some(text) = settings.expiration.as_ref().filter(|text| !text.starts_with("0001-")) {
+            let time = parse_iso_date(text)
+                .filter(|time| time.0 == 0 || *time > self.store.now() || Some(*time) == service.expires);
+            let time = time.ok_or_else(|| AdminError::Invalid("the expiry must be a time in the future".to_owned()))?;
+            service.expires = Some(time).filter(|time| time.0 > 0);
+        }
+        Ok(service)
+    }
+
+    pub(super) async fn delete_service_account(self) -> Outcome {
+        let id = self.parameter("accessKey");
+        let row = self.service_account(id).await?;
+        self.store.delete_key(id, &row).await.map(|()| Value::Null)
+    }
+
+    pub(super) async fn show_service_account(self) -> Outcome {
+        let id = self.parameter("accessKey");
+        Ok(self.describe(id, &self.service_account(id).await?).unwrap_or_default())
+    }
+
+    pub(super) async fn list_service_accounts(self) -> Outcome {
+        let accounts = self.describe_all(self.parameter("user")).await?;
+        Ok(json!({"accounts": accounts}))
+    }
+
+    /// Temporary credentials are not stored, so the answer lists none.
+    pub(super) async fn list_service_accounts_of_users(self) -> Outcome {
+        let mut names: Vec<_> =
+            self.query.iter().filter(|(name, _)| name == "users").map(|(_, user)| user.clone()).collect();
+        if names.is_empty() {
+            names.push(self.own_key.to_owned());
+        }
+        let (mut users, mut all) = (User.after(""), Map::new());
+        while self.parameter("all") == "true"
+            && let Some(user) = users.next(self.store).await?
+        {
+            names.push(user.name);
+        }
+        for name in names {
+            let accounts = match self.parameter("listType") {
+                "users-only" | "sts-only" => Value::Null,
+                _ => self.describe_all(&name).await?,
+            };
+            all.insert(name, json!({"serviceAccounts": accounts}));
+        }
+        Ok(all.into())
+    }
+
+    async fn describe_all(&self, user: &str) -> Outcome {
+        let keys = self.store.keys_of(&self.owner(user).await?).await?;
+        let mut all: Vec<_> = keys.iter().filter_map(|(id, row)| self.describe(id, row)).collect();
+        // `mc` crashes on a list entry without a time.
+        for account in all.iter_mut().filter(|account| account["expiration"].is_null()) {
+            account["expiration"] = "1970-01-01T00:00:00Z".into();
+        }
+        Ok(all.into())
+    }
+
+    fn describe(&self, id: &str, row: &AccessKeyRow) -> Option<Value> {
+        let service = row.service.as_ref()?;
+        Some(json!({
+            "accessKey": id,
+            "parentUser": if row.user.is_empty() { self.own_key } else { &row.user },
+            "accountStatus": if row.state == AccessKeyState::Active { "on" } else { "off" },
+            "impliedPolicy": service.policy.is_empty(),
+            "policy": service.policy,
+            "name": service.name,
+            "description": service.description,
+            "expiration": service.expires.map(|time| time.to_string()),
+            "userType": "Service Account",
+            "userProvider": "builtin",
+        }))
+    }
+}

@@ -1,0 +1,122 @@
+//! `mc admin user` and `mc admin group`. Such a user has one key, whose id is the user's name.
+
+use cairn_model::admin::AdminError;
+use cairn_model::identity::ChosenPair;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::{Call, Outcome, chosen, is_enabled};
+use crate::store::Holder;
+use crate::store::HolderKind::{Group, User};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct NewUser {
+    secret_key: String,
+    status: Option<String>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct Members {
+    group: String,
+    members: Option<Vec<String>>,
+    is_remove: bool,
+}
+
+impl Call<'_> {
+    /// Creates a user, or sets the secret of an existing one. A script that runs at every start must not undo a
+    /// revocation, so a disabled user or key stays disabled.
+    pub(super) async fn add_user(self) -> Outcome {
+        let (name, new) = (self.parameter("accessKey"), self.document::<NewUser>()?);
+        let pair = chosen(ChosenPair { access_key: name, secret_key: &new.secret_key })?;
+        let mut user = self.store.find_or_create(User, name).await?;
+        user.row.is_disabled |= new.status.is_some_and(|status| status == "disabled");
+        self.store.put(&user);
+        match self.store.find_key(name).await? {
+            None => drop(self.store.add_key(name, &pair, None).await?),
+            Some(mut row) if row.account == self.store.account.id && row.user == name && row.service.is_none() => {
+                self.store.set_secret(name, &mut row, &pair.secret);
+                self.store.put_key(name, row).await?;
+            }
+            Some(_) => {
+                return Err(AdminError::KeyDiffers {
+                    id: pair.access_key,
+                    how: "and has another owner: choose another name",
+                });
+            }
+        }
+        Ok(Value::Null)
+    }
+
+    pub(super) async fn remove_user(self) -> Outcome {
+        let user = self.store.holder(User, self.parameter("accessKey")).await?;
+        for (id, row) in self.store.keys_of(&user.name).await? {
+            self.store.delete_key(&id, &row).await?;
+        }
+        self.store.delete(&user).await.map(|()| Value::Null)
+    }
+
+    pub(super) async fn list_users(self) -> Outcome {
+        let (mut users, mut all) = (User.after(""), Map::new());
+        while let Some(user) = users.next(self.store).await? {
+            all.insert(user.name.clone(), self.describe_user(&user).await?);
+        }
+        Ok(all.into())
+    }
+
+    pub(super) async fn show_user(self) -> Outcome {
+        self.describe_user(&self.store.holder(User, self.parameter("accessKey")).await?).await
+    }
+
+    async fn describe_user(&self, user: &Holder) -> Outcome {
+        let (status, groups) =
+            (if user.row.is_disabled { "disabled" } else { "enabled" }, self.store.groups_of(user).await?);
+        Ok(json!({"status": status, "policyName": user.row.policies.join(","), "memberOf": groups}))
+    }
+
+    pub(super) async fn set_user_status(self) -> Outcome {
+        let mut user = self.store.holder(User, self.parameter("accessKey")).await?;
+        user.row.is_disabled = !is_enabled(self.parameter("status"))?;
+        self.store.put(&user);
+        Ok(Value::Null)
+    }
+
+    /// Adding members creates the group, and removing no members deletes it.
+    pub(super) async fn update_members(self) -> Outcome {
+        let Members { group, members, is_remove } = self.document()?;
+        let members = members.unwrap_or_default();
+        let group = if is_remove {
+            self.store.holder(Group, &group).await?
+        } else {
+            self.store.find_or_create(Group, &group).await?
+        };
+        if is_remove && members.is_empty() {
+            self.store.delete(&group).await?;
+        }
+        for name in members {
+            let mut user = self.store.holder(User, &name).await?;
+            if is_remove {
+                user.leave(&group);
+            } else {
+                user.join(&group)?;
+            }
+            self.store.put(&user);
+        }
+        Ok(Value::Null)
+    }
+
+    pub(super) async fn show_group(self) -> Outcome {
+        let group = self.store.holder(Group, self.parameter("group")).await?;
+        let members = self.store.members(&group).await?;
+        Ok(json!({"name": group.name, "status": "enabled", "members": members, "policy": group.row.policies.join(",")}))
+    }
+
+    pub(super) async fn list_groups(self) -> Outcome {
+        let (mut groups, mut names) = (Group.after(""), Vec::new());
+        while let Some(group) = groups.next(self.store).await? {
+            names.push(group.name);
+        }
+        Ok(names.into())
+    }
+}

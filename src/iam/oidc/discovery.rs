@@ -1,0 +1,51 @@
+//! Fetches the keys of a provider through its discovery document. Strangers see the errors, so these quote no answer.
+
+use cairn_http_client::{Endpoint, HttpClient, Origin, OutboundAllow, RequestBody, Reuse, Timeouts, Trust};
+use cairn_model::Model;
+use http::header::USER_AGENT;
+use http::{Request, StatusCode, Uri};
+use serde_json::Value;
+
+use super::key::PublicKey;
+use crate::limits::{PROVIDER_ANSWER_BYTES_MAX, PROVIDER_KEYS_MAX, PROVIDER_WAIT_MAX};
+use crate::store::Provider;
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+pub(super) async fn fetch_keys(model: &Model, provider: &Provider) -> Result<Vec<PublicKey>, String> {
+    let url = format!("{}/.well-known/openid-configuration", provider.url.trim_end_matches('/'));
+    let document = get(model, provider, &url).await.map_err(|error| format!("{url}: {error}"))?;
+    if document["issuer"] != provider.url {
+        return Err(format!("{url} names another issuer"));
+    }
+    let url =
+        document["jwks_uri"].as_str().filter(|url| url.starts_with("https:") || provider.url.starts_with("http:"));
+    let url = url.ok_or("the discovery document has no jwks_uri with https://")?;
+    let set = get(model, provider, url).await.map_err(|error| format!("jwks_uri: {error}"))?;
+    let keys = set["keys"].as_array().ok_or("jwks_uri has no list of keys")?;
+    Ok(keys.iter().filter_map(PublicKey::parse).take(PROVIDER_KEYS_MAX).collect())
+}
+
+async fn get(model: &Model, provider: &Provider, url: &str) -> Result<Value, Failure> {
+    let url: Uri = url.parse()?;
+    let trust = match provider.authority.as_str() {
+        "" => {
+            Trust::SystemAndThumbprints(provider.thumbprints.iter().filter_map(|text| hex::decode(text).ok()).collect())
+        }
+        text => Trust::OnlyText(text.to_owned()),
+    };
+    let (origin, allowed) = (Origin::of(&url)?, model.settings().outbound_allow.clone());
+    // Anybody on the way could replace keys that come without TLS. So plain HTTP reaches only the listed networks.
+    let allowed = OutboundAllow { public: allowed.public && origin.is_https(), ..allowed };
+    let timeouts =
+        Timeouts { connect: PROVIDER_WAIT_MAX, tcp_handshake: Some(PROVIDER_WAIT_MAX / 3), stall: PROVIDER_WAIT_MAX };
+    let client =
+        HttpClient::new(model.context(), Endpoint::new(origin, &trust)?.only_within(allowed), timeouts, Reuse::Never);
+    let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str())).header(USER_AGENT, "Cairn");
+    let mut answer = client.send(request.body(RequestBody::empty())?).await?;
+    if answer.status() != StatusCode::OK {
+        return Err(format!("the status is {}", answer.status()).into());
+    }
+    let body = answer.body_mut().read_to_end(PROVIDER_ANSWER_BYTES_MAX).await?;
+    serde_json::from_slice(&body).map_err(|_| "the answer is not JSON".into())
+}

@@ -1,0 +1,15 @@
+//! Verifies the tokens of OpenID Connect providers.
+
+mod discovery;
+mod key;
+mod provider_keys;
+mod web_token;
+
+use cairn_s3::{S3Error, S3ErrorCode};
+
+pub(crate) use provider_keys::ProviderKeys;
+pub(crate) use web_token::WebToken;
+
+pub(crate) fn invalid_token(reason: &str) -> S3Error {
+    S3Error::with_message(S3ErrorCode::InvalidIdentityToken, format!("The web identity token is refused: {reason}"))
+}

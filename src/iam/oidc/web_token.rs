@@ -1,0 +1,132 @@
+//! A signed JSON Web Token (RFC 7519). Only its issuer can be read before it is verified.
+
+use cairn_model::identity::Token;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::UnixMillis;
+use serde_json::Value;
+
+use super::invalid_token;
+use super::key::{Algorithm, PublicKey, decode};
+use crate::limits::{PROVIDER_TEXT_BYTES_MAX, WEB_TOKEN_BYTES_MAX, WEB_TOKEN_LEEWAY};
+use crate::store::{Tags, add_tags};
+
+/// The claim in which a provider gives session tags.
+const TAGS_CLAIM: &str = "https://aws.amazon.com/tags";
+
+pub(crate) struct WebToken<'a> {
+    signed: &'a str,
+    signature: Vec<u8>,
+    algorithm: Algorithm,
+    header: Value,
+    claims: Value,
+}
+
+pub(crate) struct WebIdentity {
+    pub(crate) subject: String,
+    pub(crate) client_id: String,
+    /// Has the claims and the tags for the session.
+    pub(crate) token: Token,
+}
+
+impl<'a> WebToken<'a> {
+    pub(crate) fn parse(text: &'a str) -> Result<Self, S3Error> {
+        let malformed = || invalid_token("it is not a signed JWT of at most 20,000 bytes");
+        let json =
+            |part| decode(part).and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok()).ok_or_else(malformed);
+        // A token from a file can end with a line break.
+        let (signed, signature) =
+            text.trim().rsplit_once('.').filter(|_| text.len() <= WEB_TOKEN_BYTES_MAX).ok_or_else(malformed)?;
+        let (header, claims) = signed.split_once('.').ok_or_else(malformed)?;
+        let (header, claims) = (json(header)?, json(claims)?);
+        if !header["crit"].is_null() {
+            return Err(invalid_token("its header demands an extension"));
+        }
+        let algorithm = header["alg"].as_str().and_then(Algorithm::named);
+        let algorithm =
+            algorithm.ok_or_else(|| invalid_token("its algorithm must be RS*, PS*, ES256, ES384 or EdDSA"))?;
+        Ok(Self { signed, signature: decode(signature).ok_or_else(malformed)?, algorithm, header, claims })
+    }
+
+    pub(crate) fn issuer(&self) -> &str {
+        self.claims["iss"].as_str().unwrap_or_default()
+    }
+
+    pub(super) fn is_signed_by(&self, key: &PublicKey) -> bool {
+        self.header["kid"].as_str().is_none_or(|id| key.id.as_deref() == Some(id))
+            && key.algorithm.as_ref().is_none_or(|name| self.header["alg"] == *name)
+            && key.has_signed(self.algorithm, self.signed, &self.signature)
+    }
+
+    /// Returns whether the token names this key. A token without a key id names the key that has signed it.
+    pub(super) fn names(&self, key: &PublicKey) -> bool {
+        self.header["kid"].as_str().map_or_else(|| self.is_signed_by(key), |id| key.id.as_deref() == Some(id))
+    }
+
+    pub(crate) fn verify(
+        &self,
+        keys: &[PublicKey],
+        client_ids: &[String],
+        now: UnixMillis,
+    ) -> Result<WebIdentity, S3Error> {
+        if !keys.iter().any(|key| self.is_signed_by(key)) {
+            return Err(invalid_token("no key of the provider has signed it"));
+        }
+        self.check_times(now.seconds() as f64)?;
+        let named =
+            |claim: &'static str| texts(&self.claims[claim]).into_iter().map(move |value| (claim.to_owned(), value));
+        let client = named("aud").chain(named("azp")).find(|(_, id)| client_ids.contains(id));
+        let (claim, client_id) =
+            client.ok_or_else(|| invalid_token("neither aud nor azp is a client id of the provider"))?;
+        let subject = self.claims["sub"].as_str().filter(|text| (1..=PROVIDER_TEXT_BYTES_MAX).contains(&text.len()));
+        let subject = subject.ok_or_else(|| rejected("sub is missing or too long"))?.to_owned();
+        let mut token = self.tags()?;
+        token.claims.extend(["aud", "sub", "azp", "amr"].into_iter().flat_map(named));
+        if claim == "azp" {
+            // On AWS, a condition on `aud` then tests `azp`.
+            token.claims.push(("aud".to_owned(), client_id.clone()));
+        }
+        Ok(WebIdentity { subject, client_id, token })
+    }
+
+    fn check_times(&self, now: f64) -> Result<(), S3Error> {
+        if self.claims["exp"].as_f64().ok_or_else(|| invalid_token("it has no claim exp"))? <= now {
+            return Err(S3ErrorCode::ExpiredTokenException.into());
+        }
+        let has_begun =
+            |start: &Value| start.as_f64().is_some_and(|start| start <= now + WEB_TOKEN_LEEWAY.as_secs_f64());
+        if self.claims.get("nbf").is_none_or(has_begun) { Ok(()) } else { Err(invalid_token("it is not valid yet")) }
+    }
+
+    /// Reads the tags in both forms of AWS: as one nested claim, and as one claim for each tag.
+    fn tags(&self) -> Result<Token, S3Error> {
+        let nested = &self.claims[TAGS_CLAIM];
+        if !nested.is_null() && !nested["principal_tags"].is_object() {
+            return Err(rejected("the claim with the tags lacks the object principal_tags"));
+        }
+        let prefix = format!("{TAGS_CLAIM}/principal_tags/");
+        let flat = entries(&self.claims).filter_map(|(name, value)| Some((name.strip_prefix(&prefix)?, value)));
+        let tag = |(key, value): (&str, &Value)| match &texts(value)[..] {
+            [value] => Ok((key.to_owned(), value.clone())),
+            _ => Err(rejected("a session tag must have exactly one text as its value")),
+        };
+        let tags = entries(&nested["principal_tags"]).chain(flat).map(tag).collect::<Result<Tags, _>>()?;
+        let transitive = [&nested["transitive_tag_keys"], &self.claims[format!("{TAGS_CLAIM}/transitive_tag_keys")]];
+        let mut token = Token { transitive_keys: transitive.map(texts).concat(), ..Token::default() };
+        add_tags(&mut token.tags, &tags).map_err(|error| rejected(&error.to_string()))?;
+        Ok(token)
+    }
+}
+
+fn entries(object: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    object.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), value))
+}
+
+/// Returns a text, or the texts of a list.
+fn texts(claim: &Value) -> Vec<String> {
+    let values = claim.as_array().map_or_else(|| std::slice::from_ref(claim), Vec::as_slice);
+    values.iter().filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+fn rejected(reason: &str) -> S3Error {
+    S3Error::with_message(S3ErrorCode::IDPRejectedClaim, format!("A claim of the token is refused: {reason}"))
+}

@@ -1,0 +1,21 @@
+//! Reads and changes the identities of one account, under the rules of IAM. Every door uses a [`Transaction`].
+//!
+//! Names are matched exactly here. The IAM API first asks [`Transaction::spelling`] for the stored name.
+
+mod attachments;
+mod checks;
+mod holders;
+mod keys;
+mod policies;
+mod providers;
+mod roles;
+mod transaction;
+
+pub(crate) use attachments::PolicyUse;
+pub use checks::check_authority;
+pub(crate) use checks::{Tags, add_tags, check_description, check_size, has_key};
+pub use holders::{Holder, HolderKind, Holders};
+pub use policies::{ManagedPolicy, PolicyDetails, PolicyVersion};
+pub use providers::{Provider, provider_name};
+pub use roles::{find_role, find_user_id, is_misspelled_role};
+pub use transaction::{Cursor, Transaction};

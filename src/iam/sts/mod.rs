@@ -1,0 +1,142 @@
+//! STS: issues temporary credentials. This file has the steps that all actions share.
+
+mod directory;
+mod own_rights;
+mod roles;
+
+use cairn_catalog::format::IAM_FORMAT;
+use cairn_catalog::rows::AccountState;
+use cairn_model::admin::{AdminError, RoleName};
+use cairn_model::identity::{Identity, Source, Token};
+use cairn_model::limits::{POLICIES_PER_USER_MAX, TOKEN_BYTES_MAX};
+use cairn_model::unfinished_upgrade;
+use cairn_policy::{IdentityPolicy, Principal, policy_characters};
+use cairn_s3::xml::XmlWriter;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::UnixMillis;
+use futures::FutureExt;
+
+use crate::Iam;
+use crate::call::QueryCall;
+use crate::json_text::without_white_space;
+use crate::limits::{MINIO_SESSION_SECONDS_MAX, SESSION_POLICY_CHARACTERS_MAX, SESSION_SECONDS_MIN};
+use crate::store::Transaction;
+
+type Answer = Result<XmlWriter, S3Error>;
+
+#[derive(Clone, Copy)]
+struct Sts<'a> {
+    iam: &'a Iam,
+    call: QueryCall<'a>,
+}
+
+/// The length of a session in seconds.
+struct Lifetime {
+    default: u64,
+    max: u64,
+}
+
+pub(crate) async fn answer(iam: &Iam, call: QueryCall<'_>) -> Result<(&'static str, XmlWriter), S3Error> {
+    let sts = Sts { iam, call };
+    let (action, work) = match (call.parameters.action(), call.caller) {
+        (Ok("AssumeRoleWithWebIdentity"), _) => {
+            ("AssumeRoleWithWebIdentity", sts.assume_role_with_web_identity().boxed())
+        }
+        (Ok("AssumeRoleWithLDAPIdentity"), _) => ("AssumeRoleWithLDAPIdentity", sts.sign_in_to_directory().boxed()),
+        (_, None) => return Err(S3ErrorCode::AccessDenied.into()),
+        (Ok("GetCallerIdentity"), Some(caller)) => {
+            return Ok(("GetCallerIdentity", caller_identity(caller.principal())));
+        }
+        (Ok("AssumeRole"), _) => ("AssumeRole", sts.assume_role().boxed()),
+        (Ok("GetSessionToken"), _) => ("GetSessionToken", sts.get_session_token().boxed()),
+        (Ok("GetFederationToken"), _) => ("GetFederationToken", sts.get_federation_token().boxed()),
+        (action, _) => return action.and_then(|_| Err(S3Error::not_implemented_operation())),
+    };
+    if let Some(advice) = unfinished_upgrade(&iam.model, IAM_FORMAT).await.map_err(AdminError::from)? {
+        return Err(AdminError::NeedsUpgrade(format!("Temporary credentials need a finished upgrade. {advice}")).into());
+    }
+    let unknown = ["SerialNumber", "TokenCode", "SourceIdentity", "ProviderId"];
+    if let Some(name) = unknown.into_iter().find(|name| call.parameters.nonempty(name).is_some()) {
+        return Err(S3Error::not_implemented_parameter(name));
+    }
+    Ok((action, work.await?))
+}
+
+fn caller_identity(principal: &Principal) -> XmlWriter {
+    let mut xml = XmlWriter::fragment();
+    xml.optional("Arn", principal.arn().as_deref()).optional("UserId", principal.unique_id().as_deref());
+    xml.optional("Account", principal.account().map(|(_, number)| number.to_string()).as_deref());
+    xml
+}
+
+impl Sts<'_> {
+    fn session_name(&self, parameter: &str, length_max: usize) -> Result<String, AdminError> {
+        let name = self.call.parameters.required(parameter)?;
+        if RoleName::parse(name).is_err() || !(2..=length_max).contains(&name.len()) {
+            return Err(AdminError::Invalid(format!(
+                "{parameter} must have 2 to {length_max} letters, digits and +=,.@_-"
+            )));
+        }
+        Ok(name.to_owned())
+    }
+
+    /// Completes `token` with the duration and the session policies of the call, and writes the credentials.
+    async fn issue(&self, store: &Transaction, mut token: Token, lifetime: Lifetime) -> Answer {
+        if store.account.row.state == AccountState::Disabled {
+            return Err(S3Error::with_message(S3ErrorCode::AccessDenied, "The account is disabled"));
+        }
+        // For the default role, MinIO's SDKs ask for as long as the provider's token lasts.
+        let is_default_role = !token.provider.is_empty() && self.call.parameters.nonempty("RoleArn").is_none();
+        let asked_max = if is_default_role { MINIO_SESSION_SECONDS_MAX } else { lifetime.max };
+        let seconds = self.call.parameters.number("DurationSeconds", SESSION_SECONDS_MIN..=asked_max)?;
+        (token.account, token.issued) = (store.account.id.clone(), store.now());
+        token.expires =
+            UnixMillis((token.issued.seconds() + seconds.unwrap_or(lifetime.default).min(lifetime.max)) * 1_000);
+        if let (Source::Key(_), Some(end)) = (&token.source, self.call.caller.and_then(Identity::key_expires)) {
+            token.expires = token.expires.min(end);
+        }
+        self.read_policies(store, &mut token).await?;
+        let credentials = self.iam.model.identities().issue(&token)?;
+        tracing::info!(
+            credential = credentials.pair.access_key,
+            caller = self.call.caller.and_then(|caller| caller.principal().arn()),
+            subject = token.claims.iter().find(|(name, _)| name == "sub").map(|(_, value)| value),
+            source = ?token.source,
+            "temporary credentials issued"
+        );
+        let mut xml = XmlWriter::fragment();
+        xml.open("Credentials").text("AccessKeyId", &credentials.pair.access_key);
+        xml.text("SecretAccessKey", credentials.pair.secret.expose()).text("SessionToken", &credentials.token);
+        xml.text("Expiration", &token.expires.to_string().replace(".000Z", "Z")).close();
+        if !token.name.is_empty() {
+            xml.value("PackedPolicySize", credentials.token.len() * 100 / TOKEN_BYTES_MAX);
+        }
+        Ok(xml)
+    }
+
+    async fn read_policies(&self, store: &Transaction, token: &mut Token) -> Result<(), S3Error> {
+        if let Some(document) = self.call.parameters.nonempty("Policy") {
+            if policy_characters(document.as_bytes()) > SESSION_POLICY_CHARACTERS_MAX {
+                return Err(S3ErrorCode::PackedPolicyTooLarge.into());
+            }
+            IdentityPolicy::parse(document.as_bytes()).map_err(AdminError::BadPolicy)?;
+            token.policy = without_white_space(document);
+        }
+        let arns = self.call.parameters.fields("PolicyArns", ".arn")?;
+        if arns.len() > POLICIES_PER_USER_MAX {
+            return Err(AdminError::Invalid(format!("PolicyArns has at most {POLICIES_PER_USER_MAX} members")).into());
+        }
+        for arn in arns {
+            match store.policy_at(&arn).await {
+                Err(missing @ AdminError::NotFound(_)) => {
+                    return Err(S3Error::with_message(S3ErrorCode::MalformedPolicyDocument, missing.to_string()));
+                }
+                policy => token.policy_names.push(policy?.name),
+            }
+        }
+        // The same policies in another order then share one entry in the gateways' caches.
+        token.policy_names.sort();
+        token.policy_names.dedup();
+        Ok(())
+    }
+}

@@ -1,0 +1,148 @@
+//! Sessions of roles, for callers with credentials and for bearers of an OIDC token.
+
+use cairn_model::admin::AdminError;
+use cairn_model::identity::documents::DEFAULT_ROLE_KIND;
+use cairn_model::identity::{Permissions, RoleSource, Source, Token};
+use cairn_policy::{AccessedResource, Action, Issuer, Principal, SessionCaller};
+
+use super::{Answer, Lifetime, Sts};
+use crate::call::{CallValues, denial};
+use crate::limits::{CHAINED_SECONDS_MAX, SESSION_SECONDS_DEFAULT};
+use crate::oidc::{WebToken, invalid_token};
+use crate::store::{Holder, Transaction, add_tags, find_role, has_key, provider_name};
+
+const SESSION_NAME: &str = "RoleSessionName";
+const SESSION_NAME_MAX: usize = 64;
+/// The AWS CLI requires a role, so MinIO's manual gives it this one.
+const NO_ROLE: &str = "arn:xxx:xxx:xxx:xxxx";
+
+impl Sts<'_> {
+    pub(super) async fn assume_role(self) -> Answer {
+        let (caller, parameters) = (self.call.signer()?, self.call.parameters);
+        let Some(arn) = parameters.nonempty("RoleArn").filter(|arn| *arn != NO_ROLE) else {
+            return self.assume_own_rights().await;
+        };
+        if caller.is_service_account() {
+            // The session would escape the service account's policy and expiry.
+            return Err(AdminError::Denied("A service account cannot assume a role".to_owned()).into());
+        }
+        let mut token = Token {
+            name: self.session_name(SESSION_NAME, SESSION_NAME_MAX)?,
+            tags: parameters.tags()?,
+            transitive_keys: parameters.list("TransitiveTagKeys")?,
+            ..Token::default()
+        };
+        pass_tags_on(caller.token(), &mut token)?;
+        let is_federated =
+            matches!(caller.principal(), Principal::Session(own) if matches!(own.issuer, Issuer::Federation { .. }));
+        // A missing role gets the same answer as one that does not trust the caller.
+        let found = find_role(&self.iam.model, arn).await?.filter(|_| !is_federated);
+        let (store, role) = found.ok_or_else(|| denial(caller.permissions(), Action::AssumeRole, arn))?;
+        if let Some(own) = caller.token() {
+            // This must follow the role's read, or a revoked session could get the new count of revocations.
+            self.iam.model.identities().confirm(own).await?;
+        }
+        let mut values = self.call.values();
+        values.parameters.push(("ExternalId", parameters.get("ExternalId")));
+        let asked = AskedSession { store, role, token };
+        asked.require(caller.permissions(), Action::AssumeRole, values)?;
+        let is_chained = matches!(caller.principal(), Principal::Session(_));
+        let seconds_max = if is_chained { CHAINED_SECONDS_MAX } else { asked.role.row.role.session_seconds_max };
+        self.issue_for_role(asked, seconds_max).await
+    }
+
+    pub(super) async fn assume_role_with_web_identity(self) -> Answer {
+        let (model, parameters) = (&self.iam.model, self.call.parameters);
+        let web_token = WebToken::parse(parameters.required("WebIdentityToken")?)?;
+        let arn = match parameters.nonempty("RoleArn") {
+            Some(arn) => Some(arn.to_owned()),
+            None => {
+                Transaction::of_root(model).await?.text(DEFAULT_ROLE_KIND, provider_name(web_token.issuer())).await?
+            }
+        };
+        let arn = arn.ok_or_else(|| {
+            AdminError::Invalid("RoleArn is missing, and the provider has no default role".to_owned())
+        })?;
+        let action = Action::AssumeRoleWithWebIdentity;
+        let (store, role) = find_role(model, &arn)
+            .await?
+            .ok_or_else(|| denial(&Permissions::bare(Principal::Anonymous), action, &arn))?;
+        let provider =
+            store.find_provider(web_token.issuer()).await?.filter(|provider| provider.url == web_token.issuer());
+        let provider = provider
+            .ok_or_else(|| invalid_token("the role's account has no provider whose URL equals the claim iss"))?;
+        let provider_arn = store.arn_of_provider(&provider.url);
+        let keys = self.iam.provider_keys.for_token(model, &provider_arn, &provider, &web_token).await?;
+        let identity = web_token.verify(&keys, &provider.client_ids, store.now())?;
+
+        // MinIO's SDKs send no name unless they also send a role.
+        let name =
+            parameters.nonempty(SESSION_NAME).map(|_| self.session_name(SESSION_NAME, SESSION_NAME_MAX)).transpose()?;
+        let token = Token {
+            name: name.unwrap_or_else(|| "web-identity".to_owned()),
+            provider: provider_arn.clone(),
+            ..identity.token
+        };
+        let (seconds_max, mut values) = (role.row.role.session_seconds_max, self.call.values());
+        let asked = AskedSession { store, role, token };
+        values.web_session = Some(&asked.token);
+        asked.require(&Permissions::bare(Principal::WebIdentity(provider_arn.clone())), action, values)?;
+        let mut xml = self.issue_for_role(asked, seconds_max).await?;
+        xml.remark("SubjectFromWebIdentityToken", &identity.subject).remark("Audience", &identity.client_id);
+        xml.text("Provider", &provider_arn);
+        Ok(xml)
+    }
+
+    async fn issue_for_role(&self, asked: AskedSession, seconds_max: u64) -> Answer {
+        let AskedSession { store, role, token } = asked;
+        let issuer =
+            Issuer::Role { path: role.path().to_owned(), name: role.name.clone(), role_id: role.row.id.clone() };
+        let (id, account) = (store.account.id.clone(), store.account.row.account);
+        let session = Principal::Session(Box::new(SessionCaller { id, account, name: token.name.clone(), issuer }));
+        let source =
+            Source::Role(RoleSource { name: role.name, id: role.row.id, revocations: role.row.role.revocations });
+        let lifetime = Lifetime { default: SESSION_SECONDS_DEFAULT, max: seconds_max };
+        let mut xml = self.issue(&store, Token { source, ..token }, lifetime).await?;
+        xml.open("AssumedRoleUser").optional("Arn", session.arn().as_deref());
+        xml.optional("AssumedRoleId", session.unique_id().as_deref()).close();
+        Ok(xml)
+    }
+}
+
+struct AskedSession {
+    store: Transaction,
+    role: Holder,
+    token: Token,
+}
+
+impl AskedSession {
+    /// Checks that the caller may assume the role, and may tag the session if it has tags.
+    fn require<'a>(
+        &'a self,
+        caller: &Permissions,
+        action: Action,
+        mut values: CallValues<'a>,
+    ) -> Result<(), AdminError> {
+        values.parameters.push((SESSION_NAME, Some(&self.token.name)));
+        (values.tags, values.resource_tags) = (self.token.tags.clone(), self.role.row.tags.clone());
+        let (arn, trust) = (self.store.arn_of(&self.role), self.role.trust()?);
+        let role = AccessedResource::Role { arn: &arn, owner: &self.store.account.id, trust: &trust };
+        values.require(caller, action, role)?;
+        if values.tags.is_empty() { Ok(()) } else { values.require(caller, Action::TagSession, role) }
+    }
+}
+
+/// Adds the transitive tags of the calling session, which the next session cannot replace.
+fn pass_tags_on(from: Option<&Token>, to: &mut Token) -> Result<(), AdminError> {
+    let is_sent = |key: &String| has_key(to.tags.iter().map(|(key, _)| key), key);
+    if !to.transitive_keys.iter().all(is_sent) {
+        return Err(AdminError::Invalid("each of TransitiveTagKeys must be the key of one of Tags".to_owned()));
+    }
+    let Some(from) = from else { return Ok(()) };
+    let passed: Vec<_> = from.tags.iter().filter(|(key, _)| has_key(&from.transitive_keys, key)).cloned().collect();
+    if let Some((key, _)) = passed.iter().find(|(key, _)| is_sent(key)) {
+        return Err(AdminError::Invalid(format!("the tag '{key}' is transitive, and cannot be set again")));
+    }
+    to.transitive_keys.extend(passed.iter().map(|(key, _)| key.clone()));
+    add_tags(&mut to.tags, &passed)
+}

@@ -1,0 +1,78 @@
+//! Issues and opens session tokens, and keeps the last ones open.
+
+use std::sync::Arc;
+
+use cairn_s3::{S3Error, S3ErrorCode};
+
+use super::super::found::Session;
+use super::super::lookup::{LookupError, SessionSource, Subject};
+use super::super::permissions::compile;
+use super::super::token::{TEMPORARY_PREFIX, TemporaryCredentials, Token};
+use super::{Identities, Identity};
+use crate::limits::{IDENTITY_FIRST_WAIT_MAX, SESSIONS_KEPT_MAX};
+
+pub(super) struct KeptSession {
+    text: String,
+    session: Arc<Session>,
+    subject: Subject,
+    /// The identity of the source, from which `identity` was made.
+    source: Arc<Identity>,
+    identity: Arc<Identity>,
+}
+
+impl Identities {
+    /// Seals a token. Writes nothing.
+    pub fn issue(&self, token: &Token) -> Result<TemporaryCredentials, S3Error> {
+        self.0.token_key.seal(&self.0.context.entropy, token).ok_or_else(|| S3ErrorCode::PackedPolicyTooLarge.into())
+    }
+
+    /// Returns the identity behind the access key and the session token of a request, if it may be used now.
+    pub async fn find_usable(&self, id: &str, token: Option<&str>) -> Result<Arc<Identity>, S3Error> {
+        let identity = match token {
+            Some(token) if id.starts_with(TEMPORARY_PREFIX) => Box::pin(self.find_session(id, token)).await?,
+            _ => self.find(id).await?,
+        };
+        identity.check_usable(token, self.0.context.clock.wall()).map(|()| identity)
+    }
+
+    /// Checks with the catalog, and not with the cache, that the source of a token still exists and is not revoked.
+    pub async fn confirm(&self, token: &Token) -> Result<(), S3Error> {
+        let (subject, deadline) = (subject_of(token), self.0.context.clock.now() + IDENTITY_FIRST_WAIT_MAX);
+        self.look_up(&subject, deadline).await.map(drop).map_err(|error| error.refusal(&subject))
+    }
+
+    async fn find_session(&self, id: &str, text: &str) -> Result<Arc<Identity>, S3Error> {
+        let known = self.0.sessions.read().get(id).filter(|known| known.text == text).cloned();
+        let (session, subject) = match &known {
+            Some(known) => (Arc::clone(&known.session), known.subject.clone()),
+            None => self.open_token(id, text).ok_or(S3ErrorCode::InvalidToken)?,
+        };
+        if session.token.expires <= self.0.context.clock.wall() {
+            return Err(S3ErrorCode::ExpiredToken.into());
+        }
+        let source = self.find_subject(&subject).await?;
+        if let Some(known) = known.filter(|known| Arc::ptr_eq(&known.source, &source)) {
+            return Ok(Arc::clone(&known.identity));
+        }
+        let identity = Arc::new(source.in_session(&session).ok_or_else(|| LookupError::Unknown.refusal(&subject))?);
+        let mut sessions = self.0.sessions.write();
+        if sessions.len() >= SESSIONS_KEPT_MAX && !sessions.contains_key(id) {
+            sessions.clear();
+        }
+        let kept = KeptSession { text: text.to_owned(), session, subject, source, identity: Arc::clone(&identity) };
+        sessions.insert(id.to_owned(), Arc::new(kept));
+        Ok(identity)
+    }
+
+    fn open_token(&self, id: &str, text: &str) -> Option<(Arc<Session>, Subject)> {
+        let (token, secret) = self.0.token_key.open(id, text)?;
+        let policy = (!token.policy.is_empty()).then(|| compile(token.policy.as_bytes())).transpose().ok()?;
+        let subject = subject_of(&token);
+        Some((Arc::new(Session { token, secret, policy }), subject))
+    }
+}
+
+fn subject_of(token: &Token) -> Subject {
+    let Token { account, source, policy_names, .. } = token.clone();
+    Subject::Sessions(Arc::new(SessionSource { account, source, policy_names }))
+}

@@ -1,0 +1,145 @@
+//! Asks the catalog for an access key, or for the source of a session.
+
+use std::sync::Arc;
+
+use cairn_catalog::query::{FindAccessKey, FindHolders, HoldersFound};
+use cairn_catalog::reply::Refusal;
+use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_policy::{Issuer, SessionCaller};
+use cairn_runtime::{Instant, boxed};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::planted::Bug;
+use cairn_types::{CanonicalId, HasKind};
+
+use super::documents::{LDAP_KIND, ROLE_KIND};
+use super::found::{Identity, OpenError, path_of};
+use super::token::Source;
+use crate::ClusterKey;
+use crate::ldap::{Directory, DirectoryError};
+
+/// The thing that one entry of the cache stands for. All tokens of a role share one entry.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Subject {
+    Key(String),
+    Sessions(Arc<SessionSource>),
+}
+
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct SessionSource {
+    pub(super) account: CanonicalId,
+    pub(super) source: Source,
+    pub(super) policy_names: Vec<String>,
+}
+
+pub(super) struct Finder {
+    pub(super) metadata: MetadataClient,
+    pub(super) key: Arc<ClusterKey>,
+    pub(super) directory: Directory,
+}
+
+impl Finder {
+    #[boxed]
+    pub(super) async fn find(&self, subject: &Subject, deadline: Instant) -> Result<Identity, LookupError> {
+        let of = match subject {
+            Subject::Key(id) => return self.key(id, Vec::new(), deadline).await,
+            Subject::Sessions(of) => of,
+        };
+        let (found, name, issuer) = match &of.source {
+            Source::Key(key) => {
+                let identity = self.key(&key.id, of.policy_names.clone(), deadline).await?;
+                let is_same = identity.key() == Some(key)
+                    && identity.principal().account().is_some_and(|(id, _)| *id == of.account);
+                return if is_same { Ok(identity) } else { Err(LookupError::Unknown) };
+            }
+            Source::Role(role) => {
+                let found = self.holders(of, ROLE_KIND, vec![role.name.clone()], deadline).await?;
+                let row = &found.holders[0];
+                if row.id != role.id && !Bug::TokenOutlivesRole.is_planted() || row.role.revocations != role.revocations
+                {
+                    return Err(LookupError::Unknown);
+                }
+                let issuer =
+                    Issuer::Role { path: path_of(row).to_owned(), name: role.name.clone(), role_id: role.id.clone() };
+                (found, String::new(), issuer)
+            }
+            Source::Directory(user) => {
+                let settings =
+                    self.directory.settings(deadline).await?.filter(|settings| settings.id == user.directory);
+                let names = self.directory.entries_of(settings.ok_or(LookupError::Unknown)?, user).await?;
+                (self.holders(of, LDAP_KIND, names, deadline).await?, user.user_name.to_lowercase(), Issuer::Directory)
+            }
+        };
+        let caller = SessionCaller { id: of.account.clone(), account: found.account.account, name, issuer };
+        Ok(Identity::of_holders(caller, found)?)
+    }
+
+    async fn key(&self, id: &str, session_policies: Vec<String>, deadline: Instant) -> Result<Identity, LookupError> {
+        let query = FindAccessKey { id: id.to_owned(), session_policies, ..FindAccessKey::default() };
+        Ok(Identity::open(id, *self.metadata.query(Route::ROOT, query, deadline).await?, &self.key)?)
+    }
+
+    /// Fails unless at least one of the holders exists.
+    async fn holders(
+        &self,
+        of: &SessionSource,
+        kind: &str,
+        names: Vec<String>,
+        deadline: Instant,
+    ) -> Result<HoldersFound, LookupError> {
+        let (account, session_policies) = (of.account.clone(), of.policy_names.clone());
+        let query = FindHolders { account, kind: kind.to_owned(), names, session_policies, ..FindHolders::default() };
+        let found = *self.metadata.query(Route::ROOT, query, deadline).await?;
+        if found.holders.is_empty() { Err(LookupError::Unknown) } else { Ok(found) }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LookupError {
+    #[error("no such access key")]
+    Unknown,
+    #[error("cannot look up an access key in the catalog")]
+    Metadata(#[source] MetadataError),
+    #[error("cannot read a stored access key")]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+}
+
+impl From<MetadataError> for LookupError {
+    fn from(error: MetadataError) -> Self {
+        if matches!(error, MetadataError::Refused(Refusal::NoSuchEntity)) {
+            Self::Unknown
+        } else {
+            Self::Metadata(error)
+        }
+    }
+}
+
+impl LookupError {
+    /// Returns whether the catalog has given no answer, so that a cached identity may stand in.
+    pub(super) fn is_silence(&self) -> bool {
+        matches!(self, Self::Metadata(source) if source.kind().is_retriable())
+    }
+
+    pub(super) fn refusal(&self, subject: &Subject) -> S3Error {
+        match (self, subject) {
+            (Self::Unknown, Subject::Key(id)) => {
+                S3Error::new(S3ErrorCode::InvalidAccessKeyId).element("AWSAccessKeyId", id)
+            }
+            (Self::Unknown, Subject::Sessions(_)) => S3Error::with_message(
+                S3ErrorCode::InvalidToken,
+                "The token was revoked, or its role, user, access key or policy is gone.",
+            ),
+            (Self::Directory(_), _) => {
+                S3Error::with_message(S3ErrorCode::ServiceUnavailable, "The LDAP directory cannot confirm the user.")
+            }
+            // The request has changed nothing yet, so the client may repeat it even if the outcome of the lookup is
+            // unknown.
+            _ if self.is_silence() => S3ErrorCode::ServiceUnavailable.into(),
+            (error, _) => {
+                tracing::error!(%error, source = ?std::error::Error::source(error).map(ToString::to_string), "an access key cannot be used");
+                S3ErrorCode::InternalError.into()
+            }
+        }
+    }
+}

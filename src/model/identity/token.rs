@@ -1,0 +1,190 @@
+//! The session token of temporary credentials (`docs/internals/formats/session-tokens.md`).
+//!
+//! # Invariants
+//! A token is stored nowhere. It opens only in the cluster that sealed it, and only with its own access key. It names
+//! the source of its rights, and each request looks that source up. So a token ends with its source.
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use bytes::Bytes;
+use cairn_encryption::WrappingKey;
+use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
+use cairn_runtime::Entropy;
+use cairn_s3::auth::SecretKey;
+use cairn_types::record::{Record, record, record_choice};
+use cairn_types::{CanonicalId, ClusterId, UnixMillis};
+
+use super::key_pair::{KeyPair, draw_id};
+use crate::ClusterKey;
+use crate::limits::TOKEN_BYTES_MAX;
+
+const VERSION: u8 = 1;
+/// The start of every temporary access key, as on AWS.
+pub(super) const TEMPORARY_PREFIX: &str = "ASIA";
+
+record! {
+    /// A token with an unknown field is refused, because that field could be a restriction.
+    pub struct Token without unknown {
+        1 => pub account: CanonicalId,
+        2 => pub source: Source,
+        /// The name of the role's session or of the federated user. Empty if the caller keeps its own name.
+        3 => pub name: String,
+        4 => pub issued: UnixMillis,
+        5 => pub expires: UnixMillis,
+        /// The inline session policy, or empty.
+        6 => pub policy: String,
+        /// The names of the managed session policies.
+        7 => pub policy_names: Vec<String>,
+        8 => pub tags: Vec<(String, String)>,
+        /// The keys of the tags that pass on to the next role of a chain.
+        9 => pub transitive_keys: Vec<String>,
+        /// The ARN of the OIDC provider through which the caller has signed in, or empty.
+        10 => pub provider: String,
+        /// The claims that policies can test. A claim with several values appears several times.
+        11 => pub claims: Vec<(String, String)>,
+    }
+}
+
+record_choice! {
+    #[derive(Eq, Hash)]
+    pub enum Source {
+        1 => Role(RoleSource),
+        2 => Key(KeySource),
+        3 => Directory(DirectorySource),
+    }
+}
+
+record! {
+    #[derive(Eq, Hash)]
+    pub struct RoleSource without unknown {
+        1 => pub name: String,
+        2 => pub id: String,
+        3 => pub revocations: u64,
+    }
+}
+
+record! {
+    /// The access key that asked for the token.
+    #[derive(Eq, Hash)]
+    pub struct KeySource without unknown {
+        1 => pub id: String,
+        /// Tells the key from a later one with the same id.
+        2 => pub created: UnixMillis,
+        /// The unique id of the key's user. Empty for a key of the account itself.
+        3 => pub user_id: String,
+    }
+}
+
+record! {
+    #[derive(Eq, Hash)]
+    pub struct DirectorySource without unknown {
+        /// The unique id of the directory's settings.
+        1 => pub directory: String,
+        2 => pub user_name: String,
+        3 => pub dn: String,
+    }
+}
+
+/// Gives the condition keys that describe a session.
+impl RequestContext for Token {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        let provider = self.provider.split_once('/').map(|(_, name)| name);
+        match key.fact() {
+            Fact::TokenIssueTime => Values::One(Value::Time(self.issued)),
+            Fact::FederatedProvider => Values::of(provider.map(|_| self.provider.as_str())),
+            Fact::Claim(wanted)
+                if provider.zip(key.tag()).is_some_and(|(own, named)| own.eq_ignore_ascii_case(named)) =>
+            {
+                Values::of_texts(self.claims.iter().filter(|(claim, _)| claim == wanted).map(|(_, value)| value))
+            }
+            _ => Values::Absent,
+        }
+    }
+}
+
+/// Has no `Debug`, so that it is never logged.
+pub struct TemporaryCredentials {
+    pub pair: KeyPair,
+    pub token: String,
+}
+
+pub(super) struct TokenKey {
+    key: WrappingKey,
+    cluster: ClusterId,
+}
+
+impl TokenKey {
+    pub(super) fn new(key: &ClusterKey, cluster: ClusterId) -> Self {
+        Self { key: key.wrapping("session tokens"), cluster }
+    }
+
+    /// Returns `None` if the token would be longer than [`TOKEN_BYTES_MAX`].
+    pub(super) fn seal(&self, entropy: &Entropy, token: &Token) -> Option<TemporaryCredentials> {
+        let access_key = draw_id(entropy, TEMPORARY_PREFIX, 20);
+        let sealed =
+            self.key.wrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], entropy.bytes(), &token.encode());
+        let token = BASE64_URL_SAFE_NO_PAD.encode([&[VERSION], &sealed[..]].concat());
+        let pair = KeyPair { access_key, secret: self.secret(&sealed) };
+        (token.len() <= TOKEN_BYTES_MAX).then_some(TemporaryCredentials { pair, token })
+    }
+
+    pub(super) fn open(&self, access_key: &str, text: &str) -> Option<(Token, SecretKey)> {
+        let bytes = (text.len() <= TOKEN_BYTES_MAX).then(|| BASE64_URL_SAFE_NO_PAD.decode(text))?.ok()?;
+        let sealed = bytes.strip_prefix(&[VERSION])?;
+        let record = self.key.unwrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], sealed).ok()?;
+        Some((Token::decode(Bytes::copy_from_slice(&record)).ok()?, self.secret(sealed)))
+    }
+
+    fn secret(&self, sealed: &[u8]) -> SecretKey {
+        SecretKey::new(hex::encode(&self.key.derive_secret(sealed)[..20]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_runtime::sim;
+
+    use super::{
+        CanonicalId, ClusterId, ClusterKey, DirectorySource, KeySource, RoleSource, Source, Token, TokenKey, UnixMillis,
+    };
+
+    fn tokens() -> [Token; 3] {
+        let sources = [
+            Source::Role(RoleSource { name: "worker".into(), id: "AROA".into(), revocations: 2 }),
+            Source::Key(KeySource { id: "K".into(), created: UnixMillis(1), user_id: "AIDA".into() }),
+            Source::Directory(DirectorySource { directory: "D".into(), user_name: "ann".into(), dn: "uid=ann".into() }),
+        ];
+        sources.map(|source| Token {
+            account: CanonicalId { digits: "c0ffee".into() },
+            source,
+            name: "work".into(),
+            issued: UnixMillis(2),
+            expires: UnixMillis(3),
+            policy: "{}".into(),
+            policy_names: vec!["read".into()],
+            tags: vec![("team".into(), "red".into())],
+            transitive_keys: vec!["team".into()],
+            provider: "arn".into(),
+            claims: vec![("sub".into(), "ann".into())],
+        })
+    }
+
+    #[test]
+    fn a_kept_token_opens_only_unchanged_with_its_access_key_in_its_cluster() {
+        sim::run(1, |context| async move {
+            let shared = ClusterKey::parse(&"07".repeat(32), context.entropy.clone()).unwrap();
+            let [own, other] = [1, 2].map(|byte| TokenKey::new(&shared, ClusterId([byte; 16])));
+            let mut words = include_str!("../golden/session_token.txt").split_whitespace();
+            for expected in tokens() {
+                let [id, secret, text] = [(); 3].map(|()| words.next().unwrap());
+                let opened = own.open(id, text).unwrap();
+                assert_eq!((opened.0, opened.1.expose()), (expected, secret));
+                assert!(other.open(id, text).is_none() && own.open("ASIAOTHER", text).is_none());
+                for (at, sign) in text.char_indices() {
+                    let changed = [&text[..at], if sign == 'A' { "B" } else { "A" }, &text[at + 1..]].concat();
+                    assert!(own.open(id, &changed).is_none() && own.open(id, &text[..at]).is_none(), "at {at}");
+                }
+            }
+        });
+    }
+}
