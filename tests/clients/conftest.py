@@ -13,6 +13,7 @@ import pytest
 
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
+from harness.identity import Tenant
 from harness.images import Podman, obstacle_to_containers
 from harness.parts import Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
 from harness.processes import Daemon, cairn_binary
@@ -261,6 +262,12 @@ def bucket(store, s3):
     s3.create_bucket(Bucket=name)
     yield name
     remove_bucket(store.s3(retries=3), name)
+
+
+@pytest.fixture
+def tenant(store):
+    """A new account with one bucket, and its clients for IAM, STS and S3."""
+    return Tenant(store)
 
 
 def fits_xml(key):

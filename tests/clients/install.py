@@ -28,6 +28,8 @@ DUCKDB_DIRECTORY = CACHE / "duckdb"
 OPENTOFU_DIRECTORY = CACHE / "opentofu"
 OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
 MINIO_DIRECTORY = CACHE / "minio"
+KEYCLOAK_RELEASE = "26.5.6"
+KEYCLOAK_DIRECTORY = CACHE / "keycloak" / f"keycloak-{KEYCLOAK_RELEASE}"
 # docs/reference/minio-differences.md lists the answers of this release.
 MINIO_RELEASE = "2025.01.20.14.49.07"
 
@@ -43,7 +45,7 @@ CONTAINER_RUNTIME = {
     "openssl": "openssl",
 }
 COMMANDS_OF_PARTS = {
-    "core": CLIENTS,
+    "core": {**CLIENTS, "/usr/sbin/slapd": "slapd", "ldapadd": "ldap-utils"},
     "cluster": CLIENTS,
     "regions": CLIENTS,
     "floods": CLIENTS,
@@ -94,12 +96,13 @@ def main(parts):
 
 
 def install_sdks():
-    """Installs the SDKs, an old boto3, DuckDB, OpenTofu, and MinIO with its mc. Returns error texts."""
+    """Installs the SDKs, an old boto3, DuckDB, Keycloak, OpenTofu, and MinIO with its mc. Returns error texts."""
     failed = install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
     failed += install_python_packages("requirements-old.txt", OLD_BOTO3_DIRECTORY)
     failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
+    failed += install_keycloak() if shutil.which("mvn") else []
     return failed + install_opentofu() + install_mc() + install_minio()
 
 
@@ -122,7 +125,7 @@ def install_debian_packages(commands):
     subprocess.run([*privilege, "apt-get", "update", "-q"], check=False, env=environment)
     subprocess.run([*privilege, *line], check=False, env=environment)
     # Debian starts each newly installed server, such as nginx on port 80. Stop them: the tests need only the programs.
-    servers = [package for package in packages if package in ("haproxy", "nginx", "prometheus", "containerd")]
+    servers = [name for name in packages if name in ("haproxy", "nginx", "prometheus", "containerd", "slapd")]
     if servers and Path("/run/systemd/system").is_dir():
         subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
     return [f"{package} could not be installed" for command, package in commands.items() if not shutil.which(command)]
@@ -166,6 +169,23 @@ def install_opentofu():
     create = ["micromamba", "create", "-q", "-y", "-p", OPENTOFU_DIRECTORY, "--override-channels", "-c", "conda-forge"]
     installed = succeeds([*create, "opentofu=1.11", "terraform-provider-aws=6"], HERE)
     return [] if installed else ["OpenTofu could not be installed"]
+
+
+def install_keycloak():
+    """Installs Keycloak from Maven Central, and prepares it for a quick start. Returns error texts."""
+    if (stamp := KEYCLOAK_DIRECTORY / "installed").exists():
+        return []
+    (folder := KEYCLOAK_DIRECTORY.parent).mkdir(parents=True, exist_ok=True)
+    artifact = f"-Dartifact=org.keycloak:keycloak-quarkus-dist:{KEYCLOAK_RELEASE}:tar.gz"
+    steps = [
+        ["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={folder}"],
+        ["tar", "--extract", "--file", f"keycloak-quarkus-dist-{KEYCLOAK_RELEASE}.tar.gz"],
+        [KEYCLOAK_DIRECTORY / "bin" / "kc.sh", "build", "--db=dev-mem"],
+    ]
+    if not all(succeeds(step, folder) for step in steps):
+        return ["Keycloak could not be installed"]
+    stamp.touch()
+    return []
 
 
 def install_mc():

@@ -6,6 +6,7 @@ import pytest
 
 from harness.errors import refused
 from harness.kept_data import FOLDER, LARGE, complete_upload, describe, kept_tier, restore
+from harness.kept_identities import check_identities
 from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
 from harness.waiting import wait_until
 
@@ -40,12 +41,14 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}")
     with kept_tier(own_server):
         assert_everything_works(own_server.s3(), expected)
+    check_identities(own_server)
 
 
 def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished(own_cluster):
     expected = restore(own_cluster, FOLDER / "format-1")
     assert_everything_works(own_cluster.start().s3(), expected)
     assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("job", "list")
+    assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("group", "create", "staff")
 
 
 def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):

@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import signal
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,10 +19,11 @@ import pytest
 import yaml
 
 from conftest import DEPLOYMENTS
+from harness import manual
 from harness.images import obstacle_to_containers
 from harness.kubernetes.chart import render
 from harness.kubernetes.installation import ROLES, Installation, SdkLoad
-from harness.kubernetes.lab import is_ready, ready_names, running
+from harness.kubernetes.lab import PAUSE_IMAGE, is_ready, ready_names, running
 from harness.kubernetes.monitoring import query, start_prometheus
 from harness.kubernetes.tools import BIN, GATEWAY_API
 from harness.load import assert_all_read, put_all
@@ -111,6 +113,31 @@ def test_the_chart_installs_one_storage_pod_on_each_machine_in_its_zone(lab, cai
     assert zones == {name: pod["spec"]["nodeName"].replace("node", "zone") for name, pod in pods.items()}
     assert sorted(zones.values()) == ["zone-1", "zone-2", "zone-3"]
     assert [disk["state"] for disk in cairn.show("status")["disks"]] == ["active"] * 6
+
+
+def test_a_pod_signs_in_with_the_token_of_its_service_account(lab, cairn):
+    number = cairn.show("account", "create", "sales", "--email", "sales@example.org")["account_id"]
+    names = {"501627895812": number, "https://s3.example.org": cairn.endpoint, "example.org/backup": PAUSE_IMAGE}
+    old_gateways = set(cairn.pods("gateway"))
+    cairn.shell(manual.block("Pods", replace=names))
+    lab.wait(lambda: not old_gateways & set(cairn.pods("gateway")), "all gateways have the new setting")
+    # No image here has an SDK, so the pod borrows the Python of the tests.
+    spec = yaml.safe_load(manual.block("Pods", language="yaml", replace=names))
+    for index, path in enumerate(filter(os.path.exists, {"/usr", "/lib", "/lib64", sys.prefix, sys.base_prefix})):
+        spec["volumes"].append({"name": f"host-{index}", "hostPath": {"path": path}})
+        spec["containers"][0]["volumeMounts"].append({"name": f"host-{index}", "mountPath": path, "readOnly": True})
+    lab.kubectl("create", "namespace", "apps")
+    for account, expected in {"backup": "make_bucket: of-a-pod", "other": "AccessDenied"}.items():
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": account}}
+        printed = cairn.shell(
+            f"""kubectl -n apps create serviceaccount {account}
+            kubectl -n apps create --filename -
+            kubectl -n apps wait --for condition=Ready --timeout 5m pod/{account}
+            kubectl -n apps exec {account} -- {sys.executable} -m awscli s3 mb s3://of-a-pod || true""",
+            input=json.dumps(pod | {"spec": spec | {"serviceAccountName": account}}).encode(),
+        )
+        assert expected in printed
+    lab.kubectl("delete", "pods", "--all", "--namespace", "apps")
 
 
 def test_running_containers_have_their_own_keys_and_neither_the_authority_nor_a_token(lab, cairn):

@@ -186,7 +186,7 @@ def test_an_alias_is_stored_only_if_its_keys_work(sh, url, tmp_path):
     assert "mc alias set" in sh("mc mb new/bucket", 1)
     sh(f"mc config --quiet host add new {url}/ {USER} {shlex.quote(PASSWORD)} --api s3v4; mc ready new; mc ls new")
     assert json.loads(sh("mc admin info --json new"))["mode"] == "online"
-    assert "cairn admin" in sh("mc admin user add new ann secret-of-ann", 1)
+    assert "cairn admin" in sh("mc admin heal new", 1)
     assert (tmp_path / ".mc/config.json").stat().st_mode & 0o077 == 0
     assert "new" not in sh("mc alias rm new; mc alias list")
 

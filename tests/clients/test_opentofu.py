@@ -1,4 +1,4 @@
-"""OpenTofu with the AWS provider manages lifecycle rules and inventories."""
+"""OpenTofu with the AWS provider manages lifecycle rules, inventories and identities."""
 
 import shutil
 from pathlib import Path
@@ -13,12 +13,12 @@ from install import OPENTOFU_DIRECTORY
 TOFU = OPENTOFU_DIRECTORY / "bin" / "tofu"
 
 
-@pytest.mark.client("opentofu")
-def test_opentofu_applies_lifecycle_and_inventory_and_its_second_plan_is_empty(own_server, tmp_path):
+def prepare(own_server, tmp_path, file):
+    """Starts the server, and returns a function that runs OpenTofu on one file."""
     if not TOFU.exists() and not shutil.which("micromamba"):
         pytest.skip("install.py needs micromamba to install OpenTofu")
-    s3 = own_server.start().s3()
-    shutil.copy(Path(__file__).parent / "opentofu" / "main.tf", tmp_path)
+    own_server.start()
+    shutil.copy(Path(__file__).parent / "opentofu" / file, tmp_path)
     environment = own_server.environment(
         AWS_ENDPOINT_URL=own_server.endpoint, CHECKPOINT_DISABLE="1", HOME=str(tmp_path)
     )
@@ -27,6 +27,12 @@ def test_opentofu_applies_lifecycle_and_inventory_and_its_second_plan_is_empty(o
         return run([TOFU, *words, "-no-color", "-input=false"], environment, cwd=tmp_path).stdout.decode()
 
     tofu("init", f"-plugin-dir={OPENTOFU_DIRECTORY / 'plugins'}")
+    return tofu
+
+
+@pytest.mark.client("opentofu")
+def test_opentofu_applies_lifecycle_and_inventory_and_its_second_plan_is_empty(own_server, tmp_path):
+    tofu, s3 = prepare(own_server, tmp_path, "main.tf"), own_server.s3()
     assert "6 added" in tofu("apply", "-auto-approve")
     assert "No changes" in tofu("plan", "-detailed-exitcode")
 
@@ -38,3 +44,13 @@ def test_opentofu_applies_lifecycle_and_inventory_and_its_second_plan_is_empty(o
     tofu("destroy", "-auto-approve", "-target=aws_s3_bucket_inventory.daily")
     with refused(404, "NoSuchConfiguration"):
         s3.get_bucket_inventory_configuration(Bucket="photos", Id="daily")
+
+
+@pytest.mark.client("opentofu")
+def test_opentofu_applies_identities_and_its_second_plan_is_empty(own_server, tmp_path):
+    tofu, iam = prepare(own_server, tmp_path, "iam/main.tf"), own_server.client("iam")
+    assert "11 added" in tofu("apply", "-auto-approve")
+    assert "No changes" in tofu("plan", "-detailed-exitcode")
+    assert [user["UserName"] for user in iam.get_group(GroupName="staff")["Users"]] == ["ann"]
+    assert "11 destroyed" in tofu("destroy", "-auto-approve")
+    assert iam.list_users()["Users"] == iam.list_roles()["Roles"] == []

@@ -137,8 +137,8 @@ def test_sts_answers_botocore(store):
     assert identity["Arn"] == f"arn:aws:iam::{identity['Account']}:root"
 
 
-@pytest.mark.parametrize("action", ["AssumeRole", "GetSessionToken", "GetFederationToken", "ListUsers", "CreateRole"])
-def test_other_actions_of_sts_and_iam_are_refused(store, action):
+@pytest.mark.parametrize("action", ["AssumeRoleWithSAML", "GetAccessKeyInfo", "ListUsers", "CreateRole"])
+def test_actions_that_sts_lacks_are_refused(store, action):
     replay = Replay(store, "unused")
     stored = {"service": "sts", "method": "POST", "path": "/", "body": f"Action={action}&Version=2011-06-15"}
     answer = send(store.address, replay.signed(stored))

@@ -22,6 +22,7 @@ IN_OTHER_FILES = {
         "test_a_client_that_sends_headers_too_slowly_is_disconnected",
         "test_an_upload_that_stalls_is_ended_and_stores_nothing",
     ),
+    21: ("test_sts.py", "test_a_bad_token_gets_its_error"),
     66: ("test_policy.py", "test_policies_decide_which_objects_may_be_copied"),
     71: (
         "test_encryption.py",
@@ -34,15 +35,14 @@ IN_OTHER_FILES = {
     89: ("test_post_forms.py", "test_a_malformed_form_body_gets_its_error_and_stores_nothing"),
     96: ("test_policy.py", "test_a_deny_also_binds_the_owner_who_can_still_delete_the_policy"),
     97: ("test_policy.py", "test_a_policy_sees_the_address_of_the_connection_and_ignores_x_forwarded_for"),
+    98: ("test_oidc.py", "test_a_bad_web_token_gets_its_error_and_is_in_no_log"),
     99: ("test_admin.py", "test_only_administrators_can_run_admin_commands"),
     104: ("test_policy.py", "test_a_public_access_block_refuses_or_restricts_public_policies"),
 }
 
-# Rows without a test in tests/clients, each with the reason. STS is the Security Token Service of AWS.
+# Rows without a test in tests/clients, each with the reason.
 NO_CLIENT_TEST = {
-    19: "temporary credentials come with STS",
-    21: "temporary credentials come with STS",
-    98: "web identities come with STS",
+    19: "a token lasts at least 15 minutes: src/model/identity/cache/tests.rs waits for them in simulated time",
     100: "calls between nodes: tested beside their server",
 }
 

@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from .deployment import Cluster, Server
+from .kept_identities import IDENTITIES_FILE, keep_identities
 from .processes import run
 from .releases import format_of
 from .signing import sha256_hex
@@ -244,6 +245,7 @@ def keep(store, tier):
     replicate(store)
     protect_by_default(store)
     age(store, tier)
+    keep_identities(store)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()
@@ -260,7 +262,7 @@ def keep(store, tier):
     (folder / f"{store.kind}.json").write_text(json.dumps(seen, indent=1) + "\n")
     # Leave out the ballast files, which only reserve disk space, and RocksDB's text logs.
     options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--directory", store.directory]
-    names = [path.relative_to(store.directory) for path in paths] + [TIER_FILE]
+    names = [path.relative_to(store.directory) for path in paths] + [TIER_FILE, IDENTITIES_FILE]
     run(["tar", "--create", "--file", folder / f"{store.kind}.tar.xz", *options, *names])
     print(f"wrote the {store.kind} in {folder}")
 

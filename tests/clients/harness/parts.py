@@ -48,6 +48,7 @@ CORE_ON_A_CLUSTER = {
     "test_cached_buckets.py",
     "test_copy_delete.py",
     "test_guards.py",
+    "test_iam.py::test_races_leave_no_double_and_no_dangling_name",
     "test_listing.py",
     "test_multipart.py",
     "test_reads.py",
@@ -66,6 +67,7 @@ NEED_PROMETHEUS = {
 }
 ABOUT_REGIONS = {
     "test_failover.py",
+    "test_identity_regions.py",
     "test_lifecycle_replication.py",
     "test_inventory.py::test_reports_are_replicated_and_written_only_in_the_writing_region",
     "test_region_link.py",
@@ -88,6 +90,7 @@ COSTLY_CLIENTS = {
     "boto3-1.34",
     "chromium",
     "duckdb",
+    "keycloak",
     "opentofu",
 }
 COSTLY_FIXTURES = {"mc"}

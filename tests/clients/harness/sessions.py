@@ -16,6 +16,7 @@ def new_client(service, keys, region, endpoint, config, **options):
             service,
             aws_access_key_id=keys.access_key,
             aws_secret_access_key=keys.secret_key,
+            aws_session_token=getattr(keys, "token", None),
             region_name=region,
             endpoint_url=endpoint,
             config=config,
