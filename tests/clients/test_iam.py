@@ -94,6 +94,8 @@ def test_lists_come_in_pages(tenant):
     assert [summary[name] for name in ("Users", "Groups", "Roles", "Policies")] == [3, 1, 1, 1]
     assert iam.list_mfa_devices(UserName="a")["MFADevices"] == []
     assert iam.list_instance_profiles_for_role(RoleName="r")["InstanceProfiles"] == []
+    iam.create_user(UserName="Bo")
+    assert paged(iam, "list_users", "Users[].UserName") == ["a", "b", "Bo", "c"]
 
 
 def test_users_roles_policies_and_providers_have_tags(tenant):

@@ -1,5 +1,7 @@
 //! The actions on users, groups and roles themselves.
 
+use std::collections::BTreeMap;
+
 use cairn_model::admin::{AdminError, UserPath};
 use cairn_policy::{Action, Principal};
 
@@ -200,15 +202,21 @@ impl Call<'_> {
 
     async fn write_holders(&mut self, kind: HolderKind, group: Option<&Holder>) -> Outcome {
         let mut page = Page::of(self.parameters)?;
-        let mut holders = kind.after(&page.after);
+        // IAM sorts without regard to case. The catalog does not, so each page reads all holders.
+        let (mut holders, mut first) = (kind.after(""), BTreeMap::new());
+        while let Some(holder) = holders.next(self.store).await? {
+            let position = format!("{} {}", holder.name.to_lowercase(), holder.name);
+            if position > page.after && group.is_none_or(|group| holder.is_in(group)) && page.covers(holder.path()) {
+                first.insert(position, holder);
+            }
+            // One holder beyond the page shows that the list goes on.
+            if first.len() as u64 > page.room + 1 {
+                first.pop_last();
+            }
+        }
         self.xml.open(words(kind).many);
-        while page.is_open
-            && let Some(holder) = holders.next(self.store).await?
-        {
-            if group.is_none_or(|group| holder.is_in(group))
-                && page.covers(holder.path())
-                && page.takes(&holder.name, &self.xml)
-            {
+        for (position, holder) in first {
+            if page.takes(&position, &self.xml) {
                 self.open_holder("member", &holder)?;
                 self.xml.close();
             }

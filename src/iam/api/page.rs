@@ -10,7 +10,7 @@ pub(super) struct Page {
     /// The position of the last item that the client has, or gets with this page.
     pub(super) after: String,
     path_prefix: String,
-    room: u64,
+    pub(super) room: u64,
     /// False once an item has found no room.
     pub(super) is_open: bool,
 }
