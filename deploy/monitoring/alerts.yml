@@ -101,7 +101,7 @@ groups:
 
       - alert: CairnRequestsFail
         expr: |-
-          sum by (job) (rate(cairn_s3_requests_total{status="5xx"}[5m]))
+          sum by (job) (rate(cairn_s3_requests_total{status="5xx"}[5m]) or -rate(cairn_s3_throttled_requests_total[5m]))
           / sum by (job) (rate(cairn_s3_requests_total[5m])) > 0.01
         for: 10m
         labels: {severity: critical}

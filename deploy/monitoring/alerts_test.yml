@@ -185,6 +185,8 @@ tests:
       - {series: 'cairn_s3_requests_total{job="cairn-good",status="2xx"}', values: '0+900x20'}
       - {series: 'cairn_s3_requests_total{job="cairn-good",status="501"}', values: '0+100x20'}
       - {series: 'cairn_s3_requests_total{job="cairn-good",status="5xx"}', values: '0+9x20'}
+      - {series: 'cairn_s3_requests_total{job="cairn-limited",status="5xx"}', values: '0+900x20'}
+      - {series: 'cairn_s3_throttled_requests_total{job="cairn-limited"}', values: '0+900x20'}
       - {series: 'cairn_s3_requests_total{job="cairn-bad",status="2xx"}', values: '0+900x20'}
       - {series: 'cairn_s3_requests_total{job="cairn-bad",status="501"}', values: '0+100x20'}
       - {series: 'cairn_s3_requests_total{job="cairn-bad",status="5xx"}', values: '0+11x20'}

@@ -8,10 +8,12 @@ use cairn_catalog::rows::{KmsKey, KmsKeyState};
 use cairn_model::admin::{
     AccountReference, AdminError, Administrator, EnabledState, Entity, KmsKeyName, LISTED_MAX, Perform,
 };
-use cairn_model::kms::{FoundKey, KeyId, KeyName};
+use cairn_model::kms::{FoundKey, KeyId, KeyName, KeySettings};
 use cairn_model::limits::KEY_DELETION_DAYS;
 use cairn_types::UnixMillis;
 use serde::{Deserialize, Serialize};
+
+use crate::kms_service::transit_key;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,6 +23,9 @@ pub struct CreateKmsKey {
     pub name: KmsKeyName,
     /// Free-form text.
     pub description: String,
+    /// The key of an outside service that wraps this key: `SERVICE/KEY`, or `KEY` if there is only one service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transit: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -124,6 +129,9 @@ pub struct KmsKeyInfo {
     pub shared_with: Vec<String>,
     /// When the key will be deleted, in ISO 8601; `None` if no deletion is scheduled.
     pub delete_at: Option<String>,
+    /// `SERVICE/KEY`, if an outside service wraps this key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transit: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -164,6 +172,7 @@ impl KmsKeyInfo {
             description: key.description.clone(),
             shared_with: key.shared_with.iter().map(ToString::to_string).collect(),
             delete_at: key.delete_at.map(|at| at.to_string()),
+            transit: key.transit.as_ref().map(|key| format!("{}/{}", key.service, key.name)),
         }
     }
 }
@@ -201,7 +210,17 @@ impl Perform for CreateKmsKey {
 
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
-        by.keys().create(&id, &self.description).await?;
+        let transit = match &self.transit {
+            Some(_) if KeySettings::is_default_key(self.name.as_str()) => {
+                return Err(AdminError::Protected(
+                    "the key 'default' is always built in, because each region makes it on first use: choose another \
+                     name, and make that key the bucket's default",
+                ));
+            }
+            Some(text) => Some(transit_key(by, text).await?),
+            None => None,
+        };
+        by.keys().create(&id, &self.description, transit).await?;
         shown(by, &id).await
     }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_catalog::query::{BucketUsage, ListAccounts, ListBuckets};
+use cairn_catalog::query::{ListAccounts, ListBuckets};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_model::usage::bucket_usage;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
 use cairn_types::s3::StorageClass;
@@ -54,16 +55,12 @@ async fn namespaces(client: &MetadataClient, deadline: Instant) -> Result<BTreeS
 impl ClusterUsage {
     async fn add(&mut self, client: &MetadataClient, bucket: BucketId, deadline: Instant) -> Result<(), MetadataError> {
         self.buckets += 1;
-        let shards: Vec<_> = client.shard_map(deadline).await?.shards_of(bucket).map(|shard| shard.id).collect();
-        for shard in shards {
-            let found = client.query(Route::Shard(shard), BucketUsage { bucket }, deadline).await?;
-            let usage = found.share.unwrap_or_default().usage;
-            self.objects += usage.objects;
-            self.versions += usage.versions;
-            self.markers += usage.markers;
-            for (total, part) in [(&mut self.bytes, usage.bytes), (&mut self.tiered_bytes, usage.tiered_bytes)] {
-                part.into_iter().for_each(|(class, bytes)| *total.entry(class).or_default() += bytes);
-            }
+        let usage = bucket_usage(client, bucket, deadline).await?;
+        self.objects += usage.objects;
+        self.versions += usage.versions;
+        self.markers += usage.markers;
+        for (total, part) in [(&mut self.bytes, usage.bytes), (&mut self.tiered_bytes, usage.tiered_bytes)] {
+            part.into_iter().for_each(|(class, bytes)| *total.entry(class).or_default() += bytes);
         }
         Ok(())
     }

@@ -100,6 +100,7 @@ mod tests {
     use cairn_admin::key::{CreateKey, SetKeyState};
     use cairn_admin::kms::DeleteKmsKey;
     use cairn_admin::policy::AttachPolicy;
+    use cairn_admin::quota::{SetQuota, UnsetQuota};
     use cairn_admin::user::DeleteUser;
     use cairn_catalog::query::{Answer, MemberNode};
     use cairn_catalog::reply::Refusal;
@@ -217,6 +218,8 @@ mod tests {
         assert_eq!(about::<SetKeyState>(r#"{"access_key":"AK","state":"disabled"}"#), "access key 'AK': disabled");
         assert_eq!(about::<DeleteUser>(r#"{"account":"shop","name":"ann"}"#), "user 'ann' of account 'shop'");
         assert_eq!(about::<CreateKey>(r#"{"account":null,"user":"ann"}"#), "user 'ann'");
+        assert_eq!(about::<SetQuota>(r#"{"bucket":"photos","bytes":10}"#), "bucket 'photos', 10 bytes");
+        assert_eq!(about::<UnsetQuota>(r#"{"bucket":"photos","objects":true}"#), "bucket 'photos', objects");
         let attach = r#"{"account":null,"name":"readers","user":"ann"}"#;
         assert_eq!(about::<AttachPolicy>(attach), "policy 'readers', user 'ann'");
     }

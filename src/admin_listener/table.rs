@@ -2,7 +2,8 @@
 //! come from this table. [`crate::route`] explains the columns.
 
 use cairn_admin::{
-    account, class, disk, explain, group, key, key_import, kms, ldap, node, policy, provider, role, tier, user,
+    account, class, disk, explain, group, key, key_import, kms, kms_service, ldap, limit, metering, node, policy,
+    provider, quota, role, tier, user,
 };
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
@@ -138,6 +139,16 @@ routes! {
         POST "/admin/v1/kms/delete", Administrator, Perform(kms::DeleteKmsKey);
         /// Cancels the scheduled deletion of a KMS key.
         POST "/admin/v1/kms/cancel-deletion", Administrator, Perform(kms::CancelKmsKeyDeletion);
+        /// Adds an outside key service, after a login there.
+        POST "/admin/v1/kms-service/add", Administrator, Perform(kms_service::AddKmsService);
+        /// Changes a key service, after a test of the new settings.
+        POST "/admin/v1/kms-service/set", Administrator, Perform(kms_service::SetKmsService);
+        /// Lists the key services.
+        POST "/admin/v1/kms-service/list", Administrator, Perform(kms_service::ListKmsServices);
+        /// Tests the login at a key service, and the keys that use the service.
+        POST "/admin/v1/kms-service/check", Administrator, Perform(kms_service::CheckKmsService);
+        /// Removes a key service that no key uses.
+        POST "/admin/v1/kms-service/remove", Administrator, Perform(kms_service::RemoveKmsService);
     }
     "Disks" {
         /// Creates a disk in an empty directory of a running node.
@@ -153,6 +164,14 @@ routes! {
         /// Gives disks a label, or takes it away.
         POST "/admin/v1/disk/label", Administrator, Perform(disk::LabelDisks);
     }
+    "Quotas" {
+        /// Sets bounds of a bucket or an account.
+        POST "/admin/v1/quota/set", Administrator, Perform(quota::SetQuota);
+        /// Removes bounds of a bucket or an account.
+        POST "/admin/v1/quota/unset", Administrator, Perform(quota::UnsetQuota);
+        /// Shows the quota of a bucket or an account, and its use.
+        POST "/admin/v1/quota/show", Administrator, Perform(quota::ShowQuota);
+    }
     "Storage classes" {
         /// Maps a storage class to a pool or a tier.
         POST "/admin/v1/class/set", Administrator, Perform(class::SetClass);
@@ -160,6 +179,16 @@ routes! {
         POST "/admin/v1/class/unset", Administrator, Perform(class::UnsetClass);
         /// Lists the storage classes with their mappings and bytes.
         POST "/admin/v1/class/list", Administrator, Perform(class::ListClasses);
+    }
+    "Rate limits and usage" {
+        /// Sets or removes an account's limits of requests and bytes per second.
+        POST "/admin/v1/limit/set", Administrator, Perform(limit::SetLimit);
+        /// Shows the rate limits of one account or of all.
+        POST "/admin/v1/limit/show", Administrator, Perform(limit::ShowLimits);
+        /// Lists the recorded usage by hour, account and bucket.
+        POST "/admin/v1/usage/list", Administrator, Perform(metering::ListUsage);
+        /// Lists the present storage of each bucket.
+        POST "/admin/v1/usage/storage", Administrator, Perform(metering::ListStorage);
     }
     "Nodes" {
         /// Announces a maintenance window for a node.

@@ -39,12 +39,21 @@ pub const SECOND_COPY_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, a new replica gets the default encryption and the default retention of its bucket.
 pub const REPLICA_DEFAULTS_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, the cluster stores key services and transit keys, and a version can move to another KMS key.
+pub const TRANSIT_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, the logs of metadata nodes count renewals, which reveal a snapshot of a running node.
 pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
+
+/// From this format on, the root shard stores rate limits and usage, and divides each limit among the gateways.
+pub const METERING_FORMAT: FormatNumber = FormatNumber(2);
 
 /// From this format on, a shard verifies the objects on which a permission depends, and a completed upload and a
 /// renamed object get the bucket's default retention and default encryption.
 pub const GUARDS_FORMAT: FormatNumber = FormatNumber(2);
+
+/// From this format on, the shards enforce the quotas of buckets and accounts.
+pub const QUOTA_FORMAT: FormatNumber = FormatNumber(2);
 
 /// From this format on, the cluster stores the progress of jobs, lifecycle rules, inventories, pools and tiers.
 pub const LIFECYCLE_FORMAT: FormatNumber = FormatNumber(2);

@@ -161,6 +161,24 @@ pub const JOB_REPORTS_PER_QUERY_MAX: usize = 100;
 /// Largest place of a job in a bucket, in bytes: an inventory's list of files, and some keys.
 pub const JOB_PLACE_BYTES_MAX: usize = MIB as usize + 64 * 1_024;
 
+/// Accounts that can have a rate limit. All limits share one row, of about 25 bytes for each account.
+pub const RATE_LIMITS_MAX: usize = 10_000;
+
+/// Lines of usage in one command, one answer or one object. A line has about 200 bytes.
+pub const USAGE_LINES_PER_PAGE: usize = 500;
+
+/// Lines of usage in the root shard, above which the requests to further buckets are counted without their bucket.
+pub const USAGE_LINES_MAX: u64 = 500_000;
+
+/// Hours of usage that can wait in the root shard for the job `usage`: one month.
+pub const USAGE_PERIODS_MAX: usize = 31 * 24;
+
+/// Longest name of an account or a bucket in a line of usage, in bytes: a namespace, a colon and a bucket's name.
+pub const USAGE_NAME_BYTES_MAX: usize = 320;
+
+/// Hours for which the root shard remembers the last batch of a silent gateway. Gateways repeat a batch for a day.
+pub const USAGE_SENDER_HOURS: u64 = 7 * 24;
+
 /// Longest region document (a row with facts about linked regions), in bytes.
 pub const REGION_DOCUMENT_BYTES_MAX: usize = MIB as usize;
 
@@ -263,3 +281,6 @@ const _: () = assert!(
 const _: () = assert!(8 * BUCKETS_FORGOTTEN_MAX + REPLIES_PER_SESSION_MAX + 64 <= WRITES_PER_COMMAND_MAX);
 const _: () = assert!(READERS_PER_BUCKET_MAX <= READERS_PER_ANSWER_MAX);
 const _: () = assert!(3 * IDENTITY_CHANGES_MAX + REPLIES_PER_SESSION_MAX + 64 <= WRITES_PER_COMMAND_MAX);
+
+/// Highest quota of buckets for an account. Each CreateBucket of such an account counts the account's buckets.
+pub const BUCKET_QUOTA_MAX: u64 = 100_000;

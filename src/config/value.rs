@@ -28,7 +28,8 @@ pub(crate) fn network(text: &str) -> Result<IpNet, String> {
 pub fn size(text: &str, least: u64, most: u64) -> Result<u64, String> {
     let with_unit = SIZE_UNITS.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit)));
     let (number, unit) = with_unit.unwrap_or((text, 1));
-    let number: u64 = number.trim().parse().map_err(|_| format!("{text:?} is not a size, such as 64MiB"))?;
+    let wrong = || format!("{text:?} is not a size, such as 64MiB: give a whole number of B, KiB, MiB, GiB or TiB");
+    let number: u64 = number.trim().parse().map_err(|_| wrong())?;
     let bytes = number.checked_mul(unit).ok_or_else(|| format!("{text:?} is too large"))?;
     if bytes < least {
         Err(format!("{text} is too small: it must be at least {}", size_text(least)))

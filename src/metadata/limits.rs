@@ -194,6 +194,9 @@ pub const LEASE: Duration = Duration::from_secs(30);
 /// Interval at which a process renews its session.
 pub const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Time after which a silent gateway's share of the rate limits goes to the others. Gateways report every second.
+pub const DEMAND_LIFETIME: Duration = Duration::from_secs(4);
+
 /// Interval at which a session raises its blob floors in the shards.
 pub const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -348,3 +351,24 @@ pub(crate) const FEED_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Smallest size limit that an operator may set for the feeds of a node, in bytes. This is enough for about 200
 /// changes.
 pub const FEED_BYTES_MIN: u64 = 64 * 1_024;
+
+/// Longest wait for one step of setting or reading a quota. It outlasts an election.
+pub const QUOTA_STEP_WAIT_MAX: Duration = Duration::from_secs(30);
+/// Number of an account's buckets that are counted at the same time, so that their commands share syncs.
+pub const QUOTA_CALLS_AT_ONCE: usize = 32;
+/// Number of an account's buckets in one page from the root shard.
+pub const OWNED_BUCKETS_PER_QUERY: u32 = 1_000;
+/// Number of overtaken divisions of a quota after which the caller is told to try again later.
+pub const DIVISION_ATTEMPTS_MAX: u32 = 20;
+/// Longest pause after the first overtaken division: about the three syncs of a division. It doubles with each attempt.
+pub const DIVISION_PAUSE_FIRST: Duration = Duration::from_millis(20);
+/// Longest pause between two divisions. It lets another division finish on slow disks.
+pub const DIVISION_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Smallest body, in bytes, whose quota is checked in advance. Reading a smaller body costs less than the query.
+pub const FORECAST_BYTES_MIN: u64 = 64 * 1024;
+/// Longest wait for that check. It only saves work, so it must not hold a write up.
+pub const FORECAST_WAIT_MAX: Duration = Duration::from_secs(2);
+/// Time for which a process remembers that a bucket is full, or has no quota.
+pub const QUOTA_HINT_AGE_MAX: Duration = Duration::from_secs(5);
+/// Number of buckets for which a process remembers that; each takes about 50 bytes.
+pub const QUOTA_HINTS_MAX: usize = 16_384;

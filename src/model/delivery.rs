@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::rows::{ObjectMeta, Requester};
 use cairn_encryption::PartSalt;
-use cairn_objects::{PutRequest, StageTarget};
+use cairn_objects::{ObjectError, PutRequest, StageTarget};
 use cairn_policy::{
     AccessedResource, Action, ConditionKey, Fact, ObjectState, Principal, Question, RequestContext, ServiceCaller,
     Value, Values, decide,
@@ -105,6 +105,7 @@ impl Deliverer {
         let objects = self.model.objects();
         let class = bucket.settings.default_class;
         let target = StageTarget {
+            account: None,
             bucket: bucket.id,
             key: request.key.clone(),
             class,
@@ -128,7 +129,7 @@ impl Deliverer {
         view.requester = Some(Box::new(requester));
         let put =
             PutRequest { key: request.key.clone(), precondition: Precondition::Unconditional, meta, checksum: None };
-        objects.put(&view, put, &staged).await.map_err(|error| unavailable(&error))?;
+        objects.put(&view, put, &staged).await.map_err(|error| not_published(&error))?;
         Ok(bucket.id)
     }
 
@@ -224,6 +225,13 @@ impl RequestContext for ConditionValues<'_> {
 
 fn denied(message: String) -> S3Error {
     S3Error::with_message(S3ErrorCode::AccessDenied, message)
+}
+
+fn not_published(error: &ObjectError) -> S3Error {
+    if matches!(error, ObjectError::QuotaExceeded(_)) {
+        return S3Error::with_message(S3ErrorCode::QuotaExceeded, error.to_string());
+    }
+    unavailable(error)
 }
 
 fn unavailable(error: &dyn std::error::Error) -> S3Error {

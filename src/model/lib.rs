@@ -36,9 +36,12 @@ pub mod limits;
 mod model;
 pub mod other_regions;
 mod policy_format;
+pub mod quota;
+pub mod rates;
 mod replication_host;
 mod settings;
 mod upgrade;
+pub mod usage;
 
 pub use account_names::{AccountNames, KnownAccount};
 pub use cluster_key::{ClusterKey, ClusterKeyError, SecretOwner, UnreadableSecret};

@@ -7,8 +7,63 @@ use std::time::Duration;
 pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of buckets in the cache; each takes about 500 bytes.
 pub const BUCKETS_KEPT_MAX: usize = 16_384;
+
+/// Interval at which a gateway reads the rate limits. A change then applies within 5 s, like a change of a key.
+pub const RATE_LIMITS_INTERVAL: Duration = Duration::from_secs(3);
+/// Interval at which a gateway reports its demand while any account has a limit.
+pub const DEMAND_INTERVAL: Duration = Duration::from_secs(1);
+/// Longest wait for the root shard in one exchange of limits, shares or counts. The next interval tries again.
+pub const METERING_CALL_MAX: Duration = Duration::from_secs(2);
+/// Time after its last request for which an account stays in a gateway's demand. Afterwards the account begins with an
+/// even share again, so a client that moves between gateways gains at most two seconds of its limit in this time.
+pub const DEMAND_KEPT_FOR: Duration = Duration::from_secs(60);
+/// Longest time for which an account saves up an unused rate.
+pub const RATE_BURST: Duration = Duration::from_secs(1);
+/// Bodies of one account that wait for its byte limit in one gateway, above which its new requests get `SlowDown`. Each
+/// holds a connection and some memory that other accounts need too.
+pub const SLOWED_BODIES_MAX: usize = 128;
+/// Slowed bodies take turns in pieces of this much of their rate, so each of them moves about once a second or more.
+pub const SLOWED_PIECE_TIME: Duration = Duration::from_millis(10);
+/// Smallest piece of a slowed body, in bytes. Smaller ones would cost more in packet headers and wake-ups.
+pub const SLOWED_PIECE_BYTES_MIN: usize = 1_024;
+/// The *tail* of an upload: the last bytes, which lie in socket buffers while the client already waits for its answer.
+/// Linux lets a send buffer grow to this size.
+pub const UPLOAD_TAIL_BYTES_MAX: u64 = 4 << 20;
+/// An upload begins once the byte limit lets its tail pass within this time.
+pub const UPLOAD_TAIL_TIME: Duration = Duration::from_secs(20);
+/// Longest wait of an upload for that moment. With [`UPLOAD_TAIL_TIME`], it stays below the 60 s that boto3 waits.
+pub const UPLOAD_TURN_WAIT_MAX: Duration = Duration::from_secs(25);
+/// Interval at which a waiting upload asks for its turn. The account saves up its rate meanwhile.
+pub const UPLOAD_TURN_PAUSE: Duration = Duration::from_millis(100);
+/// Lowest byte limit, per second. The tail of a single upload then passes within [`UPLOAD_TAIL_TIME`].
+pub const BYTES_PER_SECOND_MIN: u64 = 256 * 1_024;
+
+/// Interval at which a gateway sends its counts. With the time of the command, a crash loses less than 10 s.
+pub const USAGE_INTERVAL: Duration = Duration::from_secs(5);
+/// Time for which a gateway repeats a batch of counts. Far below the time for which the shard recognises a repeat.
+pub const USAGE_REPEAT_MAX: Duration = Duration::from_secs(24 * 3_600);
+/// Pairs of account and bucket with unsent counts in a gateway, of about 400 bytes each. Requests to further buckets
+/// are counted without their bucket.
+pub const TALLIES_MAX: usize = 20_000;
+/// Hours for which usage is kept: 400 days.
+pub const USAGE_KEPT_HOURS: u64 = 400 * 24;
+/// Old hours that are deleted for each closed hour. So a clock that jumps ahead by years destroys little.
+pub const USAGE_HOURS_EXPIRED_MAX: usize = 3;
+/// Objects of the reserved bucket that one step lists.
+pub const USAGE_OBJECTS_PER_STEP: u32 = 100;
+/// Buckets whose counters are asked for at the same time.
+pub const STORAGE_QUERIES_IN_FLIGHT: usize = 16;
+/// Accounts in one page of storage. Each costs at least one query.
+pub const STORAGE_ACCOUNTS_PER_PAGE: u32 = 100;
 /// Maximum number of buckets in one page from the catalog.
 pub const BUCKETS_PER_QUERY: u32 = 1_000;
+
+/// Time between two passes of the job `quotas`. A pass lists all buckets, and finds work only after a failure.
+pub const QUOTA_CHECK_PAUSE: Duration = Duration::from_secs(5 * 60);
+/// Time without a successful pass after which that job is overdue.
+pub const QUOTA_CHECK_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 60 * 60);
+/// Number of accounts that the job reads with one query.
+pub const QUOTA_ACCOUNTS_PER_QUERY: u32 = 1_000;
 
 /// Maximum number of access keys in the cache; each takes about 300 bytes.
 pub const IDENTITIES_KEPT_MAX: usize = 16_384;
@@ -91,6 +146,41 @@ pub const KEY_DELETION_PAUSE: Duration = Duration::from_secs(10 * 60);
 pub const KEY_DELETION_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 3_600);
 /// Maximum number of versions of a KMS key. Keeps the key's row far below the catalog's document size limit.
 pub const KEY_VERSIONS_MAX: usize = 1_000;
+
+/// Maximum number of outside key services. One query reads them all.
+pub const TRANSIT_SERVICES_MAX: usize = 16;
+/// Longest name of a key service, or of a key in it.
+pub const TRANSIT_NAME_BYTES_MAX: usize = 128;
+/// Longest token or secret id. A service-account token has about 1 KiB.
+pub const TRANSIT_SECRET_BYTES_MAX: usize = 16 << 10;
+/// Allowed times for which the unwrapped material of a transit key is used. The longest is the default, and also the
+/// time after which an unused version leaves the memory.
+pub const TRANSIT_CACHE_TIMES: std::ops::RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(300);
+/// Refreshes within one cache time. So a key in use outlasts an outage of at least four fifths of that time.
+pub const TRANSIT_REFRESHES: u32 = 5;
+/// Pauses after failed calls to a key service, which double. The longest bounds the recovery after an outage.
+pub const TRANSIT_RETRY_PAUSES: std::ops::RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(10);
+/// Maximum number of unwrapped versions in memory. Each takes about 2 KiB with its task, and one call a minute.
+pub const TRANSIT_VERSIONS_KEPT_MAX: usize = 4_096;
+/// Longest time for one call to a key service, with its login. Far below the timeouts of S3 clients.
+pub const TRANSIT_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of concurrent calls to one key service. Each has its own connection.
+pub const TRANSIT_CALLS_MAX: usize = 16;
+/// Longest answer of a key service. Usual answers have less than 2 KiB.
+pub const TRANSIT_ANSWER_BYTES_MAX: usize = 64 << 10;
+/// Longest wrapped version of a transit key. RSA-4096 gives 700 bytes, and all versions must fit into one document.
+pub const TRANSIT_CIPHERTEXT_BYTES_MAX: usize = 2 << 10;
+/// Longest error text of a key service that is passed on to logs and administrators.
+pub const TRANSIT_CAUSE_CHARS_MAX: usize = 200;
+/// Longest use of the token from one login, so that a revoked secret id is noticed before the next restart.
+pub const TRANSIT_LOGIN_KEPT_MAX: Duration = Duration::from_secs(3_600);
+/// Pause after a service has rejected the secret id of an AppRole. By default, Vault locks the role after five
+/// failures, and then refuses a new secret id too. New settings end the pause.
+pub const TRANSIT_REJECTED_LOGIN_PAUSE: Duration = Duration::from_secs(5 * 60);
+/// Interval between tests of the key services. Each test renews a fixed token.
+pub const TRANSIT_CHECK_PAUSE: Duration = Duration::from_secs(30);
+/// The test of the key services is overdue after this time without success: before cached keys expire.
+pub const TRANSIT_CHECK_OVERDUE_AFTER: Duration = Duration::from_secs(3 * 60);
 
 const _: () = assert!(IDENTITY_FRESH_MAX.as_millis() + IDENTITY_WAIT_MAX.as_millis() < 5_000, "X6");
 

@@ -18,9 +18,11 @@ use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
 use crate::encryption::Vault;
 use crate::identity::Identities;
-use crate::kms::{BuiltInKeys, KeyCatalog, KeyDeletionJob};
+use crate::kms::{BuiltInKeys, KeyCatalog, KeyDeletionJob, ServiceCheckJob};
+use crate::rates::Limiter;
 use crate::replication_host::{HostParts, ModelHost};
 use crate::settings::ModelSettings;
+use crate::usage::Meter;
 
 pub struct Components {
     pub context: Context,
@@ -50,6 +52,8 @@ struct Core {
     replication: Replication,
     tier_store: TierStore,
     account_names: AccountNames,
+    limiter: Limiter,
+    meter: Meter,
     signing_keys: SigningKeyCache,
 }
 
@@ -90,6 +94,8 @@ impl Model {
             replication: Replication::new(parts),
             tier_store,
             account_names: AccountNames::default(),
+            limiter: Limiter::new(objects.session().clone()),
+            meter: Meter::new(objects.session()),
             signing_keys: SigningKeyCache::default(),
             context,
             objects,
@@ -132,6 +138,11 @@ impl Model {
         Arc::new(KeyDeletionJob(Arc::clone(&self.0.key_catalog)))
     }
 
+    /// Returns the job that tests the outside key services, and renews their tokens.
+    pub fn key_service_job(&self) -> Arc<dyn Job> {
+        Arc::new(ServiceCheckJob(Arc::clone(&self.0.key_catalog)))
+    }
+
     /// Creates, changes and finds KMS keys.
     #[inline]
     pub fn key_catalog(&self) -> &KeyCatalog {
@@ -159,6 +170,16 @@ impl Model {
     #[inline]
     pub fn tier_store(&self) -> &TierStore {
         &self.0.tier_store
+    }
+
+    #[inline]
+    pub fn limiter(&self) -> &Limiter {
+        &self.0.limiter
+    }
+
+    #[inline]
+    pub fn meter(&self) -> &Meter {
+        &self.0.meter
     }
 
     pub fn tier_mover(&self) -> Mover {

@@ -201,6 +201,10 @@ impl SiteHost for ModelHost {
         self.parts.vault.data_key(row, by).await.map_err(|error| key_failed(&error, &SOURCE_KEYS))
     }
 
+    async fn has_transit_key(&self, row: &Encryption) -> Result<bool, SiteError> {
+        self.parts.vault.has_transit_key(row).await.map_err(|error| key_failed(&error, &SOURCE_KEYS))
+    }
+
     async fn wrap_key(
         &self,
         bucket: &LocalBucket,
@@ -218,7 +222,7 @@ impl SiteHost for ModelHost {
             vault.wrapped_by_kms(row, key, &id, by).await
         };
         // Without `kms_key`, use the KMS key that the source used. If the bucket's owner may not use that key here, use
-        // the owner's default key.
+        // the owner's default key. For a version with a transit key, the source always sends `kms_key`.
         let wrapped = match kms_key {
             Some(named) => wrap(KeyId::of_request(named, by)).await,
             None => match wrap(KeyId::of_arn(&row.key_id)).await {
@@ -262,6 +266,8 @@ fn default_key_failed(error: S3Error) -> SiteError {
 fn key_failed(error: &KeyError, reasons: &KeyReasons) -> SiteError {
     match error {
         KeyError::NotFound(_) | KeyError::Denied(_) => SiteError::refused(reasons.missing, error),
+        // Set only this version aside, so that the versions of other keys go on.
+        KeyError::Transit(_) | KeyError::SlowService(_) => SiteError::refused(reasons.unusable, error),
         _ if error.kind().is_retriable() => SiteError::unavailable(error),
         _ => SiteError::refused(reasons.unusable, error),
     }

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use cairn_jobs::Job;
 use cairn_lifecycle::WalkJob;
 use cairn_model::Model;
+use cairn_model::quota::QuotaJob;
+use cairn_model::usage::UsageJob;
 use cairn_regions::LinkedRegions;
 use cairn_repair::Collector;
 use cairn_replication::compare::JanitorJob;
@@ -14,7 +16,13 @@ use super::process::Process;
 
 /// Returns the jobs that run in the oldest gateway.
 pub(super) fn gateway_jobs(process: &Process, model: &Model, collector: &Collector) -> Vec<Arc<dyn Job>> {
-    let mut jobs = vec![collector.garbage_job(), model.key_deletion_job()];
+    let mut jobs = vec![
+        collector.garbage_job(),
+        model.key_deletion_job(),
+        model.key_service_job(),
+        Arc::new(QuotaJob(model.clone())),
+        Arc::new(UsageJob::new(model.clone())),
+    ];
     jobs.extend(process.platform.rebuilds().then(|| model.objects().reencode_job()));
     jobs
 }

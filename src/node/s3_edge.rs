@@ -14,6 +14,7 @@ use cairn_gateway::{Gateway, GatewaySettings};
 use cairn_http_server::entrance::Entrance;
 use cairn_jobs::{Job, Overview, Runner, Seat};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
 use cairn_regions::{LinkedRegions, http_link};
@@ -21,6 +22,7 @@ use cairn_repair::Collector;
 use cairn_replication::replicator::ReplicatorJobs;
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
+use cairn_runtime::select::select3;
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::address::AddressStyles;
 use cairn_s3::auth::{Regions, SigV2};
@@ -170,6 +172,7 @@ pub(super) async fn start_edge(
     let regions = LinkedRegions::new(model.clone());
     let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
     gateway.show_minio_pages(pages);
+    start_metering(&model).await?;
     let runner = Runner::new(edge.client.clone());
     let (own_jobs, jobs) = (gateway_jobs(process, &model, &collector), replicator_jobs(&model));
     let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(edge.node)], &jobs].concat();
@@ -216,7 +219,7 @@ pub(super) async fn start_edge(
         if let Some(stop) = stop_replicator {
             stop.await;
         }
-        close_session(&context, &session).await;
+        futures::future::join(store_last_usage(gateway.model()), close_session(&context, &session)).await;
     }))
 }
 
@@ -255,6 +258,23 @@ impl Edge {
             security: process.security(),
             local: self.local.clone(),
         }
+    }
+}
+
+/// Exchanges rate limits and counts of usage with the root shard, until shutdown. Returns once the limits are known,
+/// because a transfer that begins without a limit is never slowed.
+async fn start_metering(model: &Model) -> Result<()> {
+    model.limiter().read_limits(CATALOG_WAIT_MAX).await.context("cannot read the rate limits")?;
+    let own = model.clone();
+    model.context().tasks.spawn("metering", OnExit::Report, async move {
+        select3(own.context().tasks.shutdown_requested(), own.limiter().run(), own.meter().run()).await;
+    });
+    Ok(())
+}
+
+async fn store_last_usage(model: &Model) {
+    if !model.meter().flush().await {
+        tracing::info!("the root shard does not answer, so the last counts of usage may be lost");
     }
 }
 

@@ -104,8 +104,15 @@ impl Objects {
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Error + Send + 'static,
     {
-        let target =
-            StageTarget { bucket: bucket.id, key: key.clone(), class, length: Some(length), checksum: None, seal };
+        let target = StageTarget {
+            account: None,
+            bucket: bucket.id,
+            key: key.clone(),
+            class,
+            length: Some(length),
+            checksum: None,
+            seal,
+        };
         self.stage(target, bytes)
     }
 

@@ -6,6 +6,7 @@
 use std::error::Error;
 
 use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::QuotaBound;
 use cairn_encryption::Damaged;
 use cairn_metadata::MetadataError;
 use cairn_s3::checksum::ObjectChecksum;
@@ -48,6 +49,8 @@ pub enum ObjectError {
     /// The keys of a rename lie in different shards.
     #[error("the keys lie in different shards")]
     KeysApart,
+    #[error("the write would exceed {0}")]
+    QuotaExceeded(QuotaBound),
 
     #[error("the bucket has versioning; appends need a bucket without versioning")]
     VersionedBucket,
@@ -134,6 +137,7 @@ impl ObjectError {
             Refusal::Locked => Self::Locked,
             Refusal::ObjectLockOff => Self::ObjectLockOff,
             Refusal::KeysApart => Self::KeysApart,
+            Refusal::QuotaExceeded(bound) => Self::QuotaExceeded(bound),
             Refusal::VersionedBucket => Self::VersionedBucket,
             Refusal::InvalidWriteOffset(size) => Self::InvalidWriteOffset(size),
             Refusal::TooManyAppends => Self::TooManyAppends,
@@ -160,7 +164,7 @@ impl HasKind for ObjectError {
             }
             Self::NoSuchKey | Self::NoSuchVersion | Self::NoSuchUpload => ErrorKind::NotFound,
             Self::PreconditionFailed | Self::DeleteConditionFailed => ErrorKind::Conflict,
-            Self::Locked => ErrorKind::Denied,
+            Self::Locked | Self::QuotaExceeded(_) => ErrorKind::Denied,
             Self::IsDeleteMarker
             | Self::ObjectLockOff
             | Self::KeysApart

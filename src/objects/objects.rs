@@ -20,7 +20,7 @@ use crate::limits::{CATALOG_CALL_MAX, SESSION_PAUSE, WAITING_BEGINNINGS_PART};
 use crate::placement_view::PlacementView;
 use crate::read::{Latencies, SuspectQueue, TierReader, verify_suspects};
 use crate::settings::Settings;
-use crate::stage::{Hashers, HeldRun};
+use crate::stage::{Hashers, HeldRun, Turns};
 
 /// Stages objects (stores their bytes without making them visible), publishes them and reads them. Cheap to clone:
 /// clones share everything.
@@ -36,6 +36,7 @@ pub(crate) struct Core {
     pub(crate) pool: BufferPool,
     /// Memory for incoming bodies.
     pub(crate) stage_budget: ByteBudget,
+    pub(crate) stage_turns: Turns,
     /// Limits how much of `stage_budget` may be held by bodies that are waiting for more memory.
     pub(crate) waiting_budget: ByteBudget,
     pub(crate) read_budget: ByteBudget,
@@ -65,6 +66,7 @@ impl Objects {
             read_budget: ByteBudget::new(settings.readahead_bytes()).shown_as("read_ahead_bytes"),
             latencies: Latencies::default(),
             hashers: Hashers::default(),
+            stage_turns: Turns::default(),
             suspect_queue,
             tiers: OnceLock::new(),
             context,

@@ -109,6 +109,7 @@ impl Objects {
             };
             let class = class.unwrap_or_else(|| found.version().meta.class);
             let target = StageTarget {
+                account: None,
                 bucket,
                 key: key.clone(),
                 length: Some(range.end - range.start),

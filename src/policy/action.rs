@@ -132,6 +132,7 @@ actions! {
         ListMultipartUploadParts "s3:ListMultipartUploadParts";
         GetIncompleteUpload "s3:GetIncompleteUpload";
         RestoreObject "s3:RestoreObject";
+        UpdateObjectEncryption "s3:UpdateObjectEncryption";
         GetObjectVersionForReplication "s3:GetObjectVersionForReplication";
         InitiateReplication "s3:InitiateReplication";
         ReplicateObject "s3:ReplicateObject";

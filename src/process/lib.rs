@@ -52,6 +52,8 @@ pub fn run(role: Role, resolved: &Resolved) -> Result<()> {
 pub fn exit_code(program: &str, result: anyhow::Result<()>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
+        // Shells show this status for a program that SIGPIPE has ended.
+        Err(error) if error.is::<cairn_text::output::ReaderLeft>() => ExitCode::from(141),
         Err(error) => {
             if !error.is::<frame::AlreadyLogged>() {
                 eprintln!("{program}: {}", cairn_text::output::printable_lines(&format!("{error:#}")));

@@ -43,7 +43,6 @@ pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "UpdateBucketMetadataAnnotationTableConfiguration",
     "UpdateBucketMetadataInventoryTableConfiguration",
     "UpdateBucketMetadataJournalTableConfiguration",
-    "UpdateObjectEncryption",
     "WriteGetObjectResponse",
 ];
 

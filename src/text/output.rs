@@ -1,5 +1,8 @@
 //! Prints answers: JSON for programs, aligned text for people.
 
+use std::fmt;
+use std::io::{self, Write as _};
+
 use anyhow::{Context as _, Result};
 use serde::Serialize;
 
@@ -14,12 +17,29 @@ impl OutputFormat {
     /// Prints an answer. `text` formats it for people.
     pub fn print<A: Serialize>(self, answer: &A, text: impl FnOnce(&A) -> String) -> Result<()> {
         match self {
-            Self::Json => {
-                println!("{}", printable_lines(&serde_json::to_string(answer).context("cannot write the answer")?));
-            }
-            Self::Text => print!("{}", printable_lines(&text(answer))),
+            Self::Json => print_text(&(serde_json::to_string(answer).context("cannot write the answer")? + "\n")),
+            Self::Text => print_text(&text(answer)),
         }
-        Ok(())
+    }
+}
+
+/// The reader of the standard output has left, as `head` does. The program ends without a message.
+#[derive(Debug)]
+pub struct ReaderLeft;
+
+impl fmt::Display for ReaderLeft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the standard output is closed")
+    }
+}
+
+impl std::error::Error for ReaderLeft {}
+
+/// Prints the [`printable_lines`] of `text`. Returns an error where `print!` would panic.
+pub fn print_text(text: &str) -> Result<()> {
+    match io::stdout().write_all(printable_lines(text).as_bytes()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(ReaderLeft.into()),
+        written => written.context("cannot write to the standard output"),
     }
 }
 

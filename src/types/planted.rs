@@ -62,6 +62,8 @@ pub enum Bug {
     /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member will need
     /// next.
     LogCutDuringCopy,
+    /// A shard gets a larger slice of a quota before the other shards have given that room up.
+    SliceGivenBeforeTaken,
     /// A replicator moves its cursor past a change before the destination has acknowledged the change.
     CursorBeforeAck,
     /// A feed drops changes as soon as its fastest reader has read them, although slower readers still need them.
@@ -96,6 +98,8 @@ pub enum Bug {
     ChangedTagsIgnored,
     /// A lifecycle action takes effect although its rule has been deleted.
     DeletedRuleObeyed,
+    /// The root shard adds a batch of usage counts again when its gateway repeats the batch.
+    UsageCountedTwice,
     /// A move to a tier frees the local bytes before it has read the copy back.
     FreedBeforeReadBack,
     /// An expiration leaves no removal row, so a repair brings the version back.
@@ -103,7 +107,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 41] = [
         Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
@@ -126,6 +130,7 @@ impl Bug {
         Self::JointConfigurationKept,
         Self::SilentVotersTrusted,
         Self::LogCutDuringCopy,
+        Self::SliceGivenBeforeTaken,
         Self::CursorBeforeAck,
         Self::FeedTrimmedTooFar,
         Self::LatePutAfterDelete,
@@ -141,6 +146,7 @@ impl Bug {
         Self::NewerVersionIgnored,
         Self::ChangedTagsIgnored,
         Self::DeletedRuleObeyed,
+        Self::UsageCountedTwice,
         Self::FreedBeforeReadBack,
         Self::ExpiredVersionRepaired,
     ];

@@ -18,6 +18,10 @@ pub(super) fn command() -> Command {
         .value_name("TEXT")
         .default_value("")
         .help("note for people about the purpose of the key");
+    let transit = Arg::new("transit")
+        .long("transit")
+        .value_name("KEY")
+        .help("key of an outside service that wraps this key; SERVICE/KEY if there are several services");
     let with = || {
         let help = "name, e-mail address, 12-digit id or canonical id of the other account";
         Arg::new("with").long("with").value_name("ACCOUNT").required(true).help(help)
@@ -35,7 +39,7 @@ pub(super) fn command() -> Command {
     Command::new("kms")
         .about("Manages the keys for objects that are encrypted with aws:kms")
         .subcommand_required(true)
-        .subcommand(about("create", "Makes a key").arg(description))
+        .subcommand(about("create", "Makes a key").arg(description).arg(transit))
         .subcommand(of_account("list", "Lists the keys of an account"))
         .subcommand(about("show", "Shows a key"))
         .subcommand(about("share", "Lets another account use a key. That account must name it by its ARN").arg(with()))
@@ -52,6 +56,7 @@ pub(super) fn command() -> Command {
                 .arg(now),
         )
         .subcommand(about("cancel-deletion", "Stops the deletion of a key. The key works again as before"))
+        .subcommand(super::kms_service::command())
 }
 
 pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
@@ -64,7 +69,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     let key = match verb {
         "create" => {
             let description = required(matches, "description").to_owned();
-            client.call(&CreateKmsKey { account, name, description })?
+            client.call(&CreateKmsKey { account, name, description, transit: matches.get_one("transit").cloned() })?
         }
         "show" => client.call(&ShowKmsKey { account, name })?,
         "share" => client.call(&ShareKmsKey { account, name, with: with()?, allow: true })?,
@@ -100,7 +105,7 @@ fn all(client: &SignedClient, account: Option<&AccountReference>) -> Result<KmsK
 
 fn info(key: &KmsKeyInfo) -> String {
     let (version, shared_with) = (key.version.to_string(), key.shared_with.join(", "));
-    fields(&[
+    let mut lines: Vec<(&str, &str)> = vec![
         ("name", &key.key_name),
         ("arn", &key.arn),
         ("state", key.state.words()),
@@ -109,7 +114,9 @@ fn info(key: &KmsKeyInfo) -> String {
         ("rotated", &key.rotated),
         ("shared with", if shared_with.is_empty() { "-" } else { &shared_with }),
         ("description", &key.description),
-    ])
+    ];
+    lines.extend(key.transit.as_deref().map(|transit| ("transit key", transit)));
+    fields(&lines)
 }
 
 fn list(list: &KmsKeyList) -> String {

@@ -15,12 +15,15 @@ mod heal;
 mod job;
 mod key;
 mod kms;
+mod kms_service;
 mod ldap;
 mod lifecycle;
+mod limit;
 mod metadata;
 mod node;
 mod policy;
 mod provider;
+mod quota;
 mod recover;
 mod region;
 mod replication;
@@ -30,6 +33,7 @@ mod root_key;
 mod signed_client;
 mod status;
 mod tier;
+mod usage;
 mod user;
 
 use anyhow::Result;
@@ -76,8 +80,11 @@ pub(crate) fn command() -> Command {
         .subcommand(ldap::command())
         .subcommand(kms::command())
         .subcommand(lifecycle::command())
+        .subcommand(limit::command())
+        .subcommand(usage::command())
         .subcommand(disk::command())
         .subcommand(class::command())
+        .subcommand(quota::command())
         .subcommand(node::command())
         .subcommand(tier::command())
         .subcommand(region::command())
@@ -140,7 +147,13 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             }
             (_, matches) => signed(matches, heal::status),
         },
+        ("kms", matches) if matches.subcommand_name() == Some("service") => {
+            let service = matches.subcommand_matches("service");
+            let (verb, matches) = service.and_then(ArgMatches::subcommand).expect("clap requires a subcommand");
+            signed(matches, |client, output| kms_service::run(client, output, verb, matches))
+        }
         ("collect", matches) => signed(matches, collect::run),
+        ("usage", matches) => signed(matches, |client, output| usage::run(client, output, matches)),
         ("metadata", matches) => {
             let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
             let member = || *matches.get_one::<u64>("member").expect("clap requires it");
@@ -174,10 +187,12 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),
                 "lifecycle" => lifecycle::preview(client, output, matches),
+                "limit" => limit::run(client, output, verb, matches),
                 "tier" => tier::run(client, output, verb, matches),
                 "region" => region::run(client, output, verb, matches),
                 "replication" => replication::run(client, output, verb, matches),
                 "class" => class::run(client, output, verb, matches),
+                "quota" => quota::run(client, output, verb, matches),
                 "disk" if verb == "list" => disk::list(client, output),
                 "node" if verb == "list" => node::list(client, output),
                 "disk" => disk::run(client, output, verb, matches),

@@ -111,7 +111,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "verify" => {
             let [deep, repair, fetch_back] = ["deep", "repair", "fetch-back"].map(|name| matches.get_flag(name));
             let verified = verify(client, routes, ComparisonOptions { deep, repair, fetch_back })?;
-            output.print(&verified, verified_text)?;
+            let limit = if deep { "not tested: whether the KMS keys of each side still open the bodies\n" } else { "" };
+            output.print(&verified, |verified| format!("{limit}{}", verified_text(verified)))?;
             return if verified.equal { Ok(()) } else { bail!("the bucket and its replicas differ") };
         }
         "failures" => return output.print(&all_failures(client, &routes)?, failures_text),
@@ -159,7 +160,8 @@ fn enabled_text(enabled: &ReplicationEnabled, deletes: bool) -> String {
         enabled.replaces_kms_keys.then(|| {
             format!(
                 "The bucket {destination} has another owner, so replicas of objects with a KMS key get that owner's \
-                 key `default`. They stay readable if you disable or delete the original key."
+                 key `default`. They stay readable if you disable or delete the original key. Objects with a transit \
+                 key are set aside, unless that owner may use the key."
             )
         }),
         Some(format!("To watch it, run: cairn admin replication status {}", source.bucket)),

@@ -112,7 +112,7 @@ pub(super) fn pair_from_environment(owner: &str) -> Result<Option<GivenPair>> {
 }
 
 /// Returns the value of the environment variable `name`, or the content of the file whose path is in `{name}_FILE`.
-fn variable(name: &str) -> Result<Option<String>> {
+pub(super) fn variable(name: &str) -> Result<Option<String>> {
     let file_name = format!("{name}_FILE");
     match (env::var_os(name), env::var_os(&file_name)) {
         (Some(_), Some(_)) => bail!("{name} and {file_name} are both set: remove one of them"),

@@ -17,6 +17,7 @@ mod job;
 mod list;
 mod lookup;
 mod members;
+mod metering;
 mod parts;
 mod region;
 mod shard;
@@ -86,6 +87,7 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::GroupCounts(query) => garbage::group_counts(state, shard, query).map(GroupCounts::pack),
         Query::ListDegraded(query) => garbage::degraded(state, shard, query).map(ListDegraded::pack),
         Query::BucketUsage(query) => shard::usage(state, shard, query).map(BucketUsage::pack),
+        Query::FindSlice(query) => shard::slice(state, shard, &query.holder).map(Answer::Slice),
         Query::FollowFeed(query) => feed::follow(state, shard, query).map(FollowFeed::pack),
         Query::ListReaders(query) => feed::readers(state, shard, query).map(ListReaders::pack),
         Query::ListSetAside(query) => feed::set_aside(state, shard, query).map(ListSetAside::pack),
@@ -112,6 +114,9 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::ListJobReports(query) => job::reports(state, query).map(Answer::JobReports),
         Query::FindJobPlace(query) => job::place(state, query).map(Answer::JobPlace),
         Query::ListRuledBuckets(query) => job::ruled_buckets(state, *query).map(Answer::RuledBuckets),
+        Query::RateLimits(query) => metering::limits(state, *query).map(Answer::RateLimits),
+        Query::UsagePeriods => metering::periods(state).map(Answer::UsagePeriods),
+        Query::ListUsageLines(query) => metering::lines(state, query).map(Answer::UsageLines),
         Query::OpenSessions => members::sessions(state, shard).map(GetOpenSessions::pack),
         Query::Replicators => region::replicators(state).map(GetReplicators::pack),
         Query::Tiers => tier_list::tiers(state).map(GetTiers::pack),

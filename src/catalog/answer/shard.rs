@@ -1,9 +1,9 @@
 //! Answers queries about sessions and the usage of buckets.
 
 use crate::apply::Halt;
-use crate::keys::{ShardContext, horizon_key, session_key, share_key};
+use crate::keys::{ShardContext, account_slice_key, horizon_key, session_key, share_key};
 use crate::query::{BucketUsage, SessionStanding, SessionState, ShareFound};
-use crate::rows::{HorizonRow, SessionRow};
+use crate::rows::{Amount, HorizonRow, QuotaHolder, SessionRow, ShareRow, Slice};
 use crate::state::{CatalogRead, read_row};
 
 /// Returns this shard's row for a session, and whether the session is fenced (all its commands are refused).
@@ -22,4 +22,14 @@ pub(super) fn session<S: CatalogRead>(
 pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &BucketUsage) -> Result<ShareFound, Halt> {
     let share = read_row(state, &share_key(shard.shard, query.bucket))?;
     Ok(ShareFound { share, ..ShareFound::default() })
+}
+
+pub(super) fn slice<S: CatalogRead>(state: &S, shard: &ShardContext, holder: &QuotaHolder) -> Result<Slice, Halt> {
+    let slice = match holder {
+        QuotaHolder::Account(account) => read_row(state, &account_slice_key(shard.shard, account))?,
+        QuotaHolder::Bucket(bucket) => {
+            read_row::<ShareRow>(state, &share_key(shard.shard, *bucket))?.map(|share| share.bucket_slice())
+        }
+    };
+    Ok(slice.unwrap_or_else(|| Slice::unlimited(Amount::default())))
 }

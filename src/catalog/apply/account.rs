@@ -50,6 +50,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
         return refuse(Refusal::EntityInUse);
     }
     access_key::remove_all(draft, id, "")?;
+    super::metering::forget_limit(draft, row.account)?;
     draft.delete_range(prefix_range(identity_documents_prefix(id)));
     for (kind, name) in aliases(&row) {
         draft.delete(account_alias_key(kind, &name));

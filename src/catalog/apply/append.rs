@@ -74,7 +74,7 @@ pub(super) fn append_object<S: CatalogRead>(
     };
     edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Moved)?;
     edit.store(draft, &mut share)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(version_name(&version))
 }
 

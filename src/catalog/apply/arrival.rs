@@ -55,7 +55,7 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
     if outcome != Arrived::Missing && !took_parts {
         arriving_upload::discard_unneeded(draft, &mut share, terms, state.order)?;
     }
-    share.store(draft);
+    share.store(draft)?;
     Ok(outcome)
 }
 
@@ -114,7 +114,7 @@ pub(super) fn arrive_removal<S: CatalogRead>(
     let row = RemovalRow { sent_by: Some(source.clone()), ..row };
     removal::record(draft, &mut share, removal_key(scope.bucket, &scope.key, order), &row)?;
     arriving_upload::discard_unneeded(draft, &mut share, terms, order)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(Arrived::Removed)
 }
 

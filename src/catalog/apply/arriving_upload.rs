@@ -47,7 +47,7 @@ pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArr
             }
             draft.put(key, &row);
             share.row.arriving_uploads += 1;
-            share.store(draft);
+            share.store(draft)?;
             Ok(upload)
         }
     }
@@ -76,7 +76,7 @@ pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arriv
     };
     row.parts += u32::from(write_part(draft, &publish)?.replaced.is_none());
     draft.put(row_key(&terms.scope, command.order), &row);
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 
@@ -86,7 +86,7 @@ pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArr
     let row = draft.get::<ArrivingUploadRow>(&row_key(&command.scope, command.order))?;
     if let Some(row) = row.filter(|row| row.upload == command.upload) {
         discard(draft, &mut share, &command.scope, command.order, &row)?;
-        share.store(draft);
+        share.store(draft)?;
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::identity::check_account;
 use super::job::{forget_bucket, index_rules};
+use super::quota::check_new_bucket;
 use crate::command::{BucketScope, CreateBucket, FinishDeleteBucket, SetBucketDocument, SetBucketState};
 use crate::keys::{
     bucket_document_key, bucket_key, bucket_name_key, deleted_bucket_key, owned_bucket_key, prefix_range,
@@ -34,6 +35,7 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
     if used || command.bucket == BucketId(0) {
         return refuse(Refusal::IdTaken);
     }
+    check_new_bucket(draft, &command.owner, &command.namespace)?;
     let version = ConfigVersion(1);
     let row = BucketRow {
         name: command.name.clone(),

@@ -26,7 +26,7 @@ pub(super) fn change_classes<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
         }
         acted.outcomes.push(decision::outcome_of(change_one(draft, &mut share, change))?);
     }
-    share.store(draft);
+    share.store(draft)?;
     Ok(acted)
 }
 

@@ -64,7 +64,7 @@ pub(super) fn complete_upload<S: CatalogRead>(
     end_upload(draft, &mut share, scope, command.upload, &upload, numbers)?;
     edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
     edit.store(draft, &mut share)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(completed(&version))
 }
 

@@ -15,8 +15,8 @@ use cairn_types::{BucketId, LogIndex};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use super::removal;
 use super::share::check_share;
+use super::{quota, removal};
 use crate::command::{ForgetBuckets, RecordConfiguration, SealBucket};
 use crate::keys::{
     Table, deleted_bucket_key, feed_prefix, forgotten_key, news_key, object_range, prefix_range, readers_prefix,
@@ -24,7 +24,7 @@ use crate::keys::{
 };
 use crate::limits::BUCKETS_FORGOTTEN_MAX;
 use crate::reply::Refusal;
-use crate::rows::{BucketGarbage, ForgottenBucketsRow, GarbageRow, ShareRow, ShareState};
+use crate::rows::{Amount, BucketGarbage, ForgottenBucketsRow, GarbageRow, ShareRow, ShareState};
 use crate::state::CatalogRead;
 
 /// Records a bucket's configuration version. Creates the share if the shard does not know the bucket.
@@ -55,8 +55,10 @@ pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucke
             let garbage = BucketGarbage { bucket: scope.bucket, before: draft.index, ..BucketGarbage::default() };
             draft.put_garbage(&GarbageRow::Bucket(garbage));
         }
+        let before = Amount::of_usage(&row.usage);
         row.usage.uploads = 0;
         row.usage.part_bytes = 0;
+        quota::charge(draft, scope.bucket, &mut row, before)?;
         // Uploads that began before this command count as aborted, even if the bucket is unsealed later.
         row.uploads_cut = draft.index;
     }
@@ -83,6 +85,7 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
             continue;
         }
         delete_feed(draft, *bucket, &row);
+        quota::forget_share(draft, &row)?;
         draft.delete(key);
     }
     if command.deleted > forgotten(draft)? {
@@ -113,7 +116,7 @@ fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result
     if known_at < forgotten {
         return Err(Refusal::LookupTooOld(forgotten).into());
     }
-    Ok(ShareRow::default())
+    Ok(ShareRow { awaits_owner: quota::has_account_slices(draft)?, ..ShareRow::default() })
 }
 
 /// Returns an index in the root shard's log: that of the newest deletion whose bucket this shard has forgotten.

@@ -41,7 +41,7 @@ pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     };
     if deleted.version.is_some() {
         edit.store(draft, &mut share)?;
-        share.store(draft);
+        share.store(draft)?;
     }
     Ok(deleted)
 }

@@ -5,12 +5,12 @@ use std::collections::btree_map::Entry;
 use std::ops::Range;
 
 use bytes::Bytes;
-use cairn_types::{FormatNumber, GroupId, LogIndex, RequestNumber, SessionId, UnixMillis};
+use cairn_types::{CanonicalId, FormatNumber, GroupId, LogIndex, RequestNumber, SessionId, UnixMillis};
 
 use crate::command::Command;
 use crate::format::format_of;
-use crate::keys::{ShardContext, garbage_key, group_counts_key, tier_counts_key};
-use crate::rows::{BlobPlace, GarbageId, GarbageRow, GroupCountsRow, Row, SessionRow, TierCounts};
+use crate::keys::{ShardContext, account_slice_key, garbage_key, group_counts_key, tier_counts_key};
+use crate::rows::{BlobPlace, GarbageId, GarbageRow, GroupCountsRow, Row, SessionRow, Slice, TierCounts};
 use crate::state::{CatalogRead, ReadError, Write, contradiction, read_row, required_row};
 
 /// A command that is being applied: the state it reads, its sender, and its changes so far. `get` and `required` return
@@ -37,6 +37,8 @@ pub(super) struct Draft<'a, S> {
     group_counts: BTreeMap<Bytes, GroupCountsRow>,
     /// The same for the rows that count the objects on tiers.
     tier_counts: BTreeMap<Bytes, TierCounts>,
+    /// The same for the slices of accounts.
+    account_slices: BTreeMap<Bytes, Slice>,
 }
 
 impl<'a, S: CatalogRead> Draft<'a, S> {
@@ -54,6 +56,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
             blobs_uncounted: 0,
             group_counts: BTreeMap::new(),
             tier_counts: BTreeMap::new(),
+            account_slices: BTreeMap::new(),
         }
     }
 
@@ -122,6 +125,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
         self.writes.clear();
         self.group_counts.clear();
         self.tier_counts.clear();
+        self.account_slices.clear();
     }
 
     /// Returns all writes of the command, including the changed blob counts of the placement groups.
@@ -138,7 +142,15 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
                 false => self.put(key, &row),
             }
         }
+        for (key, row) in std::mem::take(&mut self.account_slices) {
+            self.put(key, &row);
+        }
         self.writes
+    }
+
+    /// Returns the slice of an account, with the changes of this command.
+    pub(super) fn account_slice(&mut self, account: &CanonicalId) -> Result<&mut Slice, ReadError> {
+        changed_row(self.state, &mut self.account_slices, account_slice_key(self.shard.shard, account))
     }
 
     /// Returns the counts of a tier, with the changes of this command.

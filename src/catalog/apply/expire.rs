@@ -63,7 +63,7 @@ pub(super) fn expire_versions<S: CatalogRead>(
             key.edit.store(draft, &mut share)?;
         }
     }
-    share.store(draft);
+    share.store(draft)?;
     Ok(acted)
 }
 
@@ -172,6 +172,6 @@ pub(super) fn expire_uploads<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
             }
         });
     }
-    share.store(draft);
+    share.store(draft)?;
     Ok(acted)
 }

@@ -66,7 +66,7 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
     }
     trim(draft, &mut share, slowest)?;
     reader.store(draft, &mut share);
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 
@@ -96,7 +96,7 @@ pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -
         reader.store(draft, &mut share);
     }
     trim(draft, &mut share, through)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 

@@ -65,7 +65,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     };
     draft.put(key, &row);
     share.row.usage.uploads += 1;
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 
@@ -88,7 +88,7 @@ pub(super) fn publish_part<S: CatalogRead>(
     upload.part_bytes = (upload.part_bytes - size_before).saturating_add(part.size);
     share.replace_part(size_before, part.size)?;
     draft.put(upload_key(scope.bucket, &scope.key, command.upload), &upload);
-    share.store(draft);
+    share.store(draft)?;
     Ok(PartPublished { attempt: part.attempt, modified: part.modified, ..Default::default() })
 }
 
@@ -138,7 +138,7 @@ pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &A
         return refuse(Refusal::NoSuchUpload);
     };
     end_upload(draft, &mut share, scope, command.upload, &upload, NumberSet::default())?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 

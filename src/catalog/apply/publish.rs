@@ -40,7 +40,7 @@ pub(super) fn publish_version<S: CatalogRead>(
     stand_in::add_field(draft, &mut version)?;
     edit.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
     edit.store(draft, &mut share)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(version_name(&version))
 }
 
@@ -73,7 +73,7 @@ pub(super) fn replace_metadata<S: CatalogRead>(
         VersionRow { order, meta: command.meta.clone(), body, config_version: scope.config_version, ..source };
     edit.publish(draft, &mut share, &mut version, FeedEvent::Changed, OldBody::Moved)?;
     edit.store(draft, &mut share)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(version_name(&version))
 }
 

@@ -143,7 +143,7 @@ pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader)
         reader.open_gap(draft, Gap { cause, after_config: command.added_under, last, ..Gap::default() });
     }
     reader.store(draft, &mut share);
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 
@@ -201,7 +201,7 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveR
             share.feed_state().totals = FeedTotals::default();
         }
     }
-    share.store(draft);
+    share.store(draft)?;
     Ok(Stepped { more, ..Stepped::default() })
 }
 
@@ -234,7 +234,7 @@ pub(super) fn open_gap<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenG
     let last = share.feed_state().head.sequence;
     reader.open_gap(draft, Gap { cause: command.cause, after_config: command.after_config, last, ..Gap::default() });
     reader.store(draft, &mut share);
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 
@@ -273,7 +273,7 @@ pub(super) fn note_comparison<S: CatalogRead>(draft: &mut Draft<'_, S>, command:
         }
     }
     reader.store(draft, &mut share);
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }
 

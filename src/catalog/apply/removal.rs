@@ -93,7 +93,7 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
             note_missing_row(&mut share, command.order);
         }
         draft.delete(key);
-        share.store(draft);
+        share.store(draft)?;
     } else if row.unneeded_since.is_none() {
         draft.put(key, &RemovalRow { unneeded_since: Some(draft.now), ..row });
     }

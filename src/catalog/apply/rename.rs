@@ -79,7 +79,7 @@ pub(super) fn rename_object<S: CatalogRead>(
     target.publish(draft, &mut share, &mut version, FeedEvent::Published, OldBody::Discard)?;
     source.store(draft, &mut share)?;
     target.store(draft, &mut share)?;
-    share.store(draft);
+    share.store(draft)?;
     Ok(version_name(&version))
 }
 

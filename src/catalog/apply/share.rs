@@ -13,12 +13,13 @@ use cairn_types::{BucketId, ConfigVersion, ObjectKey};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
+use super::quota;
 use crate::command::{BucketScope, KeyScope};
 use crate::keys::{feed_key, news_key, share_key};
 use crate::reply::{Refusal, SealedBy};
 use crate::rows::{
-    BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, LifecycleCause, ReaderId, Requester, Row,
-    ShareRow, ShareState, VersionRow, lane_of,
+    Amount, BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, LifecycleCause, ReaderId, Requester,
+    Row, ShareRow, ShareState, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction};
 
@@ -28,6 +29,8 @@ pub(super) struct Share {
     key: Bytes,
     /// Whether the bucket had a row in the table `News` before the command.
     had_news: bool,
+    /// The bucket's data in this shard before the command, as quotas count it.
+    amount_before: Amount,
     /// The sender of the S3 request. The command's feed rows record this. `None` while the feed is off.
     requester: Option<Box<Requester>>,
     /// Set while the command acts for a lifecycle rule. Feed rows and removal rows record this.
@@ -50,7 +53,8 @@ impl Share {
         let mut row = check_share(row, scope.bucket, scope.config_version)?;
         row.config_version = scope.config_version;
         let requester = if row.readers().is_empty() { None } else { scope.requester.clone() };
-        Ok(Self { bucket: scope.bucket, key, had_news: has_news(&row), requester, cause: None, row })
+        let amount_before = Amount::of_usage(&row.usage);
+        Ok(Self { bucket: scope.bucket, key, had_news: has_news(&row), amount_before, requester, cause: None, row })
     }
 
     /// Begins to edit `row`, for a command that concerns no single key.
@@ -59,6 +63,7 @@ impl Share {
             bucket,
             key: share_key(draft.shard.shard, bucket),
             had_news: has_news(&row),
+            amount_before: Amount::of_usage(&row.usage),
             requester: None,
             cause: None,
             row,
@@ -84,14 +89,17 @@ impl Share {
         Ok(Self { row: check_share(Some(self.row), self.bucket, config_version)?, ..self })
     }
 
-    /// Writes the share, and adds the bucket to the table `News` or removes it from there.
-    pub(super) fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>) {
+    /// Writes the share, and adds the bucket to the table `News` or removes it from there. Refuses if the command has
+    /// added more data than a quota allows. Every change of the counters ends here, so no command can forget the quota.
+    pub(super) fn store<S: CatalogRead>(mut self, draft: &mut Draft<'_, S>) -> Result<(), Halt> {
+        quota::charge(draft, self.bucket, &mut self.row, self.amount_before)?;
         match (self.had_news, has_news(&self.row)) {
             (false, true) => draft.put(news_key(draft.shard.shard, self.bucket), &()),
             (true, false) => draft.delete(news_key(draft.shard.shard, self.bucket)),
             (true, true) | (false, false) => {}
         }
         draft.put(self.key, &self.row);
+        Ok(())
     }
 
     /// Counts a new version.

@@ -69,7 +69,7 @@ impl<'a> PlaceEdit<'a> {
     fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>, body: BodyPlace) -> Result<(), Halt> {
         let Self { scope, mut share, version } = self;
         store_moved(draft, &mut share, scope, &version, &VersionRow { body, ..version.clone() })?;
-        share.store(draft);
+        share.store(draft)?;
         Ok(())
     }
 }

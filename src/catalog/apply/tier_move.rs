@@ -94,6 +94,6 @@ fn use_object<S: CatalogRead>(
         share.add(&moved);
         class_change::store(draft, &mut share, scope, moved, switch.class)?;
     }
-    share.store(draft);
+    share.store(draft)?;
     Ok(())
 }

@@ -5,6 +5,8 @@
 //! version can be changed, because object lock protects only the body. Each change of tags, ACL or lock gets a stamp
 //! that is higher than all stamps of the version. The higher stamp wins, so the change also takes effect in every
 //! bucket that the version is replicated to.
+//!
+//! A locked version keeps its encryption key, because the deletion of a new key would destroy the body.
 
 use cairn_types::VersionOrder;
 use cairn_types::s3::VersionSelector;
@@ -13,10 +15,11 @@ use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{find_by_id, find_head};
-use super::lock::{set_both_retentions, set_retention};
+use super::lock::{Bypass, check_removable, set_both_retentions, set_retention};
 use super::publish::version_name;
 use super::share::Share;
 use crate::command::{UpdateVersion, VersionChange};
+use crate::format::TRANSIT_FORMAT;
 use crate::keys::version_key;
 use crate::limits::VERSION_CHANGES_MAX;
 use crate::reply::{Published, Refusal};
@@ -46,10 +49,14 @@ pub(super) fn update_version<S: CatalogRead>(
         apply(draft, command, &mut version, change)?;
         set_stamp(&mut version, change, stamp);
     }
-    version.config_version = scope.config_version;
-    version.feed = share.feed(draft, &scope.key, &version, FeedEvent::Changed);
+    let stays_local =
+        matches!(command.changes[..], [VersionChange::Encryption(_)]) && draft.has_reached(TRANSIT_FORMAT)?;
+    if !stays_local {
+        version.config_version = scope.config_version;
+        version.feed = share.feed(draft, &scope.key, &version, FeedEvent::Changed);
+    }
     draft.put(version_key(scope.bucket, &scope.key, version.order), &version);
-    share.store(draft);
+    share.store(draft)?;
     Ok(version_name(&version))
 }
 
@@ -79,6 +86,9 @@ fn apply<S: CatalogRead>(
     version: &mut VersionRow,
     change: &VersionChange,
 ) -> Result<(), Halt> {
+    if matches!(change, VersionChange::Encryption(_)) && draft.has_reached(TRANSIT_FORMAT)? {
+        check_removable(version, draft.now, Bypass::No)?;
+    }
     let meta = &mut version.meta;
     match change {
         VersionChange::Tags(set) => version.set_tags(set.tags.clone()),

@@ -21,8 +21,10 @@ use super::members::{
     HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetDiskState,
     SetMaps, SetNodeState,
 };
+use super::metering::{AddUsage, DropUsage, RecordStorage, SealUsage, SetRateLimit};
 use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
 use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, ReplaceMetadata, UpdateVersion};
+use super::quota::{GiveSlice, NameOwner, OpenSlice, TakeSlice};
 use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 use super::tier_list::{DeleteTier, PutTier};
@@ -31,7 +33,7 @@ use super::tiered::{
     SwitchToTier,
 };
 use crate::reply::{Acted, Arrived, BucketChanged, Completed, Deleted, PartPublished, Published, Restoring, Stepped};
-use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster};
+use crate::rows::{RangeRow, ReleaseInfo, ReplicatorRoster, Slice};
 
 commands! {
     /// The action of a command. Commands 1–19 go to any shard. Commands 20–59 go to data shards (those with object
@@ -198,6 +200,18 @@ commands! {
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: arriving_upload::abort;
 
+        /// Begins to count the data of an account, for its quota.
+        37 => OpenSlice(Box<OpenSlice>),
+            shard: Data, session: Required, format: QUOTA_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: quota::open;
+
+        /// Makes a bucket count against its owner's quota.
+        38 => NameOwner(Box<NameOwner>),
+            shard: Data, session: Required, format: QUOTA_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: quota::name_owner;
+
         /// Records a bucket's configuration version.
         40 => RecordConfiguration(RecordConfiguration),
             // `Metadata`: see `FinishDeleteBucket`.
@@ -245,6 +259,18 @@ commands! {
             shard: Data, session: Optional, format: FIRST_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: readers::note_comparison;
+
+        /// Shrinks the shard's slice of a quota.
+        48 => TakeSlice(Box<TakeSlice>),
+            shard: Data, session: Required, format: QUOTA_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: Slice, handler: quota::take;
+
+        /// Enlarges the shard's slice of a quota.
+        49 => GiveSlice(Box<GiveSlice>),
+            shard: Data, session: Required, format: QUOTA_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: quota::give;
 
         /// Removes the rows of runs whose fragments are deleted.
         50 => GarbageDone(GarbageDone),
@@ -523,6 +549,36 @@ commands! {
             shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: u64, handler: job::put_place;
+
+        /// Changes an account's rate limit.
+        145 => SetRateLimit(Box<SetRateLimit>),
+            shard: Root, session: Required, format: METERING_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: metering::set_limit;
+
+        /// Adds a gateway's counts to the present hour.
+        146 => AddUsage(Box<AddUsage>),
+            shard: Root, session: Optional, format: METERING_FORMAT, roles: [Gateway],
+            adds_data: true, changes_context: false, checks_objects: false,
+            reply: (), handler: metering::add;
+
+        /// Notes the counters of buckets in a period of usage.
+        147 => RecordStorage(Box<RecordStorage>),
+            shard: Root, session: Optional, format: METERING_FORMAT, roles: [Gateway],
+            adds_data: true, changes_context: false, checks_objects: false,
+            reply: (), handler: metering::record_storage;
+
+        /// Makes a period of usage final.
+        148 => SealUsage(Box<SealUsage>),
+            shard: Root, session: Optional, format: METERING_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: metering::seal;
+
+        /// Removes a period whose lines are in the reserved bucket.
+        149 => DropUsage(Box<DropUsage>),
+            shard: Root, session: Optional, format: METERING_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: metering::drop_period;
 
         /// Adds or changes a tier.
         121 => PutTier(Box<PutTier>),

@@ -16,8 +16,10 @@ mod identity;
 mod job;
 mod lifecycle;
 mod members;
+mod metering;
 mod multipart;
 mod object;
+mod quota;
 mod region;
 mod session;
 mod tier_list;
@@ -57,11 +59,13 @@ pub use members::{
     DiskNote, HoldNode, InitCluster, MapChange, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode,
     RevokeCertificate, SetDiskState, SetMaps, SetNodeState,
 };
+pub use metering::{AddUsage, CountList, DropUsage, RecordStorage, SealUsage, SetRateLimit};
 pub use multipart::{AbortUpload, CompleteUpload, CreateUpload, ListedPart, PublishPart};
 pub use object::{
     AclChange, AppendObject, Body, DeleteConditions, DeleteObject, ETagCondition, EncryptedBody, HttpConditions,
     KeyScope, PublishVersion, RenameObject, ReplaceMetadata, RetentionChange, TagsChange, UpdateVersion, VersionChange,
 };
+pub use quota::{GiveSlice, NameOwner, OpenSlice, TakeSlice};
 pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 pub use tier_list::{DeleteTier, PutTier};

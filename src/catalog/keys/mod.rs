@@ -6,6 +6,7 @@
 //! (object keys never contain NUL). In all other tables, the byte is followed by a shard id. So a shard's rows form one
 //! contiguous range in each table.
 
+mod metering;
 mod object;
 mod position;
 mod root;
@@ -13,6 +14,7 @@ mod shard;
 mod table;
 mod tiered;
 
+pub use metering::{rate_limits_key, usage_line_key, usage_periods_key, usage_sender_key};
 pub use object::{
     ObjectRowKey, arriving_upload_key, head_key, inline_key, marked_head_key, object_prefix, order_suffix,
     part_inline_key, part_key, parts_prefix, removal_key, reserved_id_key, run_key, run_page_key, set_aside_key,
@@ -27,9 +29,9 @@ pub use root::{
     region_document_key, replicators_key, root_prefix, ruled_bucket_key, tiers_key, user_key, user_key_key,
 };
 pub use shard::{
-    bucket_of_reader_key, degraded_key, digest_key, feed_key, feed_prefix, forgotten_key, format_key, garbage_key,
-    generation_key, group_counts_key, horizon_key, label_of_degraded, news_key, reader_key, readers_prefix,
-    replies_prefix, reply_key, sender_epoch_key, session_key, shard_key, shard_prefix, share_key,
+    account_slice_key, bucket_of_reader_key, degraded_key, digest_key, feed_key, feed_prefix, forgotten_key,
+    format_key, garbage_key, generation_key, group_counts_key, horizon_key, label_of_degraded, news_key, reader_key,
+    readers_prefix, replies_prefix, reply_key, sender_epoch_key, session_key, shard_key, shard_prefix, share_key,
 };
 pub use table::Table;
 pub use tiered::{tier_counts_key, tier_object_key, tier_queue_key};

@@ -8,7 +8,7 @@ use super::shard::{shard_prefix, with_suffix};
 use super::table::Table;
 use crate::rows::{AliasKind, MapKind};
 
-fn root_key(table: Table, suffix: &[&[u8]]) -> Bytes {
+pub(super) fn root_key(table: Table, suffix: &[&[u8]]) -> Bytes {
     with_suffix(table, ShardId::ROOT, suffix)
 }
 

@@ -3,7 +3,8 @@
 
 use bytes::Bytes;
 use cairn_types::{
-    BlobId, BucketId, ClusterId, GroupId, Label, NodeId, ObjectKey, RequestNumber, RunId, SessionId, ShardId,
+    BlobId, BucketId, CanonicalId, ClusterId, GroupId, Label, NodeId, ObjectKey, RequestNumber, RunId, SessionId,
+    ShardId,
 };
 
 use super::table::Table;
@@ -41,6 +42,10 @@ pub fn replies_prefix(shard: ShardId, session: SessionId) -> Vec<u8> {
     let mut raw = shard_prefix(Table::Reply, shard);
     raw.extend_from_slice(&session.to_be_bytes());
     raw
+}
+
+pub fn account_slice_key(shard: ShardId, account: &CanonicalId) -> Bytes {
+    with_suffix(Table::AccountSlice, shard, &[account.digits.as_bytes()])
 }
 
 pub fn garbage_key(shard: ShardId, id: GarbageId) -> Bytes {

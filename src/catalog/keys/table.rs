@@ -69,6 +69,8 @@ pub enum Table {
     TierQueue = 53,
     /// Counts of the rows of `TierObject`, by tier.
     TierCounts = 54,
+    /// The shard's slices of the quotas of accounts.
+    AccountSlice = 55,
     /// Written only in upgrade tests, by a build that acts as the next release.
     StandIn = 63,
     Cluster = 64,
@@ -110,6 +112,14 @@ pub enum Table {
     JobReport = 85,
     /// The buckets that have lifecycle or inventory rules.
     RuledBucket = 86,
+    /// The rate limits of all accounts.
+    RateLimits = 93,
+    /// The list of the hours whose usage is still in the root shard.
+    UsagePeriods = 94,
+    /// The usage in those hours, by account and bucket.
+    UsageLine = 95,
+    /// The last batch of usage that each gateway has sent.
+    UsageSender = 96,
 }
 
 impl Table {
@@ -131,7 +141,7 @@ impl Table {
     ];
 
     /// Tables that every shard has. In their row keys, a shard id follows the table number.
-    pub const OF_SHARDS: [Self; 20] = [
+    pub const OF_SHARDS: [Self; 21] = [
         Self::Horizon,
         Self::Session,
         Self::Reply,
@@ -152,10 +162,11 @@ impl Table {
         Self::TierObject,
         Self::TierQueue,
         Self::TierCounts,
+        Self::AccountSlice,
     ];
 
     /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.
-    pub const OF_ROOT: [Self; 23] = [
+    pub const OF_ROOT: [Self; 27] = [
         Self::Cluster,
         Self::Node,
         Self::Disk,
@@ -179,6 +190,10 @@ impl Table {
         Self::Tiers,
         Self::JobReport,
         Self::RuledBucket,
+        Self::RateLimits,
+        Self::UsagePeriods,
+        Self::UsageLine,
+        Self::UsageSender,
     ];
 
     pub const fn byte(self) -> u8 {

@@ -14,6 +14,7 @@ mod job;
 mod list;
 mod lookup;
 mod members;
+mod metering;
 mod multipart;
 mod region;
 mod shard;
@@ -51,9 +52,10 @@ pub use list::{
 };
 pub use lookup::{BodyRange, BodyStretch, LookupTarget, LookupVersion, PartFound, PartTarget, VersionFound};
 pub use members::{ClusterState, MapsFound, MemberDisk, MemberNode, Members, OpenSessions, RegisteredSession, Roster};
+pub use metering::{GetRateLimits, GetUsagePeriods, ListUsageLines, UsageLinePage};
 pub use multipart::{GetUpload, ListParts, PartPage, PartRows, PartWithNumber};
 pub use region::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
-pub use shard::{BucketUsage, SessionStanding, SessionState, ShareFound};
+pub use shard::{BucketUsage, FindSlice, SessionStanding, SessionState, ShareFound};
 pub use tiered::{ListTierObjects, TierObjectPage};
 pub use typed::{
     FindRegionDocument, GetCluster, GetFormat, GetMaps, GetMembers, GetOpenSessions, GetReplicators, GetRoster,
@@ -64,7 +66,8 @@ pub use walk::{ListSharesWithClasses, WalkPage, WalkVersions, WalkedVersion};
 use crate::command::BucketScope;
 use crate::reply::Refusal;
 use crate::rows::{
-    FormatRow, HolderRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow,
+    FormatRow, HolderRow, IdentityDocumentRow, JobPlaceRow, RateLimits, ReplicatorRoster, ShardRow, Slice, TierList,
+    UploadRow, UsagePeriods,
 };
 
 record_choice! {
@@ -160,10 +163,15 @@ record_choice! {
         103 => FindJobPlace(FindJobPlace),
         /// The buckets that have lifecycle or inventory rules.
         104 => ListRuledBuckets(ListRuledBuckets),
+        145 => RateLimits(GetRateLimits),
+        146 => UsagePeriods,
+        147 => ListUsageLines(ListUsageLines),
         /// For a data shard: versions with the facts that lifecycle and inventory need.
         110 => WalkVersions(WalkVersions),
         /// For a data shard: the buckets that use certain storage classes.
         111 => ListSharesWithClasses(ListSharesWithClasses),
+        /// For a data shard: its slice of a quota.
+        135 => FindSlice(FindSlice),
         /// The list of tiers.
         125 => Tiers,
     }
@@ -228,8 +236,12 @@ record_choice! {
         102 => JobReports(JobReportPage),
         103 => JobPlace(JobPlaceRow),
         104 => RuledBuckets(RuledBuckets),
+        145 => RateLimits(RateLimits),
+        146 => UsagePeriods(UsagePeriods),
+        147 => UsageLines(UsageLinePage),
         110 => Walked(WalkPage),
         111 => SharesWithClasses(SharePage),
+        135 => Slice(Slice),
         125 => Tiers(TierList),
     }
 }

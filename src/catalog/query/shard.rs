@@ -3,7 +3,7 @@
 use cairn_types::record::record;
 use cairn_types::{BucketId, SessionId};
 
-use crate::rows::{SessionRow, ShareRow};
+use crate::rows::{QuotaHolder, SessionRow, ShareRow};
 
 record! {
     /// Asks for the state of a session in the shard.
@@ -39,5 +39,13 @@ record! {
     pub struct ShareFound {
         /// The share; absent if the shard does not know the bucket.
         1 => pub share: Option<ShareRow>,
+    }
+}
+
+record! {
+    /// Asks a data shard for its slice of a quota. A holder without a slice gets an unlimited one.
+    #[derive(Eq)]
+    pub struct FindSlice without unknown {
+        1 => pub holder: QuotaHolder,
     }
 }

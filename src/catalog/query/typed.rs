@@ -3,6 +3,8 @@
 use super::job::{
     FindJobPlace, GetJobOrders, JobOrders, JobReportPage, ListJobReports, ListRuledBuckets, RuledBuckets,
 };
+use super::metering::{GetRateLimits, GetUsagePeriods, ListUsageLines, UsageLinePage};
+use super::shard::FindSlice;
 use super::tiered::{ListTierObjects, TierObjectPage};
 use super::walk::{ListSharesWithClasses, WalkPage, WalkVersions};
 use super::{
@@ -18,7 +20,8 @@ use super::{
     ShareFound, SharePage, SpellingFound, UploadPage, UserPage, VersionFound, VersionPage,
 };
 use crate::rows::{
-    FormatRow, HolderRow, IdentityDocumentRow, JobPlaceRow, ReplicatorRoster, ShardRow, TierList, UploadRow,
+    FormatRow, HolderRow, IdentityDocumentRow, JobPlaceRow, RateLimits, ReplicatorRoster, ShardRow, Slice, TierList,
+    UploadRow, UsagePeriods,
 };
 
 /// A query that knows the type of its answer.
@@ -132,6 +135,7 @@ typed_queries! {
     GroupCounts as GroupCounts(query) => GroupCounts(GroupCountsPage),
     ListDegraded as ListDegraded(query) => Degraded(DegradedPage),
     BucketUsage as BucketUsage(query) => Share(ShareFound),
+    FindSlice as FindSlice(query) => Slice(Slice),
     FollowFeed as FollowFeed(query) => Feed(FeedPage),
     ListRuns as ListRuns(query) => Runs(RunsPage),
     ListReaders as ListReaders(query) => Readers(ReaderPage),
@@ -151,6 +155,9 @@ typed_queries! {
     ListJobReports as ListJobReports(query) => JobReports(JobReportPage),
     FindJobPlace as FindJobPlace(query) => JobPlace(JobPlaceRow),
     ListRuledBuckets as ListRuledBuckets(query) => RuledBuckets(RuledBuckets),
+    GetRateLimits as RateLimits(query) => RateLimits(RateLimits),
+    GetUsagePeriods as UsagePeriods => UsagePeriods(UsagePeriods),
+    ListUsageLines as ListUsageLines(query) => UsageLines(UsageLinePage),
     GetReplicators as Replicators => Replicators(ReplicatorRoster),
     GetTiers as Tiers => Tiers(TierList),
     FindRegionDocument as FindRegionDocument(query.0) => RegionDocument(RegionDocumentPage),

@@ -7,7 +7,7 @@ use cairn_types::{BucketId, ConfigVersion, DiskId, LogIndex, NodeId, SessionId, 
 
 pub use refusal::{Refusal, SealedBy, WrongPart};
 
-use crate::rows::{AttemptId, BodyFacts, ReplicatorRoster};
+use crate::rows::{AttemptId, BodyFacts, ReplicatorRoster, Slice};
 
 record! {
     /// Identifies a version.
@@ -178,6 +178,8 @@ record_choice! {
         /// The id of the upload that collects the parts of a large version from another bucket.
         21 => ArrivingUpload(UploadId),
         116 => Restoring(Restoring),
+        /// The slice of a quota, after it has shrunk.
+        135 => Slice(Slice),
     }
 }
 
@@ -213,6 +215,7 @@ reply_values! {
     Acted(Acted),
     Stepped(Stepped),
     Restoring(Restoring),
+    Slice(Slice),
     Replicators(ReplicatorRoster),
     SessionOpened(SessionId),
     NodeRegistered(NodeId),

@@ -3,11 +3,11 @@
 use std::fmt;
 
 use cairn_types::record::{record, record_choice};
-use cairn_types::{BlobId, ConfigVersion, Epoch, ErrorKind, FormatNumber, HasKind, LogIndex, NodeId};
+use cairn_types::{BlobId, BucketId, ConfigVersion, Epoch, ErrorKind, FormatNumber, HasKind, LogIndex, NodeId};
 
 use super::ActionOutcome;
 use crate::command::BucketScope;
-use crate::rows::AliasKind;
+use crate::rows::{AliasKind, QuotaBound, Shortfall};
 
 record! {
     /// A part that CompleteMultipartUpload cannot use.
@@ -115,6 +115,14 @@ record_choice! {
         /// sender must wait until the root shard has applied the given log index, and then look the bucket up again.
         47 => LookupTooOld(LogIndex),
 
+        /// The write would pass a quota.
+        135 => QuotaExceeded(QuotaBound),
+        /// The write does not fit into this shard's slice of a quota. Other shards may have unused room.
+        136 => SliceTooSmall(Box<Shortfall>),
+        /// The sender must send `NameOwner` for this bucket, and repeat the write.
+        137 => OwnerUnknown(BucketId),
+        /// Another division of the quota has reached the shard.
+        138 => DivisionOvertaken,
 
         /// The replicator's epoch is outdated: this shard has seen a higher epoch from the same cluster. Holds that
         /// epoch.
@@ -236,6 +244,10 @@ impl fmt::Display for Refusal {
                 return write!(f, "the bucket's configuration changed and now has version {current}");
             }
             Self::LookupTooOld(_) => "the bucket may have been deleted since it was looked up",
+            Self::QuotaExceeded(bound) => return write!(f, "the write would exceed {bound}"),
+            Self::SliceTooSmall(_) => "the write does not fit into the shard's slice of a quota",
+            Self::OwnerUnknown(_) => "the shard does not know the owner of the bucket",
+            Self::DivisionOvertaken => "another process is dividing the quota",
             Self::OldReplicator(epoch) => return write!(f, "the replicator was replaced in epoch {epoch}"),
             Self::ArrivalTooOld => "the replicated change was sent too long ago, or the sender's clock is behind",
             Self::ArrivalTooEarly => "the replicated change is dated in the future: the sender's clock is ahead",
@@ -278,6 +290,9 @@ impl HasKind for Refusal {
             | Self::StaleConfiguration(_)
             | Self::UnknownBucket
             | Self::LookupTooOld(_)
+            | Self::SliceTooSmall(_)
+            | Self::OwnerUnknown(_)
+            | Self::DivisionOvertaken
             | Self::PartChanged(_)
             | Self::ArrivalTooOld
             | Self::ArrivalTooEarly
@@ -298,7 +313,7 @@ impl HasKind for Refusal {
             | Self::TooManyAppends
             | Self::TooManyReaders
             | Self::KeysApart => ErrorKind::Invalid,
-            Self::Locked | Self::ForeignCluster => ErrorKind::Denied,
+            Self::Locked | Self::ForeignCluster | Self::QuotaExceeded(_) => ErrorKind::Denied,
             Self::BucketSealed(_)
             | Self::BlobNotUsed(_)
             | Self::NoSuchKey

@@ -5,6 +5,12 @@ use cairn_types::record::{record, record_enum};
 use cairn_types::s3::{ObjectOwnership, StorageClass};
 use cairn_types::{BucketId, BucketName, CanonicalId, ClusterId, ConfigVersion, LogIndex, UnixMillis};
 
+use super::quota::Quota;
+
+/// The namespace of Cairn's own buckets, which are outside every quota. The dot makes this name invalid in requests
+/// and for accounts. So clients can neither reach nor list these buckets.
+pub const RESERVED_NAMESPACE: &str = ".cairn";
+
 record_enum! {
     pub enum BucketState {
         1 => Active,
@@ -44,6 +50,10 @@ record! {
         5 => pub default_class: StorageClass,
         /// Largest total size in bytes; absent means no limit.
         6 => pub quota_bytes: Option<u64>,
+        /// Largest number of versions and open uploads; absent means no limit.
+        7 => pub quota_objects: Option<u64>,
+        /// The bounds that were set in this region. Each overrides its field above, which another region can replace.
+        8 => pub local_quota: Option<Box<Quota>>,
     }
 }
 

@@ -41,6 +41,8 @@ record! {
         /// Decoded `x-amz-server-side-encryption-context`: bytes that the writer wants authenticated together with the
         /// data key.
         8 => pub context: Bytes,
+        /// Whether the version had SSE-S3 before it moved to a KMS key. Replication rules go on selecting it. Format 2.
+        9 => pub was_managed: bool,
     }
 }
 
@@ -62,7 +64,7 @@ record! {
     pub struct KmsKeyVersion {
         /// Version number, starting at 1. Each encrypted object records the number of the version that it uses.
         1 => pub number: u64,
-        /// The secret key, encrypted with the cluster key.
+        /// The secret key, encrypted with the cluster key. The service of a transit key encrypts the result again.
         2 => pub wrapped: Bytes,
         3 => pub created: UnixMillis,
     }
@@ -82,5 +84,54 @@ record! {
         /// When the key will be deleted, if that is scheduled. While a deletion is scheduled, the key neither encrypts
         /// nor decrypts.
         5 => pub delete_at: Option<UnixMillis>,
+        /// Present if an outside service wraps all versions of the key. Never changes. Format 2.
+        6 => pub transit: Option<TransitKey>,
+    }
+}
+
+record! {
+    /// A key in the transit engine of an outside service.
+    #[derive(Eq)]
+    pub struct TransitKey {
+        /// The name of a `TransitService`.
+        1 => pub service: String,
+        /// The key's name in that service.
+        2 => pub name: String,
+    }
+}
+
+/// The `kind` of identity documents that hold a [`TransitService`]. They are stored under the root account.
+pub const KMS_SERVICE_KIND: &str = "kms-service";
+
+record_enum! {
+    pub enum TransitLogin {
+        1 => Token,
+        2 => AppRole,
+        3 => Kubernetes,
+    }
+}
+
+record! {
+    /// The transit engine of a Vault or OpenBao. Format 2.
+    #[derive(Eq)]
+    pub struct TransitService {
+        /// Scheme, host and port.
+        1 => pub url: String,
+        /// The path of the engine.
+        2 => pub mount: String,
+        3 => pub namespace: String,
+        /// Certificate authorities in PEM. Empty for those of the system.
+        4 => pub authority: String,
+        /// How long a process may use material that the service has unwrapped.
+        5 => pub cache_seconds: u64,
+        6 => pub login: TransitLogin,
+        /// The path of the login method.
+        7 => pub login_mount: String,
+        /// The role id of an AppRole, or the role of a Kubernetes login.
+        8 => pub role: String,
+        /// The token or secret id, encrypted with the cluster key. A Kubernetes login has an empty secret.
+        9 => pub wrapped_secret: Bytes,
+        /// The file with the service-account token of a Kubernetes login.
+        10 => pub token_file: String,
     }
 }

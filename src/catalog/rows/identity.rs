@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
+use super::quota::Quota;
 use crate::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 
 record_enum! {
@@ -32,6 +33,8 @@ record! {
         /// Increases with every change to the row.
         7 => pub version: u64,
         8 => pub state: AccountState,
+        /// Bounds the data in all buckets that the account owns.
+        135 => pub quota: Option<Box<Quota>>,
     }
 }
 

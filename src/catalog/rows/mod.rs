@@ -13,8 +13,10 @@ mod garbage;
 mod head;
 mod identity;
 mod job;
+mod metering;
 mod number_set;
 mod part_index;
+mod quota;
 mod reader;
 mod redundancy;
 mod region;
@@ -34,12 +36,15 @@ mod version_state;
 
 pub use bucket::{
     BucketAddress, BucketDocumentRow, BucketNameRow, BucketRow, BucketSettings, BucketState, DeletedBucketRow,
-    ForgottenBucketsRow, VersioningMode,
+    ForgottenBucketsRow, RESERVED_NAMESPACE, VersioningMode,
 };
 pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumForm, ChecksumOrigin, SecretChecksums};
 pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow};
-pub use encryption::{Encryption, EncryptionMode, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion};
+pub use encryption::{
+    Encryption, EncryptionMode, KMS_KEY_KIND, KMS_SERVICE_KIND, KmsKey, KmsKeyState, KmsKeyVersion, TransitKey,
+    TransitLogin, TransitService,
+};
 pub use feed::{FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, FeedTotals, LifecycleCause, Requester, lane_of};
 pub use garbage::{BucketGarbage, GarbageId, GarbageRow, UploadGarbage};
 pub use head::{HeadRow, HeadSummary};
@@ -48,8 +53,13 @@ pub use identity::{
     HolderRow, IdentityDocumentRow, POLICY_KIND, REVISION_KIND, RoleSettings, ServiceAccount, USER_KIND,
 };
 pub use job::{JobFailure, JobPlaceRow, JobReportRow, JobRow, RuledBucketRow};
+pub use metering::{
+    Hour, PendingPeriod, RateLimit, RateLimits, UsageCount, UsageLine, UsageObject, UsagePeriod, UsagePeriods,
+    UsageSenderRow, UsageSubject,
+};
 pub use number_set::NumberSet;
 pub use part_index::{PartIndex, PartPlace};
+pub use quota::{Amount, Quota, QuotaBound, QuotaHolder, Shortfall, Slice};
 pub use reader::{Cursor, Findings, Gap, GapCause, ReaderId, ReaderRow, RecoveryMarks, SetAsideReason, SetAsideRow};
 pub use redundancy::{DegradedBlob, DegradedRow, GroupCountsRow};
 pub use region::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};

@@ -155,10 +155,11 @@ impl RuleFilter {
 
     /// Returns whether the rule replicates this kind of version. A delete marker needs the option `markers`. A version
     /// that is encrypted with a KMS key needs the option `kms_objects`, unless it is a replica that is sent in
-    /// clear text.
+    /// clear text, or was written with SSE-S3.
     fn takes_kind_of(&self, version: &VersionRow) -> bool {
         match version.meta.encryption.as_ref().map(|encryption| encryption.mode) {
             _ if version.is_marker() => self.markers,
+            _ if version.meta.encryption.as_ref().is_some_and(|encryption| encryption.was_managed) => true,
             Some(EncryptionMode::Kms | EncryptionMode::KmsDual) => self.kms_objects || version.clear_body().is_some(),
             Some(EncryptionMode::Managed | EncryptionMode::Customer) | None => true,
         }

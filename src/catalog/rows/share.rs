@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use cairn_types::record::{record, record_enum};
 use cairn_types::s3::StorageClass;
-use cairn_types::{ConfigVersion, LogIndex};
+use cairn_types::{CanonicalId, ConfigVersion, LogIndex};
 
 use super::feed::FeedState;
+use super::quota::{Amount, Slice};
 use super::reader::ReaderId;
 
 record_enum! {
@@ -55,10 +56,21 @@ record! {
         6 => pub removals: u64,
         /// Number of uploads in which versions arrive from other buckets. `usage` does not count them.
         7 => pub arriving_uploads: u64,
+        /// This shard's part of the bucket's quota, if the bucket has ever had one.
+        8 => pub slice: Option<Box<Slice>>,
+        /// The bucket's owner, if `usage` counts in a slice of that account.
+        9 => pub counted_for: Option<CanonicalId>,
+        /// Set if the bucket might belong to an account with a quota. The share takes no data before `NameOwner`.
+        10 => pub awaits_owner: bool,
     }
 }
 
 impl ShareRow {
+    /// Returns this shard's part of the bucket's quota, which is unlimited if there is no quota.
+    pub fn bucket_slice(&self) -> Slice {
+        self.slice.as_deref().cloned().unwrap_or_else(|| Slice::unlimited(Amount::of_usage(&self.usage)))
+    }
+
     /// Returns the readers of the bucket's feed.
     pub fn readers(&self) -> &[ReaderId] {
         self.feed.as_ref().map_or(&[], |feed| &feed.readers)

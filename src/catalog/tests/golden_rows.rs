@@ -473,6 +473,24 @@ fn identities(golden: &mut Golden) {
     };
     let document = IdentityDocumentRow { document: key.encode(), version: 1, ..IdentityDocumentRow::default() };
     golden.row("encryption key", identity_document_key(&canonical("a"), KMS_KEY_KIND, "k"), document);
+    let transit = Some(TransitKey { service: "vault".into(), name: "t".into(), ..TransitKey::default() });
+    let document = IdentityDocumentRow { document: KmsKey { transit, ..key }.encode(), ..Default::default() };
+    golden.row("transit key", identity_document_key(&canonical("a"), KMS_KEY_KIND, "t"), document);
+    let service = TransitService {
+        url: "https://v".into(),
+        mount: "transit".into(),
+        namespace: "n".into(),
+        authority: "pem".into(),
+        cache_seconds: 300,
+        login: TransitLogin::Kubernetes,
+        login_mount: "k".into(),
+        role: "r".into(),
+        wrapped_secret: Bytes::from_static(b"wrapped"),
+        token_file: "/t".into(),
+        ..TransitService::default()
+    };
+    let document = IdentityDocumentRow { document: service.encode(), ..Default::default() };
+    golden.row("key service", identity_document_key(&canonical("a"), KMS_SERVICE_KIND, "vault"), document);
 }
 
 fn arrivals(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: UploadId) {
@@ -624,6 +642,30 @@ fn iam(golden: &mut Golden) {
     );
 }
 
+fn metering(golden: &mut Golden) {
+    let (account_id, hour) = (AccountId { number: 7 }, Hour { since_1970: 490_000 });
+    let limit = RateLimit { requests_per_second: 1, bytes_per_second: 2, ..Default::default() };
+    let limits = RateLimits { version: LogIndex(3), accounts: [(account_id, limit)].into(), ..Default::default() };
+    golden.row("rate limits", rate_limits_key(), limits);
+    let period = UsagePeriod { hour, began: LogIndex(4) };
+    let pending = vec![PendingPeriod { period, sealed: true, lines: 1, ..Default::default() }];
+    golden.row("usage periods", usage_periods_key(), UsagePeriods { pending, ..Default::default() });
+    let line = UsageLine {
+        period,
+        subject: UsageSubject { account: CanonicalId { digits: "ab".into() }, bucket: "team:photos".into() },
+        account_id,
+        account_name: "team".into(),
+        counts: vec![(UsageCount::Reads, 5), (UsageCount::SentBytes, 6)],
+        storage: Some(Usage { objects: 1, ..Default::default() }),
+        ..Default::default()
+    };
+    let key = usage_line_key(&line.position());
+    golden.row("usage line", key.clone(), line.clone());
+    golden.row("usage object", key, UsageObject { lines: vec![line], ..Default::default() });
+    let sender = UsageSenderRow { batch: 2, added: hour, ..Default::default() };
+    golden.row("usage sender", usage_sender_key(SessionId(9)), sender);
+}
+
 fn jobs(golden: &mut Golden, bucket: BucketId) {
     golden.row("job", job_key("walk"), JobRow { paused: true, requested: 2, served: 1, ..Default::default() });
     let place = JobPlaceRow { place: "key".into(), version: 1, ..Default::default() };
@@ -724,6 +766,23 @@ fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("filter that adopts replicas", bucket_document_key(bucket, "filter"), row);
 }
 
+fn quotas(golden: &mut Golden, bucket: BucketId) {
+    let (used, granted) = (Amount { bytes: 1, objects: 2 }, Amount { bytes: 3, objects: u64::MAX });
+    let slice = Slice { used, granted, round: 4, ..Slice::default() };
+    golden.row("slice of an account", account_slice_key(ShardId(3), &canonical("a")), slice.clone());
+    let (slice, counted_for) = (Some(Box::new(slice)), Some(canonical("a")));
+    let share = ShareRow { slice, counted_for, awaits_owner: true, ..ShareRow::default() };
+    golden.row("share with quotas", share_key(ShardId(3), bucket), share);
+    let quota = Some(Box::new(Quota { bytes: Some(0), objects: Some(1), buckets: Some(2), ..Quota::default() }));
+    golden.row("account with a quota", account_key(&canonical("a")), AccountRow { quota, ..AccountRow::default() });
+    let settings = BucketSettings { quota_objects: Some(5), ..BucketSettings::default() };
+    let row = BucketRow { name: BucketName::parse("abc").expect("a bucket name"), settings, ..BucketRow::default() };
+    golden.row("bucket with a quota of objects", bucket_key(bucket), row.clone());
+    let local_quota = Some(Box::new(Quota { bytes: Some(7), ..Quota::default() }));
+    let settings = BucketSettings { local_quota, ..BucketSettings::default() };
+    golden.row("bucket with a local quota", bucket_key(bucket), BucketRow { settings, ..row });
+}
+
 fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: UploadId) {
     let (shard, id, order) = (ShardId(3), cairn_types::TierObjectId([7; 16]), order(1_000));
     let object = TierObject { tier: "cold".into(), id, length: 9 };
@@ -801,6 +860,8 @@ fn every_kind_of_row_encodes_to_its_golden_bytes() {
     format_2(&mut golden, bucket, &key);
     jobs(&mut golden, bucket);
     iam(&mut golden);
+    quotas(&mut golden, bucket);
+    metering(&mut golden);
     tiered(&mut golden, bucket, &key, upload);
     let lines = golden.0.iter().map(|(name, key, value)| format!("{name}\n  {}\n  {}\n", hex(key), hex(value)));
     let made: String = lines.collect();

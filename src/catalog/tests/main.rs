@@ -32,7 +32,9 @@ mod script {
     pub(crate) mod iam;
     pub(crate) mod jobs;
     pub(crate) mod lifecycle;
+    pub(crate) mod metering;
     pub(crate) mod parse;
+    pub(crate) mod quotas;
     pub(crate) mod root;
     pub(crate) mod tidy;
     pub(crate) mod tiered;

@@ -68,6 +68,9 @@ enum Command {
     /// Manages the lifecycle rules of a bucket
     #[command(subcommand)]
     Ilm(Ilm),
+    /// Bounds the bytes of a bucket
+    #[command(subcommand)]
+    Quota(admin::quota::Quota),
     /// Lists buckets and objects
     Ls(Ls),
     /// Prints the headers of a bucket or an object; fails if it is missing
@@ -142,6 +145,7 @@ impl Command {
                 report::silent_success(json!({"url": target, "versioning": {"status": versioning.status()}}))
             }
             Self::Ilm(command) => command.run(&aliases).await,
+            Self::Quota(command) => command.run(&aliases).await,
             Self::Ls(command) => command.run(&aliases).await,
             Self::Stat { target } => stat(aliases.in_bucket(&target)?).await,
             Self::Cat { source } => Source::open(&aliases.locate(&source)?).await?.write_to(&mut io::stdout()).await,

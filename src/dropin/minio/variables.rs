@@ -10,7 +10,11 @@ use cairn_text::text_file;
 /// The server refuses to start if the name of a variable begins with one of these prefixes. The text next to each
 /// prefix says what would go wrong if Cairn ignored the variable.
 const REFUSED: [(&str, &str); 4] = [
-    ("MINIO_KMS_", "objects would not be encrypted with your keys (CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)"),
+    (
+        "MINIO_KMS_",
+        "objects would not be encrypted with your keys (`cairn admin kms service add` connects a Vault or OpenBao; \
+         CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)",
+    ),
     ("MINIO_NOTIFY_", "no event would be delivered"),
     (
         "MINIO_IDENTITY_",

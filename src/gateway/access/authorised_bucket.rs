@@ -200,6 +200,10 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         C::check_all_rights(self).await
     }
 
+    pub(crate) fn caller_account(&self) -> Option<AccountId> {
+        self.exchange.caller.account_id()
+    }
+
     /// Returns whether the caller pays for the request.
     pub(crate) fn is_charged(&self) -> bool {
         self.bucket.payer == Payer::Requester && !self.is_own()

@@ -82,6 +82,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
             keys(&[Action::PutObjectRetention, Action::BypassGovernanceRetention], &[Retention])
         }
         Operation::PutObjectLegalHold(_) => keys(&[Action::PutObjectLegalHold], &[LegalHold]),
+        Operation::UpdateObjectEncryption(_) => keys(&[Action::UpdateObjectEncryption], &[Encryption]),
 
         Operation::ListObjects(_) | Operation::ListObjectsV2(_) => {
             keys(&[Action::ListBucket], &[Prefix, Delimiter, MaxKeys])

@@ -27,6 +27,7 @@ use crate::steps::encryption::{new_encryption, seal_for_object, unlocked};
 use crate::steps::facts::{object_checksum, parts_count};
 use crate::steps::new_object::{Protection, SentChecksum, meta_of_headers, rights_of_new_object, with_settings};
 use crate::steps::preconditions::with_condition;
+use crate::steps::quota::{NewBytes, require_room};
 
 impl Serve for CopyObject {
     type Access = DecidedBeforeServing;
@@ -236,8 +237,10 @@ impl Attempt<'_> {
         encryption: Option<&NewEncryption>,
     ) -> Result<Staged, S3Error> {
         let size = self.found.size();
+        require_room(bucket, &self.copy.key, NewBytes::Version(&self.copy.precondition), Some(size)).await?;
         let source_algorithm = self.found.version().facts.checksums.first().map(|checksum| checksum.algorithm);
         let target = StageTarget {
+            account: bucket.caller_account(),
             bucket: bucket.pin(),
             key: self.copy.key.clone(),
             class: self.meta(bucket).class,

@@ -48,6 +48,7 @@ mod restore_object;
 mod sts;
 mod tag_resource;
 mod untag_resource;
+mod update_object_encryption;
 mod upload_part;
 mod upload_part_copy;
 

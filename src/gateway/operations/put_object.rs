@@ -23,6 +23,7 @@ use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Payload, Reply
 use crate::steps::encryption::{new_encryption, seal_for_object};
 use crate::steps::new_object::{Protection, SentChecksum, new_class, new_meta, rights_of_new_object};
 use crate::steps::preconditions::with_condition;
+use crate::steps::quota::{NewBytes, require_room};
 
 impl Serve for PutObject {
     type Access = DecidedBeforeServing;
@@ -72,6 +73,7 @@ pub(super) async fn store(
 ) -> Result<PutObjectOutput, S3Error> {
     let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::of(&put)).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
+    require_room(bucket, &put.key, NewBytes::Version(&put.precondition), payload.length()).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
     let published = publish(bucket, put, &protection, encryption, &body).await?;
     Ok(output(published, &body))
@@ -87,7 +89,7 @@ async fn stage_body(
 ) -> Result<StagedBody, S3Error> {
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm: None };
     let class = new_class(bucket, &put.settings);
-    payload.stage(&exchange.gateway, bucket.pin(), &put.key, class, seal_for_object(encryption), checks).await
+    payload.stage(exchange, bucket.pin(), &put.key, class, seal_for_object(encryption), checks).await
 }
 
 /// A published version, as the answer shows it.

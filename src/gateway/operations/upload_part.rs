@@ -13,6 +13,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, ret
 use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Reply, StagedBody};
 use crate::steps::encryption::seal_for_part;
 use crate::steps::facts::upload_checksum;
+use crate::steps::quota::{NewBytes, require_room};
 
 impl Serve for UploadPart {
     type Access = DecidedBeforeServing;
@@ -42,10 +43,11 @@ impl Serve for UploadPart {
         check_same_encryption(encryption, &self.encryption)?;
         let seal = seal_for_part(exchange, encryption, self.encryption.customer_key()).await?;
 
-        let StagedBody { staged, checksum } = body
-            .into_payload()
-            .stage(&exchange.gateway, bucket.pin(), &self.key, upload.meta.class, seal, checks)
-            .await?;
+        let payload = body.into_payload();
+        let new = NewBytes::Part { upload: self.upload_id, number: self.part_number.get() };
+        require_room(bucket, &self.key, new, payload.length()).await?;
+        let StagedBody { staged, checksum } =
+            payload.stage(exchange, bucket.pin(), &self.key, upload.meta.class, seal, checks).await?;
         let part = PutPart { key: self.key, upload: self.upload_id, number: self.part_number.get(), checksum };
         retry_on_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 

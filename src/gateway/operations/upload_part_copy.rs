@@ -16,6 +16,7 @@ use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer
 use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{seal_for_part, unlocked};
 use crate::steps::facts::upload_checksum;
+use crate::steps::quota::{NewBytes, require_room};
 
 impl Serve for UploadPartCopy {
     type Access = DecidedBeforeServing;
@@ -57,7 +58,10 @@ async fn copy_part(
     let seal = seal_for_part(&exchange, encryption, copy.encryption.customer_key()).await?;
 
     let bytes = bytes_to_copy(&copy, source.size())?;
+    let new = NewBytes::Part { upload: copy.upload_id, number: copy.part_number.get() };
+    require_room(&mut bucket, &copy.key, new, Some(bytes.end - bytes.start)).await?;
     let target = StageTarget {
+        account: bucket.caller_account(),
         bucket: bucket.pin(),
         key: copy.key.clone(),
         class: upload.meta.class,

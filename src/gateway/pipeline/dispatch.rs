@@ -72,6 +72,7 @@ async fn refuse_unparsed(arrival: Arrival<'_>, error: S3Error, body: &mut Reques
     }
     let Authenticated { caller, .. } = arrival.authenticate(body).await?;
     arrival.caller_slot.get_or_init(|| KnownCaller { caller, namespace: None });
+    arrival.admit()?;
     Err(error)
 }
 
@@ -155,6 +156,7 @@ impl Run for Sts {
         let Authenticated { caller, signature, .. } =
             authenticate(gateway, &head, Service::Query { names: STS, body_sha256 }).await?;
         incoming.report_caller(&caller);
+        incoming.arrival.admit()?;
         let is_form_signed = signature.is_some_and(|facts| {
             facts.scheme == AuthScheme::HeaderV4 && facts.payload == PayloadMode::Signed(body_sha256)
         });

@@ -37,11 +37,13 @@ pub(super) async fn serve_form(
 
     let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields.signature()).await?;
     incoming.report_caller(&caller);
+    incoming.arrival.admit()?;
     if matches!(caller, Caller::Authenticated(_)) {
         file.note_authenticated();
     }
     let policy = checked_policy(gateway, post, &fields)?;
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
+    incoming.arrival.pace_upload(file.body()).await?;
     let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
     note_key(&exchange, &posted.put);
     // For the access check, the form's fields replace the request's headers.

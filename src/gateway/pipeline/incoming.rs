@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cairn_http_server::entrance::Client;
-use cairn_http_server::http1::RequestBody;
+use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_model::encryption::refuse_insecure;
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_s3::address::Namespace;
@@ -14,6 +14,7 @@ use cairn_types::AccountId;
 use http::request::Parts;
 
 use super::authenticate::{Authenticated, authenticate};
+use super::metering::{Metering, Outcome};
 use super::report::{CallerSlot, KnownCaller};
 use crate::access::Access;
 use crate::gateway::Gateway;
@@ -25,10 +26,12 @@ use crate::request::{
 #[derive(Clone, Copy)]
 pub(super) struct Arrival<'a> {
     pub(super) gateway: &'a Gateway,
+    pub(super) connection: &'a Arc<ConnectionState>,
     pub(super) parts: &'a Arc<Parts>,
     pub(super) client: Client,
     pub(super) request_id: RequestId,
     pub(super) caller_slot: &'a CallerSlot,
+    pub(super) metering: &'a Metering,
 }
 
 impl<'a> Arrival<'a> {
@@ -80,6 +83,10 @@ impl IncomingRequest<'_> {
     ) -> Result<AuthorisedRequest<'b, A>, S3Error> {
         let Authenticated { caller, signature, proof } = self.arrival.authenticate(body).await?;
         self.report_caller(&caller);
+        self.arrival.admit()?;
+        if matches!(self.body_kind, BodyKind::Payload) && !body.is_finished() {
+            self.arrival.pace_upload(body).await?;
+        }
         if self.has_customer_key {
             self.refuse_insecure()?;
         }
@@ -102,6 +109,12 @@ impl IncomingRequest<'_> {
                 access.authorise(&exchange, self.expected_owner).await?
             }
         };
+        // An upload can take hours or break off, so its bytes are counted as they arrive.
+        if matches!(self.body_kind, BodyKind::Payload)
+            && let Some(counter) = self.arrival.count(Outcome::Accepted)
+        {
+            body.count_in(counter);
+        }
         Ok(AuthorisedRequest { exchange, granted, body })
     }
 
@@ -135,6 +148,7 @@ impl IncomingRequest<'_> {
         Exchange {
             gateway: gateway.clone(),
             namespace: self.namespace_for(&caller),
+            is_granted: matches!(caller, Caller::Anonymous).then(|| self.arrival.metering.watch_grants()),
             caller,
             request_id,
             operation: self.operation,

@@ -27,6 +27,7 @@ mod form;
 mod http_date;
 mod incoming;
 mod large_answer;
+mod metering;
 mod minio;
 mod report;
 mod serve;

@@ -10,8 +10,10 @@ use std::task::{Context as PollContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_catalog::rows::UsageCount;
 use cairn_http_server::entrance::Client;
-use cairn_http_server::http1::{BodyCut, ResponseBody};
+use cairn_http_server::http1::{BodyCut, Pacer, ResponseBody};
+use cairn_model::usage::Tally;
 use cairn_policy::Principal;
 use cairn_runtime::trace::{self, Span, SpanId, TRACEPARENT};
 use cairn_runtime::{Clock, Instant};
@@ -106,7 +108,7 @@ impl Report {
         let is_complete = body.is_end_stream();
         self.progress =
             Progress { status: Some(status), first_byte: Some(took), received_bytes, sent_bytes: 0, is_complete };
-        ReportedBody { body, report: self }
+        ReportedBody { body, report: self, tally: None, pacer: None }
     }
 }
 
@@ -182,6 +184,31 @@ impl Details {
 pub(crate) struct ReportedBody {
     body: ResponseBody,
     report: Report,
+    tally: Option<Arc<Tally>>,
+    pacer: Option<Pacer>,
+}
+
+impl ReportedBody {
+    pub(super) fn metered(self, tally: Option<Arc<Tally>>, pacer: Option<Pacer>) -> Self {
+        Self { tally, pacer, ..self }
+    }
+
+    fn poll_paced(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyCut>>> {
+        let Some(pacer) = &mut self.pacer else { return Pin::new(&mut self.body).poll_frame(context) };
+        loop {
+            if let Some(bytes) = ready!(pacer.poll_release(context)) {
+                return Poll::Ready(Some(Ok(Frame::data(bytes))));
+            }
+            match ready!(Pin::new(&mut self.body).poll_frame(context)) {
+                Some(Ok(frame)) => pacer.hold(frame.into_data().expect("answers have no trailers")),
+                end => return Poll::Ready(end),
+            }
+        }
+    }
+
+    fn held_bytes(&self) -> u64 {
+        self.pacer.as_ref().map_or(0, Pacer::held_bytes) as u64
+    }
 }
 
 impl Body for ReportedBody {
@@ -189,22 +216,25 @@ impl Body for ReportedBody {
     type Error = BodyCut;
 
     fn poll_frame(self: Pin<&mut Self>, context: &mut PollContext<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyCut>>> {
-        let Self { body, report } = self.get_mut();
-        let frame = ready!(trace::enter(report.span(), || Pin::new(&mut *body).poll_frame(context)));
+        let this = self.get_mut();
+        let frame = ready!(trace::enter(this.report.span(), || this.poll_paced(context)));
         if let Some(Ok(frame)) = &frame {
             let bytes = frame.data_ref().map_or(0, Bytes::len) as u64;
-            report.progress.sent_bytes += bytes;
-            report.in_flight.sent(bytes);
+            this.report.progress.sent_bytes += bytes;
+            this.report.in_flight.sent(bytes);
+            if let Some(tally) = &this.tally {
+                tally.add(UsageCount::SentBytes, bytes);
+            }
         }
-        report.progress.is_complete = frame.is_none() || body.is_end_stream();
+        this.report.progress.is_complete = frame.is_none() || this.is_end_stream();
         Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.held_bytes() == 0 && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        self.body.size_hint().exact().map(|left| SizeHint::with_exact(left + self.held_bytes())).unwrap_or_default()
     }
 }

@@ -23,6 +23,7 @@ use super::cross_origin::{CorsLookup, add_default_headers};
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
 use super::large_answer::{count_read, recipient};
+use super::metering::Metering;
 use super::minio::{MinioCall, minio_refusal};
 use super::report::{CallerSlot, Report, ReportedBody};
 use crate::gateway::Gateway;
@@ -75,7 +76,16 @@ pub(crate) async fn answer(
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
     let caller_slot = report.caller_slot();
-    let arrival = Arrival { gateway: &gateway, parts: &parts, client, request_id: responder.request_id, caller_slot };
+    let metering = Metering::new(&parts.method, parsed.as_ref().ok().map(|request| &request.operation));
+    let arrival = Arrival {
+        gateway: &gateway,
+        connection: &connection,
+        parts: &parts,
+        client,
+        request_id: responder.request_id,
+        caller_slot,
+        metering: &metering,
+    };
     let served = {
         // Pinned here, so that the tracing wrappers on the next line do not copy this large future.
         let serving = pin!(dispatch(arrival, parsed, &mut body));
@@ -88,9 +98,19 @@ pub(crate) async fn answer(
         other => other,
     };
 
+    if let Some(counter) = arrival.count(metering.outcome(served.as_ref().err())) {
+        body.count_in(counter);
+    }
+    let pacer = if served.is_ok() { metering.download_pacer() } else { None };
+
     let known = caller_slot.get();
     let mut answer = served.unwrap_or_else(|error| {
-        responder.log_refusal(&parts, operation, known.map(|known| &known.caller), &error);
+        // A flood over its limit must not use up the log lines of real failures.
+        if metering.is_throttled() {
+            gateway.metrics().refused(error.code);
+        } else {
+            responder.log_refusal(&parts, operation, known.map(|known| &known.caller), &error);
+        }
         responder.refuse(&parts, &error, error_format)
     });
     if let Some(cors) = cors {
@@ -100,7 +120,8 @@ pub(crate) async fn answer(
     } else {
         add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
     }
-    responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes())
+    let response = responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
+    response.map(|body| body.metered(metering.into_tally(), pacer))
 }
 
 /// Returns the name of an operation in logs and metrics.

@@ -1,5 +1,8 @@
 //! The body of a request, as an operation receives it.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
 use cairn_http_server::http1::RequestBody;
 use cairn_s3::operation::BodyKind;
 use cairn_s3::payload::BodyProof;
@@ -39,6 +42,10 @@ impl<'b> Body<'b> {
             }
             BodyKind::Payload | BodyKind::Form => Ok(()),
         }
+    }
+
+    pub(crate) fn count_in(&mut self, counter: &Arc<AtomicU64>) {
+        self.unread.count_in(counter);
     }
 
     /// Returns the document. It is empty for an operation that takes none.

@@ -2,6 +2,7 @@
 //! more exact code.
 
 use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::QuotaBound;
 use cairn_metadata::MetadataError;
 pub(crate) use cairn_model::buckets::unreadable_default;
 use cairn_model::log_and_convert;
@@ -26,6 +27,7 @@ pub(crate) fn catalog_failed(error: &MetadataError) -> S3Error {
     match error {
         MetadataError::Refused(Refusal::NoSuchBucket) => S3ErrorCode::NoSuchBucket.into(),
         MetadataError::Refused(Refusal::BucketNotEmpty) => S3ErrorCode::BucketNotEmpty.into(),
+        MetadataError::Refused(Refusal::QuotaExceeded(bound)) => quota_exceeded(*bound),
         MetadataError::Refused(Refusal::BucketExists) => S3ErrorCode::BucketAlreadyExists.into(),
         MetadataError::Refused(Refusal::BucketOwnedByYou(_)) => S3ErrorCode::BucketAlreadyOwnedByYou.into(),
         MetadataError::Refused(Refusal::BucketBusy | Refusal::ConfigurationChanged(_)) => {
@@ -55,6 +57,7 @@ impl From<ObjectError> for CallFailure {
             ObjectError::Locked => locked(),
             ObjectError::ObjectLockOff => object_lock_off(),
             ObjectError::KeysApart => keys_apart(),
+            ObjectError::QuotaExceeded(bound) => quota_exceeded(bound),
             ObjectError::VersionedBucket => bucket_has_versioning(),
             ObjectError::InvalidWriteOffset(_) => S3ErrorCode::InvalidWriteOffset.into(),
             ObjectError::TooManyAppends => S3ErrorCode::TooManyParts.into(),
@@ -122,6 +125,12 @@ impl From<CallFailure> for S3Error {
             CallFailure::VersionChanged => S3ErrorCode::OperationAborted.into(),
         }
     }
+}
+
+/// Names no numbers, because the caller may belong to another account than the bucket.
+fn quota_exceeded(bound: QuotaBound) -> S3Error {
+    let message = format!("The request would exceed {bound}. Delete something, or ask for a higher quota.");
+    S3Error::with_message(S3ErrorCode::QuotaExceeded, message)
 }
 
 fn about_part(code: S3ErrorCode, number: u16) -> S3Error {

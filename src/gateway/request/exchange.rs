@@ -1,6 +1,7 @@
 //! The context of one request after authentication, such as its caller, namespace and deadline.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::rows::Requester;
 use cairn_model::buckets::Moment;
@@ -47,6 +48,10 @@ impl Caller {
         self.identity().map_or(&ANONYMOUS, Identity::permissions)
     }
 
+    pub(crate) fn account_id(&self) -> Option<AccountId> {
+        self.principal().account().map(|(_, account)| account)
+    }
+
     /// Returns the caller's default namespace, used for bucket names without an explicit namespace.
     pub(crate) fn namespace(&self) -> Namespace {
         match self {
@@ -74,6 +79,8 @@ pub(crate) struct Exchange {
     pub(crate) began: Moment,
     /// The deadline for answers of the catalog.
     pub(crate) deadline: Instant,
+    /// Whether a bucket has granted a right to an anonymous caller. `None` for a signed request.
+    pub(crate) is_granted: Option<Arc<AtomicBool>>,
 }
 
 impl Exchange {
@@ -83,6 +90,13 @@ impl Exchange {
     /// `AccessDenied` for anonymous callers.
     pub(crate) fn require_account(&self) -> Result<(&CanonicalId, AccountId), S3Error> {
         self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
+    }
+
+    /// Notes that a bucket has granted a right. An anonymous request then counts as usage of the bucket's owner.
+    pub(crate) fn note_granted(&self) {
+        if let Some(is_granted) = &self.is_granted {
+            is_granted.store(true, Ordering::Relaxed);
+        }
     }
 
     /// Sets `deadline` to `CATALOG_WAIT_MAX` from now.

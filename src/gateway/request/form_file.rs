@@ -59,6 +59,10 @@ impl<'b> FormFile<'b> {
         self.body.note_authenticated();
     }
 
+    pub(crate) fn body(&mut self) -> &mut RequestBody {
+        self.body
+    }
+
     /// Makes the stream fail if the file has a length that the policy does not allow.
     pub(crate) fn with_length_limit(mut self, policy: Option<PostPolicy>) -> Self {
         self.policy = policy;

@@ -19,8 +19,8 @@ use http::HeaderMap;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
 use super::errors::CallFailure;
+use super::exchange::Exchange;
 use super::form_file::FormFile;
-use crate::gateway::Gateway;
 
 /// The body of an authorised upload, not read yet.
 pub(crate) struct Payload<'b>(Source<'b>);
@@ -61,6 +61,14 @@ impl<'b> Payload<'b> {
         Self(Source::File(file))
     }
 
+    /// Returns the number of bytes that the request announces, if that number is valid.
+    pub(crate) fn length(&self) -> Option<u64> {
+        match &self.0 {
+            Source::Body { headers, proof, .. } => PayloadPlan::len_of(proof, headers).ok()?,
+            Source::File(_) => None,
+        }
+    }
+
     /// Returns the decoded bytes as a stream. Trust the bytes only after the stream has ended: its last item is an
     /// error if the body does not match its signature or `checksum`. Polling again after the end is safe.
     pub(crate) fn into_stream(
@@ -79,7 +87,7 @@ impl<'b> Payload<'b> {
     /// reading or verifying the body.
     pub(crate) async fn stage(
         self,
-        gateway: &Gateway,
+        exchange: &Exchange,
         bucket: BucketId,
         key: &ObjectKey,
         class: StorageClass,
@@ -89,11 +97,18 @@ impl<'b> Payload<'b> {
         let (raw, plan) = self.0.begin(checks.checksum)?;
         let sent_algorithm = checks.checksum.map(|checksum| checksum.algorithm());
         let algorithm_to_compute = checks.required_algorithm.filter(|required| sent_algorithm != Some(*required));
-        let target =
-            StageTarget { bucket, key: key.clone(), class, length: plan.len(), checksum: algorithm_to_compute, seal };
+        let target = StageTarget {
+            account: exchange.caller.account_id(),
+            bucket,
+            key: key.clone(),
+            class,
+            length: plan.len(),
+            checksum: algorithm_to_compute,
+            seal,
+        };
         let summary = Arc::new(OnceLock::new());
         let stream = Decoded::new(raw, plan, Arc::clone(&summary));
-        let staged = gateway.objects().stage(target, stream).await.map_err(CallFailure::from)?;
+        let staged = exchange.gateway.objects().stage(target, stream).await.map_err(CallFailure::from)?;
         if let Some(content_md5) = checks.content_md5 {
             content_md5.verify(&staged.measured().md5)?;
         }

@@ -73,6 +73,7 @@ pub(crate) async fn stage_encrypted_copy(
         return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
     }
     let target = StageTarget {
+        account: bucket.caller_account(),
         bucket: bucket.pin(),
         key: key.clone(),
         class: source.version().meta.class,

@@ -68,7 +68,7 @@ pub(super) async fn create_key(exchange: &Exchange, chosen: &ChosenEncryption) -
 }
 
 /// Returns the caller's account; `None` for anonymous callers.
-fn caller_account(exchange: &Exchange) -> Option<AccountId> {
+pub(crate) fn caller_account(exchange: &Exchange) -> Option<AccountId> {
     exchange.caller.principal().account().map(|(_, number)| number)
 }
 

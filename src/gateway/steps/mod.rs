@@ -13,4 +13,5 @@ pub(crate) mod listed_metadata;
 pub(crate) mod listing;
 pub(crate) mod new_object;
 pub(crate) mod preconditions;
+pub(crate) mod quota;
 pub(crate) mod update_version;

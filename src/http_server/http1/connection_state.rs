@@ -28,6 +28,10 @@ pub struct ConnectionState {
     /// Whether the gate must write `100 Continue` before the next answer.
     owes_continue: AtomicBool,
     continued: AtomicWaker,
+    /// Whether the gate must find out if the client has closed the connection.
+    owes_probe: AtomicBool,
+    probed: AtomicWaker,
+    has_client_left: AtomicBool,
 }
 
 impl ConnectionState {
@@ -85,6 +89,27 @@ impl ConnectionState {
     pub(super) fn poll_continued(&self, context: &mut PollContext<'_>) -> Poll<()> {
         self.continued.register(context.waker());
         if self.owes_continue() { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    /// Asks the gate whether the client has closed the connection. Call it only after the whole body is read.
+    pub(super) fn owe_probe(&self) {
+        self.owes_probe.store(true, Ordering::Release);
+    }
+
+    pub(super) fn owes_probe(&self) -> bool {
+        self.owes_probe.load(Ordering::Acquire)
+    }
+
+    pub(super) fn note_probed(&self, has_client_left: bool) {
+        self.has_client_left.store(has_client_left, Ordering::Release);
+        self.owes_probe.store(false, Ordering::Release);
+        self.probed.wake();
+    }
+
+    /// Waits for the probe that the gate owes, if any. Returns whether the client is known to have left.
+    pub(super) fn poll_has_client_left(&self, context: &mut PollContext<'_>) -> Poll<bool> {
+        self.probed.register(context.waker());
+        if self.owes_probe() { Poll::Pending } else { Poll::Ready(self.has_client_left.load(Ordering::Acquire)) }
     }
 
     /// Counts a request that has reached the handler, and returns its number.

@@ -225,12 +225,32 @@ impl<S: AsyncRead + Unpin> Gate<S> {
             Poll::Pending => return self.poll_stalled(context).map_ok(|()| Step::Held),
             Poll::Ready(result) => result?,
         }
-        let came = buffer.filled().len();
-        if came == 0 {
+        if buffer.filled().is_empty() {
             return Poll::Ready(Ok(Step::Ended));
         }
+        self.keep(buffer.filled());
+        Poll::Ready(Ok(Step::Held))
+    }
+
+    /// Returns whether the input ends after the present request, without waiting. Keeps the bytes of a further request.
+    fn has_client_left(&mut self, context: &mut PollContext<'_>) -> bool {
+        if !self.passed.is_empty() || matches!(self.phase, Phase::Refused) {
+            return false;
+        }
+        let mut piece = [0; PIECE_BYTES];
+        let mut buffer = ReadBuf::new(&mut piece);
+        let read = Pin::new(&mut self.stream).poll_read(context, &mut buffer);
+        if buffer.filled().is_empty() {
+            return read.is_ready();
+        }
+        self.keep(buffer.filled());
+        false
+    }
+
+    /// Checks bytes that were read outside hyper's buffer, and stores them. `passed` must be empty.
+    fn keep(&mut self, came: &[u8]) {
         let mut bytes = std::mem::take(&mut self.held);
-        bytes.extend_from_slice(buffer.filled());
+        bytes.extend_from_slice(came);
         let admitted = self.admit(&bytes);
         if matches!(self.phase, Phase::Refused) {
             // `refuse` has already put the substitute request into `passed`. The bytes that came before the refused
@@ -240,8 +260,7 @@ impl<S: AsyncRead + Unpin> Gate<S> {
             self.passed.extend(bytes.drain(..admitted));
             self.held = bytes;
         }
-        self.progress(came, false);
-        Poll::Ready(Ok(Step::Held))
+        self.progress(came.len(), false);
     }
 
     /// Reads and discards input from a client that is still sending after its request was refused. Closing immediately
@@ -352,6 +371,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gate<S> {
         // hyper flushes only after it has written its whole buffer, so the previous answer is complete.
         if self.shared.owes_continue() {
             ready!(self.poll_continue(context))?;
+        }
+        // hyper reads nothing between a request's body and its answer, but it flushes whenever the handler waits.
+        if self.shared.owes_probe() {
+            let has_left = self.has_client_left(context);
+            self.shared.note_probed(has_left);
         }
         let flushed = Pin::new(&mut self.stream).poll_flush(context);
         self.poll_written(context, flushed)

@@ -3,6 +3,8 @@
 use std::error::Error;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context as PollContext, Poll, ready};
 
 use bytes::Bytes;
@@ -10,6 +12,8 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use http_body::Body;
 use hyper::body::Incoming;
 
+use super::connection_state::ConnectionState;
+use super::pacer::Pacer;
 use crate::connections::UnauthenticatedSender;
 
 /// The bytes of a request's body as they arrive. Before the first poll, nothing is read and no `100 Continue` is sent.
@@ -23,13 +27,40 @@ pub struct RequestBody {
     is_evicted: bool,
     bytes: u64,
     is_finished: bool,
+    pacer: Option<Pacer>,
+    /// Set together with `pacer`.
+    connection: Option<Arc<ConnectionState>>,
+    counter: Option<Arc<AtomicU64>>,
 }
 
 impl RequestBody {
     #[inline]
     pub fn new(incoming: Incoming, unauthenticated_sender: Option<UnauthenticatedSender>) -> Self {
         let is_finished = incoming.is_end_stream();
-        Self { incoming, unauthenticated_sender, is_evicted: false, bytes: 0, is_finished }
+        Self {
+            incoming,
+            unauthenticated_sender,
+            is_evicted: false,
+            bytes: 0,
+            is_finished,
+            pacer: None,
+            connection: None,
+            counter: None,
+        }
+    }
+
+    /// Slows the body down. The bytes read so far, such as those that came with a form's fields, are paid for first.
+    pub fn slow_down(&mut self, pacer: Pacer, connection: Arc<ConnectionState>) {
+        self.connection = Some(connection);
+        self.pacer = Some(pacer.owing(self.bytes as usize));
+    }
+
+    /// Adds the bytes read so far to `counter`, and later bytes as they arrive. Only the first call has an effect.
+    pub fn count_in(&mut self, counter: &Arc<AtomicU64>) {
+        if self.counter.is_none() {
+            counter.fetch_add(self.bytes, Ordering::Relaxed);
+            self.counter = Some(Arc::clone(counter));
+        }
     }
 
     /// Notes that the sender is authenticated. From now on, waiting for the body does not count as idle. So the
@@ -66,8 +97,13 @@ impl RequestBody {
     /// - `IncompleteBody` if the client disconnected.
     pub fn poll_next(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
         loop {
+            if let Some(pacer) = &mut self.pacer
+                && let Some(bytes) = ready!(pacer.poll_release(context))
+            {
+                return Poll::Ready(Some(Ok(bytes)));
+            }
             if self.is_finished {
-                return Poll::Ready(None);
+                return self.poll_end(context);
             }
             let polled = Pin::new(&mut self.incoming).poll_frame(context);
             match (&self.unauthenticated_sender, &polled) {
@@ -87,11 +123,30 @@ impl RequestBody {
                     if let Ok(data) = frame.into_data() {
                         self.bytes += data.len() as u64;
                         self.is_finished = self.incoming.is_end_stream();
-                        return Poll::Ready(Some(Ok(data)));
+                        if let Some(counter) = &self.counter {
+                            counter.fetch_add(data.len() as u64, Ordering::Relaxed);
+                        }
+                        match &mut self.pacer {
+                            Some(pacer) => pacer.hold(data),
+                            None => return Poll::Ready(Some(Ok(data))),
+                        }
                     }
                 }
             }
         }
+    }
+
+    /// Ends the body. Fails a body that was held back until its client left, because the client may since have written
+    /// a newer object to the same key.
+    fn poll_end(&mut self, context: &mut PollContext<'_>) -> Poll<Option<Result<Bytes, S3Error>>> {
+        let Some(connection) = &self.connection else { return Poll::Ready(None) };
+        if self.pacer.take().is_some_and(|pacer| pacer.has_waited()) {
+            connection.owe_probe();
+            // The gate probes when hyper flushes, and hyper may have flushed already in this round.
+            context.waker().wake_by_ref();
+        }
+        let has_left = ready!(connection.poll_has_client_left(context));
+        Poll::Ready(has_left.then(|| Err(S3ErrorCode::IncompleteBody.into())))
     }
 
     /// The async form of [`RequestBody::poll_next`].

@@ -1,5 +1,5 @@
-//! The admin calls with which MinIO's tools manage users, groups, policies and service accounts. They work on the
-//! administrator's own account.
+//! The admin calls with which MinIO's tools manage users, groups, policies, service accounts and quotas. The identities
+//! belong to the administrator's own account.
 //!
 //! # Invariants
 //! A set-up script may run twice: a call that finds its result in place succeeds. No key is derived before the caller
@@ -8,6 +8,7 @@
 pub mod cipher;
 mod dialect;
 mod policies;
+mod quota;
 mod service_accounts;
 mod users;
 
@@ -83,6 +84,8 @@ routes! {
     DELETE "delete-service-account", Neither, NO_CONTENT, delete_service_account;
     GET "list-service-accounts", Answer, OK, list_service_accounts;
     GET "list-access-keys-bulk", Answer, OK, list_service_accounts_of_users;
+    PUT "set-bucket-quota", Neither, OK, set_quota;
+    GET "get-bucket-quota", Neither, OK, show_quota;
 }
 
 impl Route {
@@ -131,7 +134,8 @@ impl Iam {
         let answer =
             transact!(store, (route.run)(Call { store: &mut store, own_key, query: &query, body: &body }).await?);
         if route.method != Method::GET {
-            let about = query.iter().find(|(name, _)| ["accessKey", "name", "userOrGroup"].contains(&name.as_str()));
+            let about =
+                query.iter().find(|(name, _)| ["accessKey", "bucket", "name", "userOrGroup"].contains(&name.as_str()));
             let about = about.map(|(_, value)| value);
             tracing::info!(
                 operation = route.name,

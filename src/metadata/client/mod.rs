@@ -43,7 +43,8 @@ use self::leaders::Leaders;
 use self::slow_leader::LeaderChecks;
 use crate::error::MetadataError;
 use crate::service::{
-    Answered, Directory, Health, MetadataService, NodeStatus, RenewCall, ReportAnswer, ReportCall, ServiceError,
+    Answered, Directory, Health, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall,
+    ServiceError,
 };
 
 /// A client of the catalog. It is cheap to clone, and all clones share what they learn about leaders and maps.
@@ -213,14 +214,14 @@ impl MetadataClient {
         }
     }
 
-    /// Renews a session, so that it is not fenced. Returns `false` if the session has already ended.
-    pub(crate) async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<bool, MetadataError> {
+    /// Renews a session, so that it is not fenced.
+    pub(crate) async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, MetadataError> {
         let renew = |service: Arc<dyn MetadataService>, until| {
             let call = call.clone();
             async move { service.renew(call, until).await }
         };
         let answer = self.call(ShardId::ROOT, deadline, renew).await.map_err(nothing_happened)?;
-        Ok(answer.value.is_open)
+        Ok(answer.value)
     }
 
     /// Finds the oldest unfinished read in each shard, among all sessions. Returns the log index at which that read
@@ -438,7 +439,7 @@ pub(crate) fn unpack_reply<R: ReplyValue>(shard: ShardId, reply: Reply) -> Resul
 
 /// Turns `Unknown` into `Unavailable`. Used for calls that change nothing, where it does not matter whether the call
 /// was executed.
-fn nothing_happened(error: MetadataError) -> MetadataError {
+pub(crate) fn nothing_happened(error: MetadataError) -> MetadataError {
     match error {
         MetadataError::Unknown { shard } => MetadataError::Unavailable { shard },
         other => other,

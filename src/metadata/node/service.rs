@@ -50,10 +50,12 @@ impl MetadataService for Node {
         span.run(self.running(shard)?.query(query, deadline)).await
     }
 
-    async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError> {
+    async fn renew(&self, mut call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError> {
         let root = self.running(ShardId::ROOT)?;
+        let (session, demand) = (call.session, call.demand.take());
         let is_open = self.leases.renew(&root, &self.context.clock, call, deadline).await?;
-        Ok(RenewAnswer { is_open })
+        let share = |demand| self.leases.demands.lock().report(session, demand, self.context.clock.now());
+        Ok(RenewAnswer { is_open, shares: demand.filter(|_| is_open).map(share) })
     }
 
     async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, ServiceError> {

@@ -15,12 +15,14 @@ use cairn_types::{LogIndex, SessionId, ShardId};
 use parking_lot::Mutex;
 
 use crate::node::Shard;
+use crate::rates::DemandBoard;
 use crate::service::{RenewCall, ServiceError};
 
 pub(crate) struct Leases {
     lease: Duration,
     /// The leases of all sessions. `None` while another node leads.
     table: Mutex<Option<LeaseTable>>,
+    pub(crate) demands: Mutex<DemandBoard>,
 }
 
 struct LeaseTable {
@@ -38,7 +40,7 @@ struct Lease {
 
 impl Leases {
     pub(crate) fn new(lease: Duration) -> Self {
-        Self { lease, table: Mutex::new(None) }
+        Self { lease, table: Mutex::new(None), demands: Mutex::default() }
     }
 
     /// Adds the number of open sessions and its limit to the metrics, if this node leads the root shard.

@@ -13,6 +13,7 @@ use cairn_types::record::{record, record_choice};
 use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, SessionId, ShardId};
 
 use crate::raft::{LogIdRecord, SenderStart, StoredMembershipRecord, VoteRecord};
+use crate::rates::{RateDemand, RateShares};
 
 record! {
     /// Proposes a command.
@@ -48,15 +49,19 @@ record! {
         /// For each shard, the log index at which the session's oldest unfinished read looked up its object. The
         /// garbage collector keeps the data that such reads might need.
         2 => pub oldest_reads: BTreeMap<ShardId, LogIndex>,
+        /// The parts of their rate limits that accounts want at this gateway. Sent only from format 2 on.
+        3 => pub demand: Option<RateDemand>,
     }
 }
 
 record! {
     /// Answer to a renewal. A renewal restarts the session's expiry timer, unless the session has already ended.
-    #[derive(Copy, Eq)]
+    #[derive(Eq)]
     pub struct RenewAnswer without unknown {
         /// Whether the session is registered.
         1 => pub is_open: bool,
+        /// Present only if the call had a demand, because format 1 refuses unknown fields here.
+        2 => pub shares: Option<RateShares>,
     }
 }
 

@@ -40,6 +40,7 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         Query::FindBucket(_) => &[Metadata, Storage, Gateway],
         Query::JobOrders => &[Storage, Gateway],
         Query::ListJobReports(_) | Query::FindJobPlace(_) | Query::ListRuledBuckets(_) => &[Gateway],
+        Query::RateLimits(_) | Query::UsagePeriods | Query::ListUsageLines(_) => &[Gateway],
         Query::DeletedBuckets(_) => &[Metadata],
         Query::ListNews(_) => &[Metadata, Gateway],
         Query::FindAccessKey(_) | Query::ListAccessKeys(_) => &[Gateway, Operator],
@@ -57,6 +58,7 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListRemovals(_)
         | Query::ListArrivingUploads(_)
         | Query::BucketUsage(_)
+        | Query::FindSlice(_)
         | Query::FollowFeed(_)
         | Query::ListReaders(_)
         | Query::ListSetAside(_)

@@ -34,6 +34,9 @@ use self::incarnation::Incarnation;
 pub use self::reads::OpenRead;
 use crate::client::{MetadataClient, Route, unpack_reply};
 use crate::error::MetadataError;
+use crate::quota::{self, Quotas};
+use crate::rates::{RateDemand, RateShares};
+use crate::service::{RenewAnswer, RenewCall};
 
 /// Owner of a session.
 #[derive(Clone, Debug)]
@@ -63,6 +66,9 @@ pub(crate) struct State {
     /// Wakes the renewal task when a shard has refused the session as fenced.
     fenced: Notify,
     reads: Arc<reads::OpenReads>,
+    quotas: Quotas,
+    /// Held during a renewal, so that an older list of open reads cannot overtake a newer one.
+    renewing: tokio::sync::Mutex<()>,
 }
 
 impl WriterSession {
@@ -72,7 +78,15 @@ impl WriterSession {
         let session = register(&client, &owner, deadline).await?;
         let current = RwLock::new(Arc::new(Incarnation::new(session)));
         let reads = Arc::default();
-        let state = Arc::new(State { client, owner, current, fenced: Notify::new(), reads });
+        let state = Arc::new(State {
+            client,
+            owner,
+            current,
+            fenced: Notify::new(),
+            reads,
+            quotas: Quotas::default(),
+            renewing: tokio::sync::Mutex::new(()),
+        });
         let tasks = &state.client.context().tasks;
         tasks.spawn("session renewal", OnExit::Report, tasks::renew(Arc::clone(&state)));
         tasks.spawn("blob floors", OnExit::Report, tasks::raise_floors(Arc::clone(&state)));
@@ -88,8 +102,12 @@ impl WriterSession {
         &self.0.client
     }
 
+    pub(crate) fn quotas(&self) -> &Quotas {
+        &self.0.quotas
+    }
+
     /// Proposes a command under a new request number, and repeats it until the shard replies. Returns a refusal by the
-    /// shard as an error.
+    /// shard as an error. A write that outgrows its shard's slice of a quota first gets unused room of other shards.
     ///
     /// # Cancel safety
     /// Dropping the call loses the reply; the command may still take effect, once.
@@ -125,7 +143,13 @@ impl WriterSession {
                 if self.0.is_over(&incarnation, &refusal) {
                     return Err(MetadataError::SessionLost { session: incarnation.session });
                 }
-                shard = client.reroute(route, shard, refusal, deadline).await?;
+                // An open number would make the shard keep all later replies.
+                drop(number);
+                if matches!(refusal, Refusal::SliceTooSmall(_) | Refusal::OwnerUnknown(_)) {
+                    Box::pin(quota::make_room(self, route, shard, refusal, deadline)).await?;
+                } else {
+                    shard = client.reroute(route, shard, refusal, deadline).await?;
+                }
                 command = Arc::unwrap_or_clone(shared);
             }
         })
@@ -148,6 +172,12 @@ impl WriterSession {
         tasks::raise_floors_once(&self.0, deadline).await
     }
 
+    /// Renews the lease now, and reports a gateway's demand with it. Returns `None` if the session has ended.
+    #[boxed]
+    pub async fn renew_with(&self, demand: RateDemand, deadline: Instant) -> Result<Option<RateShares>, MetadataError> {
+        Ok(self.0.renew(self.id(), Some(demand), deadline).await?.shares)
+    }
+
     /// Ends the session for good, without waiting for it to expire.
     #[boxed]
     pub async fn close(&self, deadline: Instant) -> Result<(), MetadataError> {
@@ -165,6 +195,17 @@ impl WriterSession {
 impl State {
     pub(crate) fn incarnation(&self) -> Arc<Incarnation> {
         Arc::clone(&self.current.read())
+    }
+
+    async fn renew(
+        &self,
+        session: SessionId,
+        demand: Option<RateDemand>,
+        deadline: Instant,
+    ) -> Result<RenewAnswer, MetadataError> {
+        let _renewing = self.renewing.lock().await;
+        let call = RenewCall { session, oldest_reads: self.reads.oldest(), demand, ..RenewCall::default() };
+        self.client.renew(call, deadline).await
     }
 
     /// Notes that a shard refused the session as fenced, and wakes the task that opens the next one.

@@ -12,7 +12,6 @@ use cairn_types::ShardId;
 use super::{Incarnation, State, register};
 use crate::error::MetadataError;
 use crate::limits::{BACKGROUND_TIMEOUT, RENEW_INTERVAL, RESOLVE_INTERVAL};
-use crate::service::RenewCall;
 
 /// Renews the session until shutdown, or until the owner closes the session.
 pub(super) async fn renew(state: Arc<State>) {
@@ -40,8 +39,7 @@ pub(super) async fn renew(state: Arc<State>) {
 }
 
 async fn renew_once(state: &State, incarnation: &Incarnation, deadline: Instant) {
-    let call = RenewCall { session: incarnation.session, oldest_reads: state.reads.oldest(), ..RenewCall::default() };
-    match state.client.renew(call, deadline).await {
+    match state.renew(incarnation.session, None, deadline).await.map(|answer| answer.is_open) {
         Ok(true) => {}
         // The owner closed the session during the call.
         Ok(false) if incarnation.is_ended() => {}

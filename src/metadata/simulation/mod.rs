@@ -8,6 +8,7 @@ mod feeds;
 mod full_disks;
 mod health;
 mod members;
+mod quotas;
 mod reads;
 mod recoveries;
 mod restarts;

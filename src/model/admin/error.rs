@@ -102,6 +102,9 @@ pub enum AdminError {
     /// The source or the destination bucket of a replication cannot be read or written now.
     #[error("{0}")]
     Replication(SiteError),
+    /// The usage of closed hours cannot be read from its bucket.
+    #[error("{0}")]
+    PastUsage(String),
     #[error("the catalog failed: {0}")]
     Catalog(#[from] MetadataError),
 }
@@ -116,6 +119,7 @@ pub enum Entity {
     /// A part of IAM with its noun, such as "role".
     Named(&'static str, String),
     KmsKey(String),
+    KmsService(String),
     Disk(String),
     Node(String),
     Region(String),
@@ -128,6 +132,7 @@ impl Entity {
         match self {
             Self::Disk(_) => ": see `cairn admin disk list`",
             Self::Node(_) => ": see `cairn admin node list`",
+            Self::KmsService(_) => ": see `cairn admin kms service list`",
             Self::Tier(_) => ": see `cairn admin tier list`",
             _ => "",
         }
@@ -151,6 +156,7 @@ impl fmt::Display for Entity {
             Self::Policy(name) => ("policy", name),
             Self::Named(noun, name) => (*noun, name),
             Self::KmsKey(name) => ("key", name),
+            Self::KmsService(name) => ("key service", name),
             Self::Region(name) => ("region", name),
             Self::Tier(name) => ("tier", name),
             Self::Bucket(name) => ("bucket", name),
@@ -239,6 +245,7 @@ impl AdminError {
             Self::Limit(_) => StatusCode::CONFLICT,
             Self::Link(_) | Self::Directory(_) => StatusCode::BAD_GATEWAY,
             Self::KeyService(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            Self::PastUsage(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Catalog(error) => match error.kind() {
                 ErrorKind::Invalid => StatusCode::BAD_REQUEST,
                 ErrorKind::Unavailable | ErrorKind::Busy | ErrorKind::Unknown => StatusCode::SERVICE_UNAVAILABLE,
@@ -271,6 +278,7 @@ impl AdminError {
             Self::Unfinished { .. } => "Unfinished",
             Self::Changed(_) => "ConcurrentModification",
             Self::KeyService(_) => "KeyServiceFailed",
+            Self::PastUsage(_) => "UsageUnavailable",
             Self::Link(_) => "LinkFailed",
             Self::Catalog(_) => "CatalogFailed",
         };
@@ -298,6 +306,7 @@ impl From<KeyError> for AdminError {
             KeyError::PendingDeletion(_) => {
                 Self::Protected("the key is pending deletion: cancel that with 'cairn admin kms cancel-deletion' first")
             }
+            error @ (KeyError::Transit(_) | KeyError::SlowService(_)) => Self::Refused(error.to_string()),
             KeyError::Catalog(error) => Self::Catalog(error),
             other @ (KeyError::Denied(_) | KeyError::Disabled(_) | KeyError::Row(_) | KeyError::Unwrap(_)) => {
                 Self::KeyService(other.to_string())

@@ -23,6 +23,14 @@ pub struct QualifiedName {
     pub name: BucketName,
 }
 
+impl QualifiedName {
+    /// Parses `NAME` or `NAMESPACE:NAME`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (namespace, name) = text.split_once(':').unwrap_or(("", text));
+        Some(Self { namespace: Namespace::parse(namespace).ok()?, name: BucketName::parse(name).ok()? })
+    }
+}
+
 /// How current a bucket's configuration must be when a request begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Freshness {
@@ -92,6 +100,11 @@ impl Buckets {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns the bucket if an earlier lookup has found it.
+    pub fn cached(&self, name: &QualifiedName) -> Option<Arc<Bucket>> {
+        self.kept.read().get(name).map(|known| Arc::clone(&known.bucket))
     }
 
     /// Removes a bucket from the cache.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cairn_catalog::rows::{Encryption, EncryptionMode};
 use cairn_encryption::{DerivedCustomerKey, EncryptionId, PartSalt, SealingKey, UnwrapError, WrappingKey};
 use cairn_objects::{BodySeal, SealedETag, layers_of};
-use cairn_runtime::Context;
+use cairn_runtime::{Context, boxed};
 use cairn_s3::encryption::{CustomerKey, KmsLayers, ShownEncryption};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, ErrorKind, HasKind};
@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::ChosenEncryption;
 use super::checks::check_customer_key;
 use crate::cluster_key::ClusterKey;
-use crate::kms::{KeyError, KeyId, KeyService, WrappedKey};
+use crate::kms::{KeyError, KeyId, KeyService, TransitError, WrappedKey};
 use crate::log_and_convert;
 
 #[derive(Clone, Debug)]
@@ -137,6 +137,27 @@ impl Vault {
         self.keys.unwrap(&wrapped, by, &about(row)).await
     }
 
+    /// Returns whether a transit key wraps the data key in `row`.
+    pub(crate) async fn has_transit_key(&self, row: &Encryption) -> Result<bool, KeyError> {
+        let Some(key) = KeyId::of_arn(&row.key_id) else { return Ok(false) };
+        self.keys.is_transit(&key).await
+    }
+
+    /// Returns the row of a body with SSE-S3 or SSE-KMS after its move to the KMS key `to`. The data key stays.
+    ///
+    /// # Errors
+    /// The errors of [`Vault::encrypt`], for either key.
+    #[boxed]
+    pub async fn rewrap(&self, row: &Encryption, to: &KeyId, by: AccountId) -> Result<Encryption, S3Error> {
+        let secret = self.data_key(row, by).await.map_err(|error| key_failed(&error, &row.key_id))?;
+        let was_managed = row.was_managed || row.mode == EncryptionMode::Managed;
+        let moved = Encryption { mode: EncryptionMode::Kms, was_managed, ..row.clone() };
+        let failed = |error: KeyError| key_failed(&error, &to.arn(&self.region));
+        // The result replaces the only copy of the data key, and the cache may still hold a deleted key of this name.
+        self.keys.refresh(to).await.map_err(failed)?;
+        self.wrapped_by_kms(&moved, &secret, to, by).await.map_err(failed)
+    }
+
     /// Returns `row` with the data key `secret`, wrapped for SSE-S3.
     pub(crate) fn wrapped_by_cluster(&self, row: &Encryption, secret: &[u8]) -> Encryption {
         let wrapped_data_key = self.managed.wrap(&about(row), self.context.entropy.bytes(), secret);
@@ -204,6 +225,12 @@ fn key_failed(error: &KeyError, arn: &str) -> S3Error {
         KeyError::Denied(_) => {
             let message = format!("Your account is not authorized to use the key '{arn}', or there is no such key.");
             (S3ErrorCode::AccessDenied, message)
+        }
+        KeyError::Transit(TransitError::Refused { .. }) => {
+            (S3ErrorCode::KmsDisabledException, format!("{arn} is disabled in its key service."))
+        }
+        KeyError::Transit(TransitError::Unavailable { .. }) | KeyError::SlowService(_) => {
+            (S3ErrorCode::ServiceUnavailable, format!("The key service of {arn} is unavailable."))
         }
         other => return log_and_convert(other),
     };

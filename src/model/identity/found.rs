@@ -37,6 +37,7 @@ pub struct Identity {
     /// Whether the account, the user and the access key are all enabled.
     is_enabled: bool,
     is_of_administrator: bool,
+    account_name: String,
     namespace: Namespace,
     /// The stored key, or the key that asked for the token.
     key: Option<Arc<StoredKey>>,
@@ -112,6 +113,7 @@ impl Identity {
             session_policies: compile_all(&grants.session_policies).ok(),
             is_enabled: account.state == AccountState::Active,
             is_of_administrator: account.administrator,
+            account_name: account.name.clone(),
             namespace: Namespace::parse(&account.namespace)?,
             key: None,
             session: None,
@@ -173,6 +175,11 @@ impl Identity {
             Some(session) => &session.secret,
             None => &self.key.as_ref().expect("the source of sessions stays inside the cache").secret,
         }
+    }
+
+    #[inline]
+    pub fn account_name(&self) -> &str {
+        &self.account_name
     }
 
     /// Returns the namespace of the account's buckets.

@@ -9,10 +9,12 @@ use cairn_encryption::{UnwrapError, WrappingKey};
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant};
 use cairn_types::{AccountId, HasKind, UnixMillis};
+use futures::FutureExt;
 use parking_lot::RwLock;
 use zeroize::Zeroizing;
 
 use super::settings::DEFAULT_KEY_DESCRIPTION;
+use super::transit::{MaterialCache, MaterialId};
 use super::{KeyCatalog, KeyError, KeyId, KeyService, WrappedKey};
 use crate::limits::{KEY_FRESH_MAX, KEY_STALE_MAX, KEYS_KEPT_MAX};
 
@@ -22,6 +24,7 @@ pub(crate) struct BuiltInKeys {
     context: Context,
     catalog: Arc<KeyCatalog>,
     kept: RwLock<FixedMap<KeyId, Kept>>,
+    transit_material: MaterialCache,
 }
 
 #[derive(Clone)]
@@ -31,15 +34,16 @@ struct Kept {
     asked: Instant,
 }
 
-/// A key with the decrypted secret bytes of each of its versions.
 struct OpenKey {
+    id: KeyId,
     row: KmsKey,
-    versions: Vec<(u64, WrappingKey)>,
+    /// The decrypted secret bytes of each version, in the order of the row. Empty for a transit key.
+    material: Vec<Arc<WrappingKey>>,
 }
 
 impl BuiltInKeys {
     pub(crate) fn new(context: Context, catalog: Arc<KeyCatalog>) -> Self {
-        Self { context, catalog, kept: RwLock::default() }
+        Self { transit_material: MaterialCache::new(context.clone()), context, catalog, kept: RwLock::default() }
     }
 
     /// Returns a key if the account `by` may use it now.
@@ -91,16 +95,34 @@ impl BuiltInKeys {
     }
 
     fn open(&self, id: &KeyId, row: KmsKey) -> Result<OpenKey, KeyError> {
-        let open = |version: &KmsKeyVersion| Ok((version.number, self.catalog.open(id, version)?));
-        let versions = row.versions.iter().map(open).collect::<Result<_, KeyError>>()?;
-        Ok(OpenKey { row, versions })
+        let open = |version: &KmsKeyVersion| self.catalog.open(id, version.number, &version.wrapped).map(Arc::new);
+        let material = match row.transit {
+            Some(_) => Vec::new(),
+            None => row.versions.iter().map(open).collect::<Result<_, KeyError>>()?,
+        };
+        Ok(OpenKey { id: id.clone(), row, material })
+    }
+
+    /// Returns the secret bytes of the version at `position`.
+    async fn material(&self, key: &Arc<OpenKey>, position: usize) -> Result<Arc<WrappingKey>, KeyError> {
+        let Some(transit) = &key.row.transit else { return Ok(Arc::clone(&key.material[position])) };
+        let id = MaterialId { key: key.id.clone(), wrapped: key.row.versions[position].wrapped.clone() };
+        let shared = (Arc::clone(&self.catalog), Arc::clone(key));
+        let unwrap = move || {
+            let (catalog, key) = shared.clone();
+            FutureExt::boxed(async move {
+                let transit = key.row.transit.as_ref().expect("the key is a transit key");
+                catalog.open_transit(&key.id, transit, &key.row.versions[position]).await
+            })
+        };
+        self.transit_material.get(id, &transit.service, unwrap).await
     }
 
     /// Returns a key for encryption. Creates the account's default key on its first use.
     async fn for_writing(&self, id: &KeyId, by: AccountId) -> Result<Arc<OpenKey>, KeyError> {
         match self.usable(id, by).await {
             Err(KeyError::NotFound(_)) if id.name.is_default() => {
-                match self.catalog.create(id, DEFAULT_KEY_DESCRIPTION).await {
+                match self.catalog.create(id, DEFAULT_KEY_DESCRIPTION, None).await {
                     Ok(()) | Err(KeyError::Exists(_)) => self.usable(id, by).await,
                     Err(error) => Err(error),
                 }
@@ -124,18 +146,29 @@ fn check_use(id: &KeyId, row: &KmsKey, by: AccountId, now: UnixMillis) -> Result
 }
 
 impl OpenKey {
-    fn version(&self, number: u64) -> Option<&WrappingKey> {
-        self.versions.iter().find(|(known, _)| *known == number).map(|(_, key)| key)
+    fn position(&self, number: u64) -> Option<usize> {
+        self.row.versions.iter().position(|version| version.number == number)
     }
 }
 
 #[async_trait]
 impl KeyService for BuiltInKeys {
+    async fn refresh(&self, id: &KeyId) -> Result<(), KeyError> {
+        match self.look_up(id).await {
+            Ok(_) | Err(KeyError::NotFound(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn is_transit(&self, id: &KeyId) -> Result<bool, KeyError> {
+        Ok(self.find(id).await?.row.transit.is_some())
+    }
+
     async fn wrap(&self, id: &KeyId, by: AccountId, about: &[&[u8]], secret: &[u8]) -> Result<WrappedKey, KeyError> {
         let key = self.for_writing(id, by).await?;
-        let (version, wrapping) = key.versions.last().ok_or_else(|| KeyError::Row(id.to_string()))?;
-        let bytes = wrapping.wrap(about, self.context.entropy.bytes(), secret);
-        Ok(WrappedKey { key: id.clone(), version: *version, bytes })
+        let newest = key.row.versions.len().checked_sub(1).ok_or_else(|| KeyError::Row(id.to_string()))?;
+        let bytes = self.material(&key, newest).await?.wrap(about, self.context.entropy.bytes(), secret);
+        Ok(WrappedKey { key: id.clone(), version: key.row.versions[newest].number, bytes })
     }
 
     async fn unwrap(
@@ -146,12 +179,12 @@ impl KeyService for BuiltInKeys {
     ) -> Result<Zeroizing<Vec<u8>>, KeyError> {
         let id = &wrapped.key;
         let mut key = self.usable(id, by).await?;
-        if key.version(wrapped.version).is_none() {
+        if key.position(wrapped.version).is_none() {
             // The key may have been rotated after it was cached, so look it up again.
             key = self.look_up(id).await?;
         }
         let gone = || KeyError::NotFound(id.to_string());
-        let wrapping = key.version(wrapped.version).ok_or_else(gone)?;
+        let wrapping = self.material(&key, key.position(wrapped.version).ok_or_else(gone)?).await?;
         wrapping.unwrap(about, &wrapped.bytes).map_err(|error| match error {
             // The key that wrapped these bytes was deleted, and a new key has the same name.
             UnwrapError::OtherKey => gone(),

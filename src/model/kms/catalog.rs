@@ -6,21 +6,23 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::{FindAccount, FindIdentityDocument, ListIdentityDocuments, TypedQuery};
+use cairn_catalog::query::{FindIdentityDocument, ListIdentityDocuments};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AliasKind, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row};
+use cairn_catalog::rows::{IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row, TransitKey};
 use cairn_encryption::{UnwrapError, WrappingKey};
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
-use cairn_metadata::{MetadataError, Route, WriterSession};
-use cairn_runtime::{Context, Instant, boxed};
-use cairn_types::{AccountId, CanonicalId, UnixMillis};
-use tokio::sync::OnceCell;
+use cairn_metadata::{MetadataError, WriterSession};
+use cairn_runtime::{Context, boxed};
+use cairn_types::{AccountId, UnixMillis};
+use futures::future::try_join_all;
 use zeroize::Zeroizing;
 
-use super::{KeyError, KeyId, KeySettings};
+use super::root_documents::RootDocuments;
+use super::transit::Unwrapped;
+use super::{KeyError, KeyId, KeySettings, TransitError, TransitServices};
 use crate::cluster_key::ClusterKey;
 use crate::limits::{
-    CATALOG_WAIT_MAX, KEY_DELETION_OVERDUE_AFTER, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED,
+    KEY_DELETION_OVERDUE_AFTER, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED, TRANSIT_CALLS_MAX,
 };
 
 /// The KMS keys of all accounts are stored under this account, so that one listing finds them all.
@@ -29,10 +31,10 @@ pub const ROOT_ACCOUNT: &str = "root";
 /// Creates, changes and finds keys.
 pub struct KeyCatalog {
     context: Context,
-    session: WriterSession,
+    documents: Arc<RootDocuments>,
     /// Encrypts the material of keys.
     wrapping: WrappingKey,
-    root: OnceCell<CanonicalId>,
+    services: TransitServices,
 }
 
 /// A key as it was read from the catalog. `version` is the version of its row, not of the key. A later write uses
@@ -51,7 +53,28 @@ pub struct KeyPage {
 
 impl KeyCatalog {
     pub(crate) fn new(context: Context, session: WriterSession, cluster_key: &ClusterKey) -> Self {
-        Self { context, session, wrapping: cluster_key.wrapping("kms"), root: OnceCell::new() }
+        let documents = Arc::new(RootDocuments::new(context.clone(), session));
+        let services = TransitServices::new(context.clone(), Arc::clone(&documents), cluster_key.wrapping("kms"));
+        Self { context, documents, wrapping: cluster_key.wrapping("kms"), services }
+    }
+
+    /// Returns the outside key services.
+    pub fn services(&self) -> &TransitServices {
+        &self.services
+    }
+
+    /// Returns the keys that use a service, but at most [`KEYS_LISTED`].
+    #[boxed]
+    pub async fn keys_of_service(&self, service: &str) -> Result<Vec<FoundKey>, KeyError> {
+        let uses = |key: &KmsKey| key.transit.as_ref().is_some_and(|key| key.service == service) && !self.is_due(key);
+        let (mut keys, mut next) = (Vec::new(), Some(String::new()));
+        while let Some(after) = next {
+            let page = self.list_all(&after, KEYS_LISTED).await?;
+            next = page.keys.last().filter(|_| page.more).map(|last| last.id.document_name());
+            keys.extend(page.keys.into_iter().filter(|found| uses(&found.key)));
+            keys.truncate(KEYS_LISTED as usize);
+        }
+        Ok(keys)
     }
 
     /// Creates a key with new material.
@@ -59,16 +82,20 @@ impl KeyCatalog {
     /// # Errors
     /// [`KeyError::Exists`].
     #[boxed]
-    pub async fn create(&self, id: &KeyId, description: &str) -> Result<(), KeyError> {
-        let versions = vec![self.new_version(id, 1)];
-        let key =
-            KmsKey { state: KmsKeyState::Enabled, versions, description: description.to_owned(), ..KmsKey::default() };
+    pub async fn create(&self, id: &KeyId, description: &str, transit: Option<TransitKey>) -> Result<(), KeyError> {
         // An old key with this name may be past its deletion time and still have a row. The new key replaces that row.
         let check = match self.read(id).await {
             Ok(found) if self.is_due(&found.key) => VersionCheck::Is(found.version),
             Ok(_) => return Err(KeyError::Exists(id.to_string())),
             Err(KeyError::NotFound(_)) => VersionCheck::Absent,
             Err(error) => return Err(error),
+        };
+        let key = KmsKey {
+            state: KmsKeyState::Enabled,
+            versions: vec![self.new_version(id, 1, transit.as_ref()).await?],
+            description: description.to_owned(),
+            transit,
+            ..KmsKey::default()
         };
         self.put(id, check, Some(&key)).await.map_err(|error| match error {
             KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_))) => KeyError::Exists(id.to_string()),
@@ -92,7 +119,7 @@ impl KeyCatalog {
     /// Lists the keys of all accounts, starting after the document name `after`. Includes keys that are due for
     /// deletion.
     async fn list_all(&self, after: &str, max: u32) -> Result<KeyPage, KeyError> {
-        let account = self.root().await?;
+        let account = self.documents.root().await?;
         let query = ListIdentityDocuments {
             account,
             kind: KMS_KEY_KIND.to_owned(),
@@ -100,7 +127,7 @@ impl KeyCatalog {
             max,
             ..ListIdentityDocuments::default()
         };
-        let page = self.ask(query).await?;
+        let page = self.documents.ask(query).await?;
         let found = |(name, row): (String, IdentityDocumentRow)| {
             let id = KeyId::of_document(&name).ok_or_else(|| KeyError::Row(name.clone()))?;
             found_key(id, row)
@@ -131,6 +158,8 @@ impl KeyCatalog {
     /// Gives a key the settings that it has in another region. Creates the key and its missing versions with new
     /// material. A new deletion date must be about a week away or more; an earlier date is postponed. So the other
     /// region cannot destroy the key at once (see `keep_waiting_period`). Fails if the key is changed meanwhile.
+    ///
+    /// If a key service fails, an existing key still gets all other settings. So it can be disabled during an outage.
     #[boxed]
     pub async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
         let (check, stored) = match self.read(id).await {
@@ -139,12 +168,29 @@ impl KeyCatalog {
             Err(KeyError::NotFound(_)) => (VersionCheck::Absent, KmsKey::default()),
             Err(error) => return Err(error),
         };
+        if !stored.versions.is_empty() && stored.transit != wanted.transit {
+            return Err(KeyError::Exists(id.to_string()));
+        }
+        let before = stored.clone();
         let (mut wanted, mut versions) = (wanted.clone(), stored.versions);
         wanted.keep_waiting_period(stored.delete_at, self.context.clock.wall());
-        versions.extend((versions.len() as u64 + 1..=wanted.versions).map(|number| self.new_version(id, number)));
-        let KeySettings { state, description, shared_with, delete_at, .. } = wanted;
-        let key = KmsKey { state, versions, description, shared_with, delete_at, ..KmsKey::default() };
-        self.put(id, check, Some(&key)).await
+        let added = async {
+            // The other region has rotated the key. Wrap first: only a missing version causes another attempt.
+            if wanted.versions > versions.len() as u64 {
+                versions = self.rewrapped_versions(&before).await?;
+            }
+            for number in versions.len() as u64 + 1..=wanted.versions {
+                versions.push(self.new_version(id, number, wanted.transit.as_ref()).await?);
+            }
+            Ok(())
+        };
+        let added = added.await;
+        let KeySettings { state, description, shared_with, delete_at, transit, .. } = wanted;
+        let key = KmsKey { state, versions, description, shared_with, delete_at, transit, ..KmsKey::default() };
+        if !key.versions.is_empty() && key != before {
+            self.put(id, check, Some(&key)).await?;
+        }
+        added
     }
 
     /// Enables or disables a key.
@@ -158,19 +204,24 @@ impl KeyCatalog {
         .await
     }
 
-    /// Gives a key new material. Data that was encrypted with older material stays readable.
+    /// Gives a key new material. Data that was encrypted with older material stays readable. The service of a transit
+    /// key also wraps the older material again, so that the service can retire the older versions of its own key.
     #[boxed]
     pub async fn rotate(&self, id: &KeyId) -> Result<(), KeyError> {
-        self.change(id, |key| {
-            refuse_pending(id, key)?;
+        loop {
+            let FoundKey { mut key, version, .. } = self.find(id).await?;
+            refuse_pending(id, &key)?;
             if key.versions.len() >= KEY_VERSIONS_MAX {
                 return Err(KeyError::TooManyVersions(id.to_string()));
             }
             let number = key.versions.last().map_or(0, |version| version.number) + 1;
-            key.versions.push(self.new_version(id, number));
-            Ok(())
-        })
-        .await
+            key.versions = self.rewrapped_versions(&key).await?;
+            key.versions.push(self.new_version(id, number, key.transit.as_ref()).await?);
+            match self.put(id, VersionCheck::Is(version), Some(&key)).await {
+                Err(KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_)))) => {}
+                result => return result,
+            }
+        }
     }
 
     /// Lets another account use a key.
@@ -243,27 +294,42 @@ impl KeyCatalog {
     }
 
     async fn read(&self, id: &KeyId) -> Result<FoundKey, KeyError> {
-        let account = self.root().await?;
+        let account = self.documents.root().await?;
         let query = FindIdentityDocument {
             account,
             kind: KMS_KEY_KIND.to_owned(),
             name: id.document_name(),
             ..FindIdentityDocument::default()
         };
-        let row = self.ask(query).await.map_err(|error| named(error, id))?;
+        let row = self.documents.ask(query).await.map_err(|error| named(error, id))?;
         found_key(id.clone(), *row)
     }
 
-    /// Decrypts the material of one version of a key.
-    pub(super) fn open(&self, id: &KeyId, version: &KmsKeyVersion) -> Result<WrappingKey, KeyError> {
-        let number = version.number.to_be_bytes();
-        let opened =
-            self.wrapping.unwrap(&about(&id.document_name(), &number), &version.wrapped).map_err(KeyError::Unwrap)?;
+    /// Asks the key's service, and decrypts the material of one version of a transit key.
+    pub(super) async fn open_transit(
+        &self,
+        id: &KeyId,
+        transit: &TransitKey,
+        version: &KmsKeyVersion,
+    ) -> Result<Unwrapped, KeyError> {
+        let (inner, cache_time) = self.services.unwrap(transit, &version.wrapped).await?;
+        Ok(Unwrapped { material: self.open(id, version.number, &inner)?, cache_time })
+    }
+
+    /// Decrypts the material of one version of a key with the cluster key.
+    pub(super) fn open(&self, id: &KeyId, number: u64, wrapped: &[u8]) -> Result<WrappingKey, KeyError> {
+        let number = number.to_be_bytes();
+        let opened = self.wrapping.unwrap(&about(&id.document_name(), &number), wrapped).map_err(KeyError::Unwrap)?;
         let key = <[u8; 32]>::try_from(opened.as_slice()).map_err(|_| KeyError::Unwrap(UnwrapError::Form))?;
         Ok(WrappingKey::new(Zeroizing::new(key)))
     }
 
-    fn new_version(&self, id: &KeyId, number: u64) -> KmsKeyVersion {
+    async fn new_version(
+        &self,
+        id: &KeyId,
+        number: u64,
+        transit: Option<&TransitKey>,
+    ) -> Result<KmsKeyVersion, KeyError> {
         let entropy = &self.context.entropy;
         let material = Zeroizing::new(entropy.bytes::<32>());
         let wrapped = self.wrapping.wrap(
@@ -271,7 +337,33 @@ impl KeyCatalog {
             entropy.bytes(),
             material.as_slice(),
         );
-        KmsKeyVersion { number, wrapped, created: self.context.clock.wall(), ..KmsKeyVersion::default() }
+        let wrapped = match transit {
+            Some(transit) => self.services.wrap(transit, &wrapped).await?,
+            None => wrapped,
+        };
+        Ok(KmsKeyVersion { number, wrapped, created: self.context.clock.wall(), ..KmsKeyVersion::default() })
+    }
+
+    /// Returns the versions of a key after its service, if it has one, has wrapped them again.
+    async fn rewrapped_versions(&self, key: &KmsKey) -> Result<Vec<KmsKeyVersion>, KeyError> {
+        let Some(transit) = &key.transit else { return Ok(key.versions.clone()) };
+        let mut versions = Vec::new();
+        for batch in key.versions.chunks(TRANSIT_CALLS_MAX) {
+            let calls: Vec<_> = batch.iter().map(|version| self.rewrapped(transit, version)).collect();
+            versions.extend(try_join_all(calls).await?);
+        }
+        Ok(versions)
+    }
+
+    /// Decrypts and encrypts a version. The service's own call `rewrap` would need a further right.
+    async fn rewrapped(&self, transit: &TransitKey, version: &KmsKeyVersion) -> Result<KmsKeyVersion, KeyError> {
+        let wrapped = match self.services.unwrap(transit, &version.wrapped).await {
+            Ok((inner, _)) => self.services.wrap(transit, &inner).await?,
+            // This version is locked already, perhaps for good. It must not prevent all further rotations.
+            Err(KeyError::Transit(TransitError::Refused { .. })) => version.wrapped.clone(),
+            Err(error) => return Err(error),
+        };
+        Ok(KmsKeyVersion { wrapped, ..version.clone() })
     }
 
     /// Reads a key, edits it and writes it back. Starts again if the key was changed in between, so that no change is
@@ -293,35 +385,14 @@ impl KeyCatalog {
 
     async fn put(&self, id: &KeyId, check: VersionCheck, key: Option<&KmsKey>) -> Result<(), KeyError> {
         let command = PutIdentityDocument {
-            account: self.root().await?,
+            account: self.documents.root().await?,
             kind: KMS_KEY_KIND.to_owned(),
             name: id.document_name(),
             check,
             document: key.map(Row::to_value),
             ..PutIdentityDocument::default()
         };
-        let put = self.session.submit(Route::ROOT, command, self.deadline()).await;
-        put.map(|_| ()).map_err(KeyError::Catalog)
-    }
-
-    async fn ask<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, KeyError> {
-        self.session.client().query(Route::ROOT, query, self.deadline()).await.map_err(KeyError::Catalog)
-    }
-
-    /// Returns the id of the account `root`, under which all keys are stored. The id is looked up only once, because
-    /// this account is created with the cluster and cannot be deleted.
-    async fn root(&self) -> Result<CanonicalId, KeyError> {
-        let find = || async {
-            let kind = AliasKind::Name;
-            let query = FindAccount { kind, name: ROOT_ACCOUNT.to_owned(), ..FindAccount::default() };
-            let found = self.ask(query).await?;
-            Ok(found.id)
-        };
-        self.root.get_or_try_init(find).await.cloned()
-    }
-
-    fn deadline(&self) -> Instant {
-        self.context.clock.now() + CATALOG_WAIT_MAX
+        self.documents.put(command).await
     }
 }
 

@@ -15,8 +15,10 @@
 mod built_in;
 mod catalog;
 mod key_name;
+mod root_documents;
 mod service;
 mod settings;
+mod transit;
 
 pub(crate) use built_in::BuiltInKeys;
 pub(crate) use catalog::KeyDeletionJob;
@@ -25,3 +27,5 @@ pub use key_name::{KeyId, KeyName};
 pub use service::KeyError;
 pub(crate) use service::{KeyService, WrappedKey};
 pub use settings::KeySettings;
+pub(crate) use transit::ServiceCheckJob;
+pub use transit::{FoundService, ServiceProbe, TokenLifetime, TransitError, TransitServices, is_transit_name};

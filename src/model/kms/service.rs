@@ -1,5 +1,4 @@
-//! The interface of a key management service, and its errors. The only implementation is `BuiltInKeys`; an external
-//! service could be added later.
+//! The interface of a key management service, and its errors.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -8,7 +7,7 @@ use cairn_metadata::MetadataError;
 use cairn_types::{AccountId, ErrorKind, HasKind};
 use zeroize::Zeroizing;
 
-use super::KeyId;
+use super::{KeyId, TransitError};
 
 /// A data key (the key that encrypts one object), encrypted with a KMS key.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -24,6 +23,12 @@ pub(crate) struct WrappedKey {
 /// and decryption.
 #[async_trait]
 pub(crate) trait KeyService: Send + Sync {
+    /// Reads a KMS key from the catalog, so that later calls see all earlier changes. A missing key is no error.
+    async fn refresh(&self, key: &KeyId) -> Result<(), KeyError>;
+
+    /// Returns whether an outside service guards a KMS key.
+    async fn is_transit(&self, key: &KeyId) -> Result<bool, KeyError>;
+
     /// Encrypts the data key `secret` with the newest version of a KMS key.
     async fn wrap(&self, key: &KeyId, by: AccountId, about: &[&[u8]], secret: &[u8]) -> Result<WrappedKey, KeyError>;
 
@@ -57,6 +62,10 @@ pub enum KeyError {
     /// The key is shared with [`KEY_SHARES_MAX`](crate::limits::KEY_SHARES_MAX) accounts.
     #[error("key '{0}' cannot be shared with more accounts")]
     TooManyShares(String),
+    #[error(transparent)]
+    Transit(#[from] TransitError),
+    #[error("the service of key '{0}' took longer than its cache time to answer")]
+    SlowService(String),
     #[error("cannot read or change a KMS key in the catalog")]
     Catalog(#[source] MetadataError),
     #[error("the stored record of key '{0}' cannot be read")]
@@ -72,6 +81,8 @@ impl HasKind for KeyError {
             Self::NotFound(_) => ErrorKind::NotFound,
             Self::Denied(_) | Self::Disabled(_) | Self::PendingDeletion(_) => ErrorKind::Denied,
             Self::Exists(_) | Self::TooManyVersions(_) | Self::TooManyShares(_) => ErrorKind::Conflict,
+            Self::Transit(TransitError::Refused { .. }) => ErrorKind::Denied,
+            Self::Transit(TransitError::Unavailable { .. }) | Self::SlowService(_) => ErrorKind::Unavailable,
             Self::Catalog(source) => source.kind(),
             Self::Row(_) | Self::Unwrap(_) => ErrorKind::Corrupt,
         }

@@ -5,7 +5,7 @@
 //! replication encrypts each object's data key again with the destination's material. So there is no conflict if both
 //! regions create or rotate a key while they cannot reach each other.
 
-use cairn_catalog::rows::{KmsKey, KmsKeyState};
+use cairn_catalog::rows::{KmsKey, KmsKeyState, TransitKey};
 use cairn_types::record::record;
 use cairn_types::{AccountId, UnixMillis};
 
@@ -23,13 +23,15 @@ record! {
         3 => pub description: String,
         4 => pub shared_with: Vec<AccountId>,
         5 => pub delete_at: Option<UnixMillis>,
+        /// Each region asks its own service of this name.
+        6 => pub transit: Option<TransitKey>,
     }
 }
 
 impl KeySettings {
     pub(super) fn of(key: KmsKey) -> Self {
-        let KmsKey { state, versions, description, shared_with, delete_at, .. } = key;
-        Self { state, versions: versions.len() as u64, description, shared_with, delete_at, ..Self::default() }
+        let KmsKey { state, versions, description, shared_with, delete_at, transit, .. } = key;
+        Self { state, versions: versions.len() as u64, description, shared_with, delete_at, transit, ..Self::default() }
     }
 
     /// Returns the settings with which each region creates the default key on its first use.
@@ -53,9 +55,9 @@ impl KeySettings {
     ///
     /// The material of a copy is never deleted just because the home region lacks the key. Perhaps the key was
     /// deleted there. But perhaps this region created the key just before a failover, and the key never reached the new
-    /// home. So the copy is only disabled.
+    /// home. So the copy is only disabled. So is a copy that another service guards than the original, or none.
     pub fn wanted(name: &str, original: Option<&Self>, copy: Option<&Self>) -> Option<Self> {
-        let mut wanted = match original {
+        let mut wanted = match original.filter(|original| copy.is_none_or(|copy| copy.transit == original.transit)) {
             Some(original) => original.clone(),
             None if Self::is_default_key(name) => Self::of_new_default_key(),
             None => Self { state: KmsKeyState::Disabled, ..copy?.clone() },

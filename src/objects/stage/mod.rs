@@ -30,6 +30,7 @@ mod puts;
 mod recovered;
 mod run;
 mod staged;
+mod turns;
 mod writer;
 
 pub(crate) use hashers::Hashers;
@@ -39,6 +40,7 @@ pub use measured::{Measured, VerifiedChecksum};
 pub(crate) use puts::report_disk;
 pub(crate) use staged::HeldRun;
 pub use staged::Staged;
+pub(crate) use turns::Turns;
 
 use std::error::Error;
 use std::ops::Range;
@@ -50,7 +52,7 @@ use cairn_catalog::limits::INLINE_BYTES_MAX;
 use cairn_encryption::{BodyCipher, ChecksumKey};
 use cairn_runtime::boxed;
 use cairn_types::s3::{ChecksumAlgorithm, StorageClass};
-use cairn_types::{BucketId, ObjectKey};
+use cairn_types::{AccountId, BucketId, ObjectKey};
 use futures::Stream;
 
 use self::intake::{Encryptor, Intake};
@@ -75,6 +77,8 @@ pub struct StageTarget {
     pub checksum: Option<ChecksumAlgorithm>,
     /// Encryption of the body. `None` to store it in clear text.
     pub seal: Option<BodySeal>,
+    /// The caller's account. Accounts that wait for memory take turns, and all work without an account shares one turn.
+    pub account: Option<AccountId>,
 }
 
 /// The encryption of a body.

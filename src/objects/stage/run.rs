@@ -15,7 +15,7 @@ use cairn_runtime::permits::BytePermit;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{OnExit, trace};
 use cairn_types::s3::StorageClass;
-use cairn_types::{BlobId, Geometry, Label, RunId};
+use cairn_types::{AccountId, BlobId, Geometry, Label, RunId};
 use futures::Stream;
 use metrics::Counter;
 use tokio::sync::oneshot;
@@ -45,6 +45,7 @@ pub(super) struct RunStager {
     core: Arc<Core>,
     label: Label,
     class: StorageClass,
+    account: Option<AccountId>,
     tickets: Vec<BlobTicket>,
     places: Vec<BlobPlace>,
     in_flight: VecDeque<oneshot::Receiver<Result<Written, BlobError>>>,
@@ -71,6 +72,7 @@ impl RunStager {
         Self {
             label,
             class: target.class,
+            account: target.account,
             tickets: vec![run_ticket],
             places: Vec::new(),
             in_flight: VecDeque::new(),
@@ -237,7 +239,8 @@ impl RunStager {
             // Bytes that wait to be hashed hold memory too. Have them hashed now, before waiting for more memory.
             sums.md5.hand_over();
         }
-        self.core.context.clock.within(wait, self.core.stage_budget.take(bytes)).await.ok()
+        let in_turn = self.core.stage_turns.take(&self.core.stage_budget, self.account, bytes);
+        self.core.context.clock.within(wait, in_turn).await.ok()
     }
 
     /// If a stretch (about 1 MiB of the blob's bytes) was just completed, passes it to the MD5 computation. `before` is

@@ -99,6 +99,7 @@ impl Cluster {
     pub(super) fn target(&self, name: &str, length: Option<usize>) -> StageTarget {
         let length = length.map(|length| length as u64);
         StageTarget {
+            account: None,
             bucket: self.bucket.id,
             key: key(name),
             length,

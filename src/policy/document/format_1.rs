@@ -5,6 +5,7 @@
 
 use super::PolicyError;
 use super::json::Json;
+use crate::action::{Action, actions_matching};
 use crate::condition::Instant;
 use crate::{ConditionKey, Fact};
 
@@ -39,7 +40,14 @@ fn text_of_format_2(statement: &Json) -> Option<&str> {
         }
     }
     let resources = statement.items_of("Resource").iter().chain(statement.items_of("NotResource"));
-    resources.filter_map(Json::as_text).find(|text| has_new_variable(text))
+    resources.filter_map(Json::as_text).find(|text| has_new_variable(text)).or_else(|| new_bucket_action(statement))
+}
+
+/// Finds an action that format 1 would refuse in a bucket's policy. A user's policy may name unknown actions.
+fn new_bucket_action(statement: &Json) -> Option<&str> {
+    statement.items_of("Principal").iter().chain(statement.items_of("NotPrincipal")).next()?;
+    let actions = statement.items_of("Action").iter().chain(statement.items_of("NotAction"));
+    actions.filter_map(Json::as_text).find(|text| actions_matching(text).iter().eq([Action::UpdateObjectEncryption]))
 }
 
 fn is_new_key(name: &str) -> bool {

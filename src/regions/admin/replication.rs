@@ -77,7 +77,8 @@ pub struct ReplicationEnabled {
     pub owner_problem: Option<String>,
     /// Describes the source's replicas from third buckets that the rule does not send on.
     pub skipped_replicas: Option<String>,
-    /// Whether the destination has another owner. A replica with a KMS key then gets that owner's key `default`.
+    /// Whether the destination has another owner. A replica with a built-in KMS key then gets that owner's key
+    /// `default`.
     #[serde(default)]
     pub replaces_kms_keys: bool,
 }

@@ -11,8 +11,8 @@ use cairn_catalog::command::{PutAccount, VersionCheck};
 use cairn_catalog::format::IAM_FORMAT;
 use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, VersioningMode};
-use cairn_metadata::{MetadataError, Route};
+use cairn_catalog::rows::{BucketAddress, QuotaHolder, VersioningMode};
+use cairn_metadata::{MetadataError, Route, quota};
 use cairn_model::Model;
 use cairn_model::failover::{FormerHolder, former_holder};
 use cairn_model::kms::KeySettings;
@@ -43,6 +43,8 @@ record! {
         1 => pub pending: Vec<String>,
         /// Only an administrator can remove these differences.
         2 => pub lasting: Vec<String>,
+        /// Whether transit keys were compared. A release of format 1 overlooks them.
+        130 => pub covers_transit_keys: bool,
     }
 }
 
@@ -136,6 +138,7 @@ impl PeerRegion {
         let put = PutAccount { id: id.clone(), check, row: row.clone(), ..PutAccount::default() };
         let session = self.model.objects().session();
         match session.submit(Route::ROOT, put, self.deadline()).await {
+            Ok(_) if row.quota.is_some() => Ok(quota::enforce(session, &QuotaHolder::Account(id)).await?),
             Ok(_) | Err(MetadataError::Refused(Refusal::VersionDiffers(_))) => Ok(()),
             Err(MetadataError::Refused(Refusal::AliasTaken(_))) => self.forget(&[id]).await.and_then(|_| Err(clash())),
             Err(error) => Err(error.into()),
@@ -184,7 +187,7 @@ impl PeerRegion {
             return Ok(());
         }
         // The original is read after the copy, so it is never older than the copy.
-        let original = self.call(HomeCall::Image(id.clone())).await?;
+        let original = self.call::<Image>(HomeCall::Image(id.clone())).await?.into_received();
         let mirror = self.mirror(id, original, copy).await?;
         if self.homes().await?.home_of(id) == Some(self.cluster) { mirror.apply().await } else { Ok(()) }
     }
@@ -239,7 +242,7 @@ impl PeerRegion {
         if self.homes().await?.home_of(id) != Some(self.ends().here) {
             return Err(HomeError::Refused("the region is not the home of this carried account".to_owned()));
         }
-        self.image_for_peer(id).await
+        self.image_for_peer(id).await.map(Image::into_sent)
     }
 
     /// Reads the original of an account. Fails if the other region could not hold all of it.
@@ -283,8 +286,21 @@ impl PeerRegion {
         }
         match self.exchange_moves().await?.home_of(id) == Some(self.cluster) {
             true => self.differences_of_copy(id).await,
-            false => self.call(HomeCall::Differences(id.clone())).await,
+            false => self.differences_of_original(id).await,
         }
+    }
+
+    async fn differences_of_original(&self, id: &CanonicalId) -> Result<Differences, HomeError> {
+        let mut differences: Differences = self.call(HomeCall::Differences(id.clone())).await?;
+        if !differences.covers_transit_keys
+            && let Some(account) = self.find_account(FindAccount { id: id.clone(), ..FindAccount::default() }).await?
+        {
+            let keys = self.model.key_catalog().settings_of(account.row.account).await?;
+            differences.pending.extend(keys.iter().filter(|(_, key)| key.transit.is_some()).map(|(name, _)| {
+                format!("transit key '{name}' of account '{}' needs an upgrade of the other region", account.row.name)
+            }));
+        }
+        Ok(differences)
     }
 
     pub(super) async fn differences_of_copy(&self, id: &CanonicalId) -> Result<Differences, HomeError> {
@@ -294,8 +310,9 @@ impl PeerRegion {
             return Err(HomeError::Refused(text));
         }
         let copy = self.read_account(id, Side::Copy).await?;
-        let original: Image = self.call(HomeCall::Image(id.clone())).await?;
-        let mut differences = Differences::default();
+        let original = self.call::<Image>(HomeCall::Image(id.clone())).await?.into_received();
+        let covers_transit_keys = original.kms_keys.values().any(|key| key.transit.is_some());
+        let mut differences = Differences { covers_transit_keys, ..Differences::default() };
         let Some(account) = original.account.as_ref().or(copy.image.account.as_ref()).map(|row| row.name.clone())
         else {
             return Ok(differences);
@@ -312,6 +329,14 @@ impl PeerRegion {
                  it in the other region"
             )
         }));
+        // These count as pending, because they must stop a handover: the new home would disable the working key.
+        for (name, key) in &original.kms_keys {
+            if copy.image.kms_keys.get(name).is_some_and(|copy| copy.transit != key.transit) {
+                differences.pending.push(format!(
+                    "KMS key '{name}' of account '{account}' differs in its key service: delete the disabled copy"
+                ));
+            }
+        }
         let items = self.mirror(id, original, copy).await?.items();
         differences
             .pending

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;
-use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
-use cairn_metadata::set_bucket_document;
+use cairn_catalog::rows::{BucketAddress, BucketSettings, Quota, QuotaHolder, VersioningMode};
+use cairn_metadata::{quota, set_bucket_document};
 use cairn_model::buckets::Bucket;
 use cairn_model::failover::COPY_DOCUMENT;
 use cairn_replication::homes::WRITER_DOCUMENT;
@@ -36,7 +36,7 @@ const CARRIED: [BucketConfiguration; 8] = [
 record! {
     /// The part of a bucket's configuration that is copied to the other region.
     pub struct BucketImage {
-        /// The value of `settings.versioning` is ignored.
+        /// The values of `settings.versioning` and `settings.local_quota` are ignored.
         1 => pub settings: BucketSettings,
         2 => pub documents: BTreeMap<String, Bytes>,
     }
@@ -46,7 +46,7 @@ impl BucketImage {
     pub(super) fn of(settings: &BucketSettings, documents: &[(String, Bytes)]) -> Self {
         let travels = |name: &str| CARRIED.iter().any(|kind| kind.parameter() == name);
         Self {
-            settings: BucketSettings { versioning: VersioningMode::default(), ..settings.clone() },
+            settings: BucketSettings { versioning: VersioningMode::default(), local_quota: None, ..settings.clone() },
             documents: documents.iter().filter(|(name, _)| travels(name)).cloned().collect(),
             ..Self::default()
         }
@@ -97,16 +97,23 @@ impl PeerRegion {
         if !is_blank || !is_new || source.name != bucket.address.name {
             return Ok(());
         }
-        self.apply_in_order(bucket, changes_towards(bucket, &wanted.clone().wanted_for(&present))).await
+        let mut wanted = wanted.clone().wanted_for(&present);
+        wanted.settings.quota_bytes = present.settings.quota_bytes.or(wanted.settings.quota_bytes);
+        wanted.settings.quota_objects = present.settings.quota_objects.or(wanted.settings.quota_objects);
+        self.apply_in_order(bucket, changes_towards(bucket, &wanted)).await
     }
 
     /// Fails if somebody else changes the bucket's configuration meanwhile.
     async fn apply_in_order(&self, bucket: &LocalBucket, changes: Vec<SetBucketDocument>) -> Result<(), HomeError> {
         let mut expected = bucket.row.config_version;
         for change in changes {
+            let new_quota = change.settings.as_ref().map(Quota::of_bucket);
             let change = SetBucketDocument { bucket: bucket.view.id, expected, ..change };
             let session = self.model.objects().session();
             expected = set_bucket_document(session, change, self.deadline()).await?.config_version;
+            if new_quota.is_some_and(|new| new != Quota::of_bucket(&bucket.row.settings)) {
+                quota::enforce(session, &QuotaHolder::Bucket(bucket.view.id)).await?;
+            }
         }
         Ok(())
     }
@@ -121,7 +128,12 @@ fn changes_towards(bucket: &LocalBucket, wanted: &BucketImage) -> Vec<SetBucketD
     }
     let present = &bucket.row.settings;
     let object_lock = present.object_lock || wanted.settings.object_lock;
-    let settings = BucketSettings { versioning: present.versioning, object_lock, ..wanted.settings.clone() };
+    let settings = BucketSettings {
+        versioning: present.versioning,
+        object_lock,
+        local_quota: present.local_quota.clone(),
+        ..wanted.settings.clone()
+    };
     if settings != *present {
         changes.push(SetBucketDocument { settings: Some(settings), ..SetBucketDocument::default() });
     }

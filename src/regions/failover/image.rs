@@ -45,6 +45,9 @@ record! {
         6 => pub buckets: BTreeMap<String, BucketImage>,
         /// Groups, roles and the other identity documents of format 2, by kind and name.
         7 => pub documents: BTreeMap<(String, String), Bytes>,
+        /// Only between regions: the transit keys, taken out of `kms_keys`. A release of format 1 ignores this field.
+        /// If it found them in `kms_keys`, it would create built-in keys of the same names.
+        130 => pub transit_keys: BTreeMap<String, KeySettings>,
     }
 }
 
@@ -92,6 +95,16 @@ impl Image {
                 .values()
                 .filter_map(|bucket| bucket.documents.get(BucketConfiguration::Policy.parameter()))
                 .any(kept_policy_needs_format_2)
+    }
+
+    pub(super) fn into_sent(mut self) -> Self {
+        (self.transit_keys, self.kms_keys) = self.kms_keys.into_iter().partition(|(_, key)| key.transit.is_some());
+        self
+    }
+
+    pub(super) fn into_received(mut self) -> Self {
+        self.kms_keys.append(&mut self.transit_keys);
+        self
     }
 
     pub(super) fn digest(&self) -> Bytes {

@@ -13,13 +13,13 @@ use cairn_catalog::command::{
 };
 use cairn_catalog::query::FindAccessKey;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, BucketAddress, POLICY_KIND};
-use cairn_metadata::{MetadataError, Route};
+use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, BucketAddress, POLICY_KIND, QuotaHolder};
+use cairn_metadata::{MetadataError, Route, quota};
 use cairn_model::SecretOwner;
 use cairn_model::admin::{AccountName, Email, NamespaceName, PolicyName, UserName, UserPath};
 use cairn_model::failover::note_deletion;
 use cairn_model::identity::documents::CARRIED_KINDS;
-use cairn_model::kms::{KeyError, KeyId, KeyName, KeySettings};
+use cairn_model::kms::{KeyError, KeyId, KeyName, KeySettings, is_transit_name};
 use cairn_model::limits::{
     ACCESS_KEY_BYTES_MAX, GROUPS_PER_USER_MAX, KEY_SHARES_MAX, KEY_VERSIONS_MAX, POLICIES_PER_USER_MAX,
 };
@@ -98,6 +98,11 @@ pub(super) fn wanted_copy(id: &CanonicalId, mut original: Image, copy: &Image) -
         KeyName::parse(name).is_some()
             && (1..=KEY_VERSIONS_MAX as u64).contains(&key.versions)
             && key.shared_with.len() <= KEY_SHARES_MAX
+            && key.transit.as_ref().is_none_or(|transit| {
+                is_transit_name(&transit.service)
+                    && is_transit_name(&transit.name)
+                    && !KeySettings::is_default_key(name)
+            })
     });
     let policies_are_valid = original.policies.keys().all(|name| PolicyName::parse(name).is_ok())
         && original
@@ -199,7 +204,16 @@ impl Mirror<'_> {
         for items in kinds {
             result = result.and(run_each(items.iter().map(|item| self.change_named(item)).collect()).await);
         }
-        result
+        result.and(self.enforce_quota().await)
+    }
+
+    /// Makes the shards obey a changed quota. This needs every shard, so it comes after the revocations.
+    async fn enforce_quota(&self) -> Result<(), HomeError> {
+        let rows = self.wanted.account.as_ref().zip(self.copy.image.account.as_ref());
+        if rows.is_some_and(|(wanted, copy)| wanted.quota != copy.quota) {
+            quota::enforce(self.peer.model.objects().session(), &QuotaHolder::Account(self.id.clone())).await?;
+        }
+        Ok(())
     }
 
     async fn change_named(&self, item: &AccountPart) -> Result<(), HomeError> {
@@ -330,7 +344,7 @@ fn unchanged(version: Option<&u64>) -> VersionCheck {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use cairn_catalog::rows::{HolderRow, KmsKeyState};
+    use cairn_catalog::rows::{HolderRow, KmsKeyState, TransitKey};
     use cairn_types::AccountId;
 
     use super::super::image::KeyImage;
@@ -424,6 +438,20 @@ mod tests {
         let wanted = wanted_copy(&id(), original, &copy).unwrap().kms_keys;
         assert_eq!(wanted["rotated"], with_versions(3));
         assert_eq!(wanted["stranded"], KeySettings { state: KmsKeyState::Disabled, ..with_versions(2) });
+    }
+
+    #[test]
+    fn a_transit_key_never_becomes_a_built_in_key() {
+        let built_in = KeySettings { versions: 1, ..KeySettings::default() };
+        let transit = Some(TransitKey { service: "vault".into(), name: "t".into(), ..TransitKey::default() });
+        let (mut original, mut copy) = (shop(), shop());
+        original.kms_keys.insert("k".into(), KeySettings { transit, ..built_in.clone() });
+        let sent = original.clone().into_sent();
+        assert!(sent.kms_keys.is_empty(), "an older release must not see the key");
+        assert_eq!(sent.into_received(), original);
+        copy.kms_keys.insert("k".into(), built_in.clone());
+        let wanted = wanted_copy(&id(), original, &copy).unwrap().kms_keys;
+        assert_eq!(wanted["k"], KeySettings { state: KmsKeyState::Disabled, ..built_in });
     }
 
     #[test]

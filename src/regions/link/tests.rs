@@ -278,7 +278,7 @@ fn a_region_cannot_destroy_a_kms_key_with_a_deletion_date_in_the_past() {
     with_link(async |_, _, west| {
         let keys = west.model.key_catalog();
         let id = KeyId { account: AccountId { number: 123_456_789_012 }, name: KeyName::parse("pictures").unwrap() };
-        keys.create(&id, "").await.unwrap();
+        keys.create(&id, "", None).await.unwrap();
         let before = keys.find(&id).await.unwrap().key;
         let mut settings = keys.settings_of(id.account).await.unwrap().remove("pictures").unwrap();
         for delete_at in [Some(UnixMillis(1)), None] {

@@ -106,7 +106,7 @@ impl Shipper {
         if !matches!(item.body, ItemBody::Attached) {
             return Ok(Ok(Vec::new()));
         }
-        item.data_key = self.stored().data_key(row).await?;
+        self.stored().add_data_key(item, row).await?;
         if let Some(inline) = planned.inline.take() {
             return Ok(Ok(vec![inline]));
         }

@@ -107,7 +107,7 @@ impl<'a> Transfer<'a> {
             item.body = place;
             // A version that only gets a new body keeps its data key.
             if let Some(row) = row.filter(|_| self.unreadable_at.is_none()) {
-                item.data_key = self.shipper.stored().data_key(&row).await?;
+                self.shipper.stored().add_data_key(item, &row).await?;
             }
         }
         match self.deliver(now.taken, item, body).await? {

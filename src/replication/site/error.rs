@@ -26,6 +26,8 @@ pub mod reason {
     pub const DST_ENCRYPTION_NOT_PERMITTED: &str = "DstEncryptionNotPermitted";
     /// Retention or a legal hold protects the version at the destination.
     pub const DST_OBJECT_LOCKED: &str = "DstObjectLocked";
+    /// The version would pass the quota of the destination bucket or of its owner.
+    pub const DST_QUOTA_EXCEEDED: &str = "DstQuotaExceeded";
     pub const SRC_KMS_KEY_NOT_FOUND: &str = "SrcKmsKeyNotFound";
     pub const SRC_KMS_KEY_INVALID_STATE: &str = "SrcKmsKeyInvalidState";
     /// The source cannot read the version's bytes or its data key.

@@ -93,6 +93,9 @@ pub trait SiteHost: Send + Sync {
     /// Decrypts the data key of a version of `bucket`, with the rights of the bucket's owner. Never called for SSE-C.
     async fn unwrap_key(&self, bucket: &LocalBucket, row: &Encryption) -> Result<DataKey, SiteError>;
 
+    /// Returns whether an outside key service guards the KMS key of a version of this cluster.
+    async fn has_transit_key(&self, row: &Encryption) -> Result<bool, SiteError>;
+
     /// Encrypts the data key of an arriving version, with the rights of the owner of `bucket`. Returns `row` with the
     /// new wrapped key. Never called for SSE-C.
     ///

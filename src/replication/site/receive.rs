@@ -7,7 +7,8 @@ use bytes::{Bytes, BytesMut};
 use cairn_catalog::command::{ArrivalSender, Replacements, SenderAccess};
 use cairn_catalog::query::Exported;
 use cairn_catalog::reply::Arrived;
-use cairn_catalog::rows::{Encryption, EncryptionMode, PartIndex, VersionName, VersionState, VersioningMode};
+use cairn_catalog::rows::{Amount, Encryption, EncryptionMode, PartIndex, VersionName, VersionState, VersioningMode};
+use cairn_metadata::quota::{forecast, note_refusal};
 use cairn_objects::{
     Arrival, ArrivalError, ArrivingPart, ArrivingVersion, BlobError, BodySeal, ObjectError, StageError, Staged,
     layers_of,
@@ -257,8 +258,9 @@ impl Delivery<'_> {
             arrival.access = SenderAccess::Replicas;
         }
         let arrived = site.objects.arrive(&bucket.view, &arrival, version, received.bytes()).await;
-        self.abort_bad_upload(&name, &item.body, &arrived).await?;
+        self.abort_bad_upload(&name, &item, &arrived).await?;
         if may_create && arrived == Ok(Arrived::Missing) {
+            self.require_room(&item).await?;
             self.visit.prepare_upload(&arrival, &item.state, sealing).await?;
         }
         let is_restricted = self.visit.access_for_changes() != self.visit.access;
@@ -268,6 +270,19 @@ impl Delivery<'_> {
             }
             (arrived, _) => Ok(arrived?),
         }
+    }
+
+    /// Refuses a missing version that would pass a quota, before the sender transfers its bytes.
+    async fn require_room(&self, item: &VersionItem) -> Result<(), ArrivalError> {
+        // A null version can replace another one, so only the shard knows how much it adds.
+        if item.state.null {
+            return Ok(());
+        }
+        let (session, bucket) = (self.visit.site.objects.session(), self.visit.bucket.view.id);
+        let added = Amount { bytes: item.state.facts.size, objects: 1 };
+        let Some(bound) = forecast(session, bucket, &item.key, added).await else { return Ok(()) };
+        note_refusal(session, bucket);
+        Err(ArrivalError::Object(ObjectError::QuotaExceeded(bound)))
     }
 
     /// Returns the defaults that apply if the item creates a version.
@@ -294,20 +309,27 @@ impl Delivery<'_> {
             return Ok(Arrived::Missing);
         }
         let replacements = Replacements { encryption: received.added_encryption(), ..Replacements::default() };
-        let version = ArrivingVersion { state: item.state, replacements };
+        let version = ArrivingVersion { state: item.state.clone(), replacements };
         let arrived = site.objects.replace_body(&bucket.view, &arrival, version, received.bytes()).await;
-        self.abort_bad_upload(&name, &item.body, &arrived).await?;
+        self.abort_bad_upload(&name, &item, &arrived).await?;
         Ok(arrived?)
     }
 
-    /// Aborts an upload whose parts do not make up the version. The next attempt begins a new upload.
+    /// Aborts an upload whose parts do not make up the version, or which a quota refuses. No quota counts such parts.
+    /// The next attempt begins a new upload.
     async fn abort_bad_upload(
         &self,
         name: &VersionName,
-        body: &ItemBody,
+        item: &VersionItem,
         arrived: &Result<Arrived, ArrivalError>,
     ) -> Result<(), SiteError> {
-        if let (Err(ArrivalError::WrongParts | ArrivalError::BodyDamaged), ItemBody::Upload(upload)) = (arrived, body) {
+        let is_broken = matches!(arrived, Err(ArrivalError::WrongParts | ArrivalError::BodyDamaged));
+        // `require_room` lets a null version pass, so every attempt would transfer its parts again.
+        let lacks_room =
+            !item.state.null && matches!(arrived, Err(ArrivalError::Object(ObjectError::QuotaExceeded(_))));
+        if (is_broken || lacks_room)
+            && let ItemBody::Upload(upload) = &item.body
+        {
             self.visit.site.objects.abort_arriving_upload(&self.visit.bucket.view, name, *upload).await?;
         }
         Ok(())
@@ -427,6 +449,7 @@ impl From<ArrivalError> for SiteError {
             ArrivalError::TooEarly => reason::TOO_EARLY,
             ArrivalError::Conflict => reason::VERSION_CONFLICT,
             ArrivalError::Object(ObjectError::Locked) => reason::DST_OBJECT_LOCKED,
+            ArrivalError::Object(ObjectError::QuotaExceeded(_)) => reason::DST_QUOTA_EXCEEDED,
             ArrivalError::ObjectLockOff => reason::DST_OBJECT_LOCK_MISSING,
             ArrivalError::VersioningOff => reason::DST_BUCKET_UNVERSIONED,
             ArrivalError::Object(ObjectError::Metadata(source))

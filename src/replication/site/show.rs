@@ -129,10 +129,11 @@ impl Visit<'_> {
     /// Answers with everything that the caller needs to create the version again, apart from the body.
     pub(super) async fn offer(&self, name: VersionName) -> Result<SiteAnswer, SiteError> {
         let Some(row) = self.readable_replica(&name).await? else { return Ok(not_found()) };
-        let data_key = self.stored().data_key(&row).await?;
         let kms_key = row.replica.as_ref().and_then(|replica| replica.key_id.clone());
         let translation = Translation { kms_key, ..Translation::default() };
-        Ok(SiteAnswer::Offer(Box::new(VersionItem { data_key, translation, ..StoredVersions::item(&name.key, &row) })))
+        let mut item = Box::new(VersionItem { translation, ..StoredVersions::item(&name.key, &row) });
+        self.stored().add_data_key(&mut item, &row).await?;
+        Ok(SiteAnswer::Offer(item))
     }
 
     pub(super) async fn parts(&self, from: &PartsFrom) -> Result<SiteAnswer, SiteError> {

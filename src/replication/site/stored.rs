@@ -47,13 +47,18 @@ impl StoredVersions<'_> {
         VersionItem { key: key.clone(), state, ..VersionItem::default() }
     }
 
-    /// Returns the data key that another cluster needs to create the version.
-    pub(crate) async fn data_key(self, row: &VersionRow) -> Result<Secret, SiteError> {
+    /// Adds the data key that another cluster needs to create the version.
+    pub(crate) async fn add_data_key(self, item: &mut VersionItem, row: &VersionRow) -> Result<(), SiteError> {
         let travels_encrypted = row.clear_body().is_none();
-        match row.meta.encryption.as_ref().filter(|row| travels_encrypted && row.mode != EncryptionMode::Customer) {
-            Some(row) => Ok(Secret(Bytes::from_owner(self.site.host.unwrap_key(self.bucket, row).await?))),
-            None => Ok(Secret::default()),
+        let wrapped =
+            row.meta.encryption.as_ref().filter(|row| travels_encrypted && row.mode != EncryptionMode::Customer);
+        let Some(wrapped) = wrapped else { return Ok(()) };
+        item.data_key = Secret(Bytes::from_owner(self.site.host.unwrap_key(self.bucket, wrapped).await?));
+        // Without a named key, the receiver may fall back to a built-in key, which the key service cannot lock.
+        if item.translation.kms_key.is_none() && self.site.host.has_transit_key(wrapped).await? {
+            item.translation.kms_key = item.state.meta.encryption.as_ref().map(|sent| sent.key_id.clone());
         }
+        Ok(())
     }
 
     pub(crate) async fn parts(self, key: &ObjectKey, row: &VersionRow) -> Result<Vec<PartState>, SiteError> {

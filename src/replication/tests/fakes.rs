@@ -249,6 +249,10 @@ impl SiteHost for SimpleHost {
         key.map_err(|error| SiteError::refused(reason::SRC_KMS_KEY_INVALID_STATE, error))
     }
 
+    async fn has_transit_key(&self, _row: &Encryption) -> Result<bool, SiteError> {
+        Ok(false)
+    }
+
     async fn wrap_key(
         &self,
         _bucket: &LocalBucket,

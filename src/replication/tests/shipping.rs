@@ -4,9 +4,12 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::query::LookupTarget;
-use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta, VersionName, VersionState};
+use cairn_catalog::query::{LookupTarget, VersionCursor};
+use cairn_catalog::rows::{
+    BucketSettings, Encryption, EncryptionMode, ObjectMeta, QuotaHolder, VersionName, VersionState, VersioningMode,
+};
 use cairn_encryption::{EncryptionId, PartSalt, SealingKey};
+use cairn_metadata::quota;
 use cairn_objects::{
     BodySeal, CompleteParts, ListedUploadPart, NewUpload, PutPart, SealedETag, StageTarget, layers_of,
 };
@@ -15,6 +18,7 @@ use cairn_test_cluster::key;
 use cairn_types::MIB;
 use cairn_types::planted::Bug;
 use cairn_types::s3::Precondition;
+use futures::future::join_all;
 
 use super::support::{Bucket, INLINE, body, changed, created, in_two_regions, rule_to, whole};
 use crate::limits::{BATCH_BYTES_MAX, BATCHED_BODY_BYTES_MAX, PIECE_BYTES};
@@ -368,5 +372,29 @@ fn an_announcement_is_stored_only_when_it_changes() {
         assert_eq!(announce(3).await, first);
         let second = announce(4).await;
         assert!(second.backlog.versions == 4 && second.received > first.received);
+    });
+}
+
+#[test]
+fn a_version_that_a_quota_refuses_after_its_transfer_leaves_no_parts() {
+    in_two_regions(|world| async move {
+        world.west.raise_format().await;
+        let settings =
+            BucketSettings { versioning: VersioningMode::Enabled, quota_objects: Some(1), ..BucketSettings::default() };
+        let source = world.east.bucket("photos").await;
+        let destination = world.west.bucket_with("photos", &world.west.owner, settings).await;
+        destination.accept(&source).await;
+        source.add_rule(&destination).await;
+        let (objects, bucket) = (destination.objects(), destination.local().await);
+        quota::enforce(objects.session(), &QuotaHolder::Bucket(bucket.view.id)).await.unwrap();
+        let mut changes = Vec::new();
+        for name in ["first", "second"] {
+            changes.push(created(&put_in_parts(&source, name, &[body(LARGE, 1)]).await));
+        }
+        let shipper = source.shipper(&destination).await;
+        let outcomes = join_all(changes.iter().map(|change| shipper.ship_large(change))).await;
+        assert_eq!(outcomes.into_iter().flatten().filter(|outcome| *outcome == delivered(LARGE)).count(), 1);
+        assert!(world.network.traffic().body_bytes >= 2 * LARGE as u64, "both versions pass the forecast");
+        assert!(objects.list_arriving_uploads(&bucket.view, &VersionCursor::start()).await.unwrap().entries.is_empty());
     });
 }

@@ -218,6 +218,7 @@ impl Bucket {
 
     pub(crate) async fn target(&self, name: &str) -> StageTarget {
         StageTarget {
+            account: None,
             bucket: self.local().await.view.id,
             key: key(name),
             length: None,

@@ -14,10 +14,12 @@
 mod bucket_default;
 mod customer_key;
 mod headers;
+mod object_update;
 
 pub use bucket_default::{BlockedEncryption, BucketEncryption, DefaultEncryption};
 pub use customer_key::CustomerKey;
 pub use headers::{EncryptionMethod, KeyContext, KmsLayers, RequestedEncryption, ShownEncryption};
+pub use object_update::EncryptionUpdate;
 
 #[cfg(test)]
 mod tests;

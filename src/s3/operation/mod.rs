@@ -68,6 +68,7 @@ mod restore_object;
 mod sts;
 mod tag_resource;
 mod untag_resource;
+mod update_object_encryption;
 mod upload_part;
 mod upload_part_copy;
 
@@ -130,6 +131,7 @@ macro_rules! with_operations {
             put_object_retention::{PutObjectRetention},
             get_object_legal_hold::{GetObjectLegalHold, GetObjectLegalHoldOutput},
             put_object_legal_hold::{PutObjectLegalHold},
+            update_object_encryption::{UpdateObjectEncryption},
             restore_object::{RestoreObject, RestoreObjectOutput},
             // Buckets
             create_bucket::{CreateBucket, CreateBucketConfiguration, CreateBucketOutput},

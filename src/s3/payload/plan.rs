@@ -50,11 +50,13 @@ impl PayloadPlan {
             (None, Some(algorithm)) => ChecksumPlan::Compute(algorithm),
             (None, None) => ChecksumPlan::Nothing,
         };
-        let len = match proof.is_chunked() {
-            true => Some(decoded_len(headers)?),
-            false => declared_len(headers, "content-length")?,
-        };
+        let len = Self::len_of(&proof, headers)?;
         Ok(Self { proof, len, checksum })
+    }
+
+    /// Returns the [length](Self::len) that a plan for this request would have.
+    pub fn len_of(proof: &BodyProof, headers: &HeaderMap) -> Result<Option<u64>, S3Error> {
+        if proof.is_chunked() { decoded_len(headers).map(Some) } else { declared_len(headers, "content-length") }
     }
 
     /// Returns the length of the payload (the body without chunk headers and trailers), if the request declares it.

@@ -95,6 +95,9 @@ pub(super) const SECTIONS: &[Section] = &[
                 "Answers that broke off: the client left, or the data could not be read.",
             ),
             counter("cairn_s3_ignored_headers_total", &[], "Unknown x-amz headers that were ignored."),
+            counter("cairn_s3_throttled_requests_total", &[], "Requests that an account's rate limit has refused."),
+            counter("cairn_s3_slowed_bytes_total", &[], "Bytes that have waited for an account's rate limit."),
+            counter("cairn_usage_send_failures_total", &[], "Failed attempts to store counts of usage."),
         ],
     },
     Section {
@@ -202,6 +205,14 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Key services",
+        note: "Gateways, replicators and `cairn server` report these, for all outside key services together.",
+        metrics: &[
+            counter("cairn_kms_service_calls_total", &[], "Wraps, unwraps and tests of the login."),
+            counter("cairn_kms_service_failed_calls_total", &[], "Calls that were refused or left unanswered."),
+        ],
+    },
+    Section {
         title: "Tiers",
         note: "Gateways, replicators and `cairn server` report these, for all tiers together.",
         metrics: &[
@@ -209,6 +220,14 @@ pub(super) const SECTIONS: &[Section] = &[
             counter("cairn_tier_received_bytes_total", &[], "Bytes that were read from tiers."),
             counter("cairn_tier_failed_calls_total", &[], "Calls that a tier has refused or left unanswered."),
             counter("cairn_tier_lost_objects_total", &[], "Reads and checks that found an object missing or damaged."),
+        ],
+    },
+    Section {
+        title: "Quotas",
+        note: "Gateways, replicators and `cairn server` report these.",
+        metrics: &[
+            counter("cairn_quota_refusals_total", &[], "Writes that a quota of bytes or objects has refused."),
+            counter("cairn_quota_divisions_total", &[], "Attempts to divide a quota among the shards."),
         ],
     },
     Section {

@@ -8,6 +8,7 @@ mod leader_killed;
 mod locked;
 mod lost_fragments;
 mod lost_reply;
+mod metering;
 pub(crate) mod old_cache;
 mod resolved_sequence;
 mod slow_disks;

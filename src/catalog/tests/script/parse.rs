@@ -234,6 +234,8 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "raise" => CommandBody::RaiseFormat(words.release().format),
         verb if verb.starts_with("job-") => super::jobs::command(words),
         verb if verb.starts_with("iam-") => super::iam::command(words),
+        verb if verb.starts_with("slice-") => super::quotas::command(words),
+        verb if verb.starts_with("meter-") => super::metering::command(words),
         _ => of_shards(words),
     }
 }
@@ -412,6 +414,8 @@ pub(crate) fn query(words: &Words<'_>) -> Query {
     match words.verb {
         verb if verb.starts_with("?job-") => super::jobs::query(words),
         verb if verb.starts_with("?iam-") => super::iam::query(words),
+        "?slice" => Query::FindSlice(FindSlice { holder: super::quotas::holder(words) }),
+        verb if verb.starts_with("?meter-") => super::metering::query(words),
         "?tiered" => super::tiered::query(words),
         "?lookup" => Query::LookupVersion(LookupVersion {
             scope,

@@ -129,6 +129,7 @@ pub(crate) fn of_identities(words: &Words<'_>) -> CommandBody {
                 email: words.text("email").unwrap_or("").into(),
                 namespace: words.text("namespace").unwrap_or("").into(),
                 state: if words.has("disabled") { AccountState::Disabled } else { AccountState::Active },
+                quota: words.number("buckets").map(|most| Box::new(Quota { buckets: Some(most), ..Quota::default() })),
                 ..AccountRow::default()
             },
             ..PutAccount::default()

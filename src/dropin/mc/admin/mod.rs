@@ -1,6 +1,7 @@
 //! `mc admin`: the commands of set-up scripts.
 
 mod policy;
+pub(super) mod quota;
 mod server;
 mod service_account;
 mod user;

@@ -41,10 +41,15 @@ impl ObjectCheck for BeforeServing {
     async fn check_all_rights(bucket: &mut AuthorisedBucket) -> Result<(), S3Error> {
         match bucket.check_both_stages().await {
             Err(denial) if denial.code == S3ErrorCode::AccessDenied => {
-                Box::pin(bucket.check_without_defaults(denial)).await
+                Box::pin(bucket.check_without_defaults(denial)).await?;
             }
-            checked => checked,
+            checked => checked?,
         }
+        // DeleteObjects begins without rights, and comes here again for each key.
+        if !bucket.rights.is_empty() {
+            bucket.exchange.note_granted();
+        }
+        Ok(())
     }
 
     fn skips_bucket_check(_: &AuthorisedBucket, _: &Right) -> bool {

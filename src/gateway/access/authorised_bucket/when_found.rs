@@ -105,10 +105,12 @@ impl AuthorisedBucket<WhenFound> {
         match self.open_version(key, version_id, body).await {
             Ok(found) => {
                 self.check_version(found.version())?;
+                self.exchange.note_granted();
                 Ok(Admitted(found))
             }
             Err(error) if reveals_absence(&error) => {
                 self.check_may_learn_absence(key)?;
+                self.exchange.note_granted();
                 Err(error)
             }
             Err(error) => Err(error),
@@ -135,10 +137,12 @@ impl AuthorisedBucket<WhenFound> {
         match retry_on_change!(self, |view| self.objects().open(&view, request.clone())) {
             Ok(found) => {
                 self.check_rights(&rights_on(self, Some(&found)), &TargetState::of(found.version()))?;
+                self.exchange.note_granted();
                 Ok(Admitted(found))
             }
             Err(error) if error.code == S3ErrorCode::NoSuchUpload => {
                 self.check_rights(&rights_on(self, None), &TargetState::Absent)?;
+                self.exchange.note_granted();
                 Err(error)
             }
             Err(error) => Err(error),

@@ -111,6 +111,7 @@ impl EncryptedCopy {
         let source = source.unlocked(self.original_key.clone()).map_err(CallFailure::from)?;
         let required = upload_checksum(self.original.checksum.as_ref()).map(|required| required.algorithm());
         let target = StageTarget {
+            account: self.bucket.caller_account(),
             bucket: self.bucket.id(),
             key: key.clone(),
             class: self.original.meta.class,

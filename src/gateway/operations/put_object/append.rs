@@ -22,6 +22,7 @@ use crate::steps::encryption::{key_for_more_bytes, new_encryption, seal_for_obje
 use crate::steps::facts::object_checksum;
 use crate::steps::new_object::{new_class, new_meta};
 use crate::steps::preconditions::with_condition;
+use crate::steps::quota::{NewBytes, require_room};
 
 /// Appends the body to the object, and returns after the new bytes are durable and visible.
 pub(super) async fn append(
@@ -51,8 +52,10 @@ pub(super) async fn append(
         existing.as_ref().and_then(|found| Some(found.version().facts.checksums.first()?.algorithm));
     let checks = BodyChecks { content_md5: put.content_md5, checksum: put.checksum, required_algorithm };
     let class = existing.as_ref().map_or(meta.class, |found| found.version().meta.class);
-    let StagedBody { staged, checksum } =
-        payload.stage(&exchange.gateway, bucket.pin(), &put.key, class, seal, checks).await?;
+    let new =
+        if existing.is_some() { NewBytes::Appended(&put.precondition) } else { NewBytes::Version(&put.precondition) };
+    require_room(bucket, &put.key, new, payload.length()).await?;
+    let StagedBody { staged, checksum } = payload.stage(exchange, bucket.pin(), &put.key, class, seal, checks).await?;
 
     // The body has arrived and is verified, so a client's mistake can no longer leave the object changed.
     if let (Some(new), Some(plain)) = (&encryption, existing.as_ref().filter(|found| !is_encrypted(found))) {

@@ -134,6 +134,7 @@ impl Upload<'_> {
         let seal = seal_for_object(encryption.as_ref());
         let class = new_class(self.bucket, &self.put.settings);
         let target = StageTarget {
+            account: bucket.caller_account(),
             bucket: bucket.pin(),
             key: object.key.clone(),
             class,

@@ -126,6 +126,7 @@ impl Client<'_> {
         self.random.fill(&mut body);
         let length = Some(body.len() as u64);
         let target = StageTarget {
+            account: None,
             bucket: view.id,
             key: key.clone(),
             length,

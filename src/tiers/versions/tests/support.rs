@@ -152,6 +152,7 @@ impl Cluster {
             checksums: data_key().checksums(salt),
         });
         let target = StageTarget {
+            account: None,
             bucket: self.bucket.id,
             key: key(name),
             length,

@@ -1,0 +1,207 @@
+//! Stores rate limits, and adds up usage, in the root shard.
+//!
+//! # Invariants
+//! A batch of counts is added at most once. The lines of a sealed period never change.
+
+use std::collections::BTreeMap;
+
+use cairn_types::AccountId;
+use cairn_types::planted::Bug;
+
+use super::draft::Draft;
+use super::halt::{Halt, refuse};
+use crate::command::{AddUsage, DropUsage, RecordStorage, SealUsage, SetRateLimit};
+use crate::keys::{
+    Table, account_key, prefix_range, rate_limits_key, root_prefix, usage_line_key, usage_periods_key, usage_sender_key,
+};
+use crate::limits::{
+    RATE_LIMITS_MAX, SESSIONS_MAX, USAGE_LINES_MAX, USAGE_LINES_PER_PAGE, USAGE_NAME_BYTES_MAX, USAGE_PERIODS_MAX,
+    USAGE_SENDER_HOURS,
+};
+use crate::reply::Refusal;
+use crate::rows::{
+    AccountRow, Hour, PendingPeriod, RateLimit, RateLimits, UsageLine, UsagePeriod, UsagePeriods, UsageSenderRow,
+    UsageSubject,
+};
+use crate::state::{CatalogRead, decode_row};
+
+pub(super) fn set_limit<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetRateLimit) -> Result<(), Halt> {
+    let Some(AccountRow { account, .. }) = draft.get(&account_key(&command.account))? else {
+        return refuse(Refusal::NoSuchEntity);
+    };
+    let mut limits: RateLimits = draft.get(&rate_limits_key())?.unwrap_or_default();
+    let mut limit = limits.accounts.remove(&account).unwrap_or_default();
+    limit.requests_per_second = command.requests_per_second.unwrap_or(limit.requests_per_second);
+    limit.bytes_per_second = command.bytes_per_second.unwrap_or(limit.bytes_per_second);
+    if limit != RateLimit::default() {
+        limits.accounts.insert(account, limit);
+    }
+    if limits.accounts.len() > RATE_LIMITS_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    draft.put(rate_limits_key(), &RateLimits { version: draft.index, ..limits });
+    Ok(())
+}
+
+/// Removes the limit of a deleted account. Format 1 has no limits, so its writes stay the same.
+pub(super) fn forget_limit<S: CatalogRead>(draft: &mut Draft<'_, S>, account: AccountId) -> Result<(), Halt> {
+    let mut limits: RateLimits = draft.get(&rate_limits_key())?.unwrap_or_default();
+    if limits.accounts.remove(&account).is_some() {
+        draft.put(rate_limits_key(), &RateLimits { version: draft.index, ..limits });
+    }
+    Ok(())
+}
+
+pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddUsage) -> Result<(), Halt> {
+    check_bounds(&command.lines)?;
+    if command.lines.iter().any(|(_, added)| added.account_name.len() > USAGE_NAME_BYTES_MAX) {
+        return refuse(Refusal::OutOfBounds);
+    }
+    let hour = Hour::of(draft.now);
+    if !command.lines.is_empty() {
+        let key = usage_sender_key(command.sender);
+        let last: UsageSenderRow = draft.get(&key)?.unwrap_or_default();
+        if command.batch <= last.batch && !Bug::UsageCountedTwice.is_planted() {
+            return Ok(());
+        }
+        draft.put(key, &UsageSenderRow { batch: command.batch, added: hour, ..last });
+    }
+    let mut edit = PeriodEdit::of_hour(draft, hour)?;
+    for (subject, added) in &command.lines {
+        let mut subject = subject.clone();
+        if edit.is_full() && draft.get::<UsageLine>(&usage_line_key(&edit.empty_line(&subject).position()))?.is_none() {
+            subject.bucket.clear();
+        }
+        let line = edit.line(draft, &subject)?;
+        if line.account_name.is_empty()
+            && let Some(id) = added.account_id
+        {
+            (line.account_id, line.account_name) = (id, added.account_name.clone());
+        }
+        for &(count, amount) in &added.counts {
+            match line.counts.iter_mut().find(|(known, _)| *known == count) {
+                Some((_, sum)) => *sum = sum.saturating_add(amount),
+                None => line.counts.push((count, amount)),
+            }
+        }
+    }
+    edit.write(draft);
+    Ok(())
+}
+
+pub(super) fn record_storage<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordStorage) -> Result<(), Halt> {
+    check_bounds(&command.buckets)?;
+    let periods = periods(draft)?;
+    let found = periods.pending.iter().position(|pending| pending.period == command.period && !pending.sealed);
+    let Some(index) = found else { return Ok(()) };
+    let mut edit = PeriodEdit { periods, index, lines: BTreeMap::new() };
+    for (subject, storage) in &command.buckets {
+        edit.line(draft, subject)?.storage = Some(storage.clone());
+    }
+    edit.write(draft);
+    Ok(())
+}
+
+pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealUsage) -> Result<(), Halt> {
+    if command.period.hour >= Hour::of(draft.now) {
+        return refuse(Refusal::EntityInUse);
+    }
+    let mut periods = periods(draft)?;
+    if let Some(pending) = periods.pending.iter_mut().find(|pending| pending.period == command.period) {
+        pending.sealed = true;
+        draft.put(usage_periods_key(), &periods);
+    }
+    Ok(())
+}
+
+pub(super) fn drop_period<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DropUsage) -> Result<(), Halt> {
+    let mut periods = periods(draft)?;
+    let Some(index) = periods.pending.iter().position(|pending| pending.period == command.period) else {
+        return Ok(());
+    };
+    if !periods.pending.remove(index).sealed {
+        return refuse(Refusal::EntityInUse);
+    }
+    draft.put(usage_periods_key(), &periods);
+    draft.delete_range(prefix_range(usage_line_key(&command.period.prefix()).to_vec()));
+    forget_senders(draft, command.period.hour.minus(USAGE_SENDER_HOURS))
+}
+
+/// Looks only at the oldest senders. At most `SESSIONS_MAX` of them still run, so the others are reached.
+fn forget_senders<S: CatalogRead>(draft: &mut Draft<'_, S>, before: Hour) -> Result<(), Halt> {
+    let range = prefix_range(root_prefix(Table::UsageSender));
+    let oldest: Vec<_> = draft.state.scan(&range.start[..]..&range.end[..]).take(SESSIONS_MAX + 1).collect();
+    for row in oldest {
+        let (key, value) = row?;
+        if decode_row::<UsageSenderRow>(&key, value)?.added < before {
+            draft.delete(key);
+        }
+    }
+    Ok(())
+}
+
+fn periods<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<UsagePeriods, Halt> {
+    Ok(draft.get(&usage_periods_key())?.unwrap_or_default())
+}
+
+fn check_bounds<T>(lines: &[(UsageSubject, T)]) -> Result<(), Halt> {
+    let is_long =
+        |subject: &UsageSubject| subject.account.digits.len().max(subject.bucket.len()) > USAGE_NAME_BYTES_MAX;
+    if lines.len() > USAGE_LINES_PER_PAGE || lines.iter().any(|(subject, _)| is_long(subject)) {
+        return refuse(Refusal::OutOfBounds);
+    }
+    Ok(())
+}
+
+/// The lines that one command changes in the open period `periods.pending[index]`.
+struct PeriodEdit {
+    periods: UsagePeriods,
+    index: usize,
+    lines: BTreeMap<UsageSubject, UsageLine>,
+}
+
+impl PeriodEdit {
+    /// Finds the open period of an hour, or begins one.
+    fn of_hour<S: CatalogRead>(draft: &Draft<'_, S>, hour: Hour) -> Result<Self, Halt> {
+        let mut periods = periods(draft)?;
+        let index = match periods.pending.iter().position(|pending| pending.period.hour == hour && !pending.sealed) {
+            Some(index) => index,
+            None if periods.pending.len() >= USAGE_PERIODS_MAX => return refuse(Refusal::OutOfBounds),
+            None => {
+                let period = UsagePeriod { hour, began: draft.index };
+                periods.pending.push(PendingPeriod { period, ..PendingPeriod::default() });
+                periods.pending.len() - 1
+            }
+        };
+        Ok(Self { periods, index, lines: BTreeMap::new() })
+    }
+
+    fn is_full(&self) -> bool {
+        self.periods.pending.iter().map(|pending| pending.lines).sum::<u64>() >= USAGE_LINES_MAX
+    }
+
+    fn empty_line(&self, subject: &UsageSubject) -> UsageLine {
+        UsageLine { period: self.periods.pending[self.index].period, subject: subject.clone(), ..UsageLine::default() }
+    }
+
+    fn line<S: CatalogRead>(&mut self, draft: &Draft<'_, S>, subject: &UsageSubject) -> Result<&mut UsageLine, Halt> {
+        let mut line = self.empty_line(subject);
+        if !self.lines.contains_key(subject) {
+            if let Some(stored) = draft.get(&usage_line_key(&line.position()))? {
+                line = stored;
+            } else {
+                let account: AccountRow = draft.get(&account_key(&subject.account))?.unwrap_or_default();
+                (line.account_id, line.account_name) = (account.account, account.name);
+                self.periods.pending[self.index].lines += 1;
+            }
+        }
+        Ok(self.lines.entry(subject.clone()).or_insert(line))
+    }
+
+    fn write<S: CatalogRead>(self, draft: &mut Draft<'_, S>) {
+        draft.put(usage_periods_key(), &self.periods);
+        for line in self.lines.values() {
+            draft.put(usage_line_key(&line.position()), line);
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! Builds the row keys of rate limits and usage, in the root shard.
+
+use bytes::Bytes;
+use cairn_types::SessionId;
+
+use super::root::root_key;
+use super::table::Table;
+
+pub fn rate_limits_key() -> Bytes {
+    root_key(Table::RateLimits, &[])
+}
+
+pub fn usage_periods_key() -> Bytes {
+    root_key(Table::UsagePeriods, &[])
+}
+
+/// Returns the key of the line with this [position](crate::rows::UsageLine::position).
+pub fn usage_line_key(position: &str) -> Bytes {
+    root_key(Table::UsageLine, &[position.as_bytes()])
+}
+
+pub fn usage_sender_key(sender: SessionId) -> Bytes {
+    root_key(Table::UsageSender, &[&sender.to_be_bytes()])
+}

@@ -1,0 +1,164 @@
+//! Applies the rate limit of a request's account, and counts the request in the usage of an account and a bucket.
+//!
+//! # Invariants
+//! Strangers cannot use up a limit: only a verified signature counts against it. A signed request is usage of its
+//! signer's account. An anonymous request is usage of the bucket's owner, but only if the bucket has granted access.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use cairn_catalog::rows::{UsageCount, UsageSubject};
+use cairn_http_server::http1::{Pacer, RequestBody};
+use cairn_model::buckets::QualifiedName;
+use cairn_model::rates::Throttle;
+use cairn_model::usage::{Tally, bucket_label};
+use cairn_s3::operation::Operation;
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::BucketName;
+use http::Method;
+use http::header::CONTENT_LENGTH;
+
+use super::incoming::Arrival;
+use super::report::KnownCaller;
+
+/// The state of one request's limit and usage.
+pub(super) struct Metering {
+    kind: UsageCount,
+    bucket: Option<BucketName>,
+    is_download: bool,
+    /// Set for an account with a limit. A read that is served a second time keeps its first verdict.
+    verdict: OnceLock<Result<Arc<Throttle>, S3Error>>,
+    /// Whether an upload was refused after it had waited for its turn.
+    has_missed_turn: AtomicBool,
+    /// Set for an anonymous request: whether the bucket has granted a right.
+    is_granted: OnceLock<Arc<AtomicBool>>,
+    tally: OnceLock<Option<Arc<Tally>>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Accepted,
+    Refused,
+}
+
+impl Metering {
+    /// `operation` is `None` for a request that cannot be parsed.
+    pub(super) fn new(method: &Method, operation: Option<&Operation>) -> Self {
+        let bucket = operation.and_then(Operation::bucket).cloned();
+        let kind = match operation.map_or("", Operation::name) {
+            name if name.starts_with("List") => UsageCount::Lists,
+            _ if bucket.is_none() => UsageCount::Others,
+            name if name == "DeleteObjects" || method == Method::DELETE => UsageCount::Deletes,
+            _ if method.is_safe() => UsageCount::Reads,
+            _ => UsageCount::Writes,
+        };
+        let is_download = matches!(operation, Some(Operation::GetObject(_) | Operation::GetPart(_)));
+        Self {
+            kind,
+            bucket,
+            is_download,
+            verdict: OnceLock::new(),
+            has_missed_turn: AtomicBool::new(false),
+            is_granted: OnceLock::new(),
+            tally: OnceLock::new(),
+        }
+    }
+
+    /// Returns a pacer for a successful answer, if it has an object's bytes. Documents are never slowed, because they
+    /// hold memory that all accounts share.
+    pub(super) fn download_pacer(&self) -> Option<Pacer> {
+        let throttle = self.byte_throttle().filter(|_| self.is_download)?;
+        Some(Pacer::new(throttle))
+    }
+
+    fn byte_throttle(&self) -> Option<Arc<Throttle>> {
+        self.verdict.get()?.as_ref().ok().filter(|throttle| throttle.limits_bytes()).cloned()
+    }
+
+    /// Returns the flag for the access check of an anonymous request.
+    pub(super) fn watch_grants(&self) -> Arc<AtomicBool> {
+        Arc::clone(self.is_granted.get_or_init(Arc::default))
+    }
+
+    /// Judges an anonymous request by its access check, because the status misleads: a 304 is an error here, and
+    /// DeleteObjects succeeds even if every key is denied.
+    pub(super) fn outcome(&self, error: Option<&S3Error>) -> Outcome {
+        let is_accepted = match self.is_granted.get() {
+            Some(is_granted) => {
+                is_granted.load(Ordering::Relaxed) && error.is_none_or(|error| error.code != S3ErrorCode::AccessDenied)
+            }
+            None => error.is_none(),
+        };
+        if is_accepted { Outcome::Accepted } else { Outcome::Refused }
+    }
+
+    pub(super) fn is_throttled(&self) -> bool {
+        self.verdict.get().is_some_and(Result::is_err) || self.has_missed_turn.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn into_tally(self) -> Option<Arc<Tally>> {
+        self.tally.into_inner().flatten()
+    }
+}
+
+impl<'a> Arrival<'a> {
+    /// Counts the request against the limit of the reported caller's account.
+    ///
+    /// # Errors
+    /// `SlowDown`
+    pub(super) fn admit(&self) -> Result<(), S3Error> {
+        let account = self.caller_slot.get().and_then(|known| known.caller.account_id());
+        let Some(throttle) = account.and_then(|account| self.gateway.model().limiter().throttle(account)) else {
+            return Ok(());
+        };
+        let verdict = self.metering.verdict.get_or_init(|| throttle.admit().map(|()| throttle));
+        verdict.as_ref().map(drop).map_err(S3Error::clone)
+    }
+
+    /// Waits for the turn of an admitted upload and slows its body down, if the account's bytes are limited.
+    ///
+    /// # Errors
+    /// `SlowDown`
+    pub(super) async fn pace_upload(&self, body: &mut RequestBody) -> Result<(), S3Error> {
+        let Some(throttle) = self.metering.byte_throttle() else { return Ok(()) };
+        let headers = &self.parts.headers;
+        let length = headers.get(CONTENT_LENGTH).or_else(|| headers.get("x-amz-decoded-content-length"));
+        let length: Option<u64> = length.and_then(|value| value.to_str().ok()?.parse().ok());
+        let turn = Box::pin(throttle.begin_upload(length)).await;
+        self.metering.has_missed_turn.store(turn.is_err(), Ordering::Relaxed);
+        body.slow_down(turn?, Arc::clone(self.connection));
+        Ok(())
+    }
+
+    /// Counts the request as usage, at the first call. Returns the counter for the bytes of its body.
+    pub(super) fn count(&self, outcome: Outcome) -> Option<&'a Arc<AtomicU64>> {
+        let tally = self.metering.tally.get_or_init(|| {
+            let tally = self.gateway.model().meter().tally(self.subject(outcome)?);
+            let caller = &self.caller_slot.get()?.caller;
+            if let Some((id, identity)) = caller.account_id().zip(caller.identity()) {
+                tally.name_account(id, identity.account_name());
+            }
+            tally.add(if self.metering.is_throttled() { UsageCount::Throttled } else { self.metering.kind }, 1);
+            Some(tally)
+        });
+        Some(tally.as_ref()?.counter(UsageCount::ReceivedBytes))
+    }
+
+    fn subject(&self, outcome: Outcome) -> Option<UsageSubject> {
+        let KnownCaller { caller, namespace } = self.caller_slot.get()?;
+        let named = namespace.as_ref().zip(self.metering.bucket.as_ref());
+        let cached = || {
+            let (namespace, name) = named?;
+            self.gateway.buckets().cached(&QualifiedName { namespace: namespace.clone(), name: name.clone() })
+        };
+        let account = match (caller.principal().account(), outcome) {
+            (Some((account, _)), _) => account.clone(),
+            (None, Outcome::Accepted) => cached()?.access.owner.clone(),
+            (None, Outcome::Refused) => return None,
+        };
+        // Invented names of buckets must not become rows.
+        let existing = named.filter(|_| outcome == Outcome::Accepted || cached().is_some());
+        let bucket = existing.map(|(namespace, name)| bucket_label(namespace.as_str(), name)).unwrap_or_default();
+        Some(UsageSubject { account, bucket })
+    }
+}

@@ -1,0 +1,139 @@
+//! Holds accounts to their limits of requests and bytes per second (`docs/internals/design/metering.md`).
+//!
+//! # Invariants
+//! A request uses only this gateway's memory. Limits and shares arrive in the background. While the root shard is
+//! silent, the last known limits stay in force, and each gateway uses an even share.
+
+mod flow;
+mod throttle;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use cairn_catalog::query::GetRateLimits;
+use cairn_catalog::rows::RateLimit;
+use cairn_metadata::limits::DEMAND_LIFETIME;
+use cairn_metadata::rates::{Fractions, RateDemand, RateShares, WHOLE};
+use cairn_metadata::{MetadataError, Route, WriterSession};
+use cairn_runtime::{Clock, boxed};
+use cairn_types::{AccountId, LogIndex};
+use parking_lot::RwLock;
+
+pub use self::throttle::Throttle;
+use crate::limits::{DEMAND_INTERVAL, METERING_CALL_MAX, RATE_LIMITS_INTERVAL};
+use crate::usage::MeteringFormat;
+
+/// The rate limits in one gateway.
+pub struct Limiter {
+    session: WriterSession,
+    format: MeteringFormat,
+    /// The version of the limits. Locked while they are read, so that older limits never replace newer ones.
+    version: tokio::sync::Mutex<LogIndex>,
+    throttles: RwLock<BTreeMap<AccountId, Arc<Throttle>>>,
+    gateways: AtomicU32,
+}
+
+impl Limiter {
+    pub(crate) fn new(session: WriterSession) -> Self {
+        Self {
+            session,
+            format: MeteringFormat::default(),
+            version: tokio::sync::Mutex::default(),
+            throttles: RwLock::default(),
+            gateways: AtomicU32::new(1),
+        }
+    }
+
+    /// Returns the throttle of an account that has a limit.
+    pub fn throttle(&self, account: AccountId) -> Option<Arc<Throttle>> {
+        self.throttles.read().get(&account).cloned()
+    }
+
+    /// Keeps the limits and the shares up to date, until the future is dropped.
+    #[boxed]
+    pub async fn run(&self) {
+        let clock = self.clock();
+        let (mut next_read, mut answered) = (clock.now(), clock.now());
+        loop {
+            if clock.now() >= next_read {
+                next_read = clock.now() + RATE_LIMITS_INTERVAL - DEMAND_INTERVAL / 2;
+                self.refresh().await;
+            }
+            if self.throttles.read().is_empty() {
+                clock.sleep_about(RATE_LIMITS_INTERVAL).await;
+                continue;
+            }
+            if let Some(shares) = self.report_demand().await {
+                answered = clock.now();
+                self.gateways.store(shares.gateways.max(1), Ordering::Relaxed);
+                self.set_shares(&shares.accounts);
+            } else if clock.now() >= answered + DEMAND_LIFETIME {
+                self.set_shares(&BTreeMap::new());
+            }
+            clock.sleep_about(DEMAND_INTERVAL).await;
+        }
+    }
+
+    /// Reads the limits now. After a failure, the known limits stay.
+    #[boxed]
+    pub async fn refresh(&self) {
+        if let Err(error) = self.read_limits(METERING_CALL_MAX).await {
+            tracing::debug!(%error, "cannot read the rate limits; retrying");
+        }
+    }
+
+    /// Reads the limits, and waits at most `patience` for the root shard.
+    #[boxed]
+    pub async fn read_limits(&self, patience: Duration) -> Result<(), MetadataError> {
+        let mut version = self.version.lock().await;
+        let (client, deadline) = (self.session.client(), self.clock().now() + patience);
+        if self.format.is_reached(client, deadline).await? {
+            let limits = client.query(Route::ROOT, GetRateLimits { known: *version }, deadline).await?;
+            if std::mem::replace(&mut *version, limits.version) != limits.version {
+                self.set_limits(&limits.accounts);
+            }
+        }
+        Ok(())
+    }
+
+    fn set_limits(&self, limits: &BTreeMap<AccountId, RateLimit>) {
+        let mut throttles = self.throttles.write();
+        let mut former = std::mem::take(&mut *throttles);
+        for (account, limit) in limits {
+            let new = || Arc::new(Throttle::new(self.clock().clone(), self.even_share()));
+            let throttle = former.remove(account).unwrap_or_else(new);
+            throttle.set_limit(limit);
+            throttles.insert(*account, throttle);
+        }
+        // Running bodies still hold the throttles of removed limits.
+        former.values().for_each(|throttle| throttle.set_limit(&RateLimit::default()));
+    }
+
+    async fn report_demand(&self) -> Option<RateShares> {
+        let mut demand = RateDemand::default();
+        for (account, throttle) in self.throttles.read().iter() {
+            demand.accounts.extend(throttle.take_demand().map(|wanted| (*account, wanted)));
+        }
+        let answer = self.session.renew_with(demand, self.clock().now() + METERING_CALL_MAX).await;
+        answer
+            .inspect_err(|error| tracing::debug!(%error, "cannot get the shares of the rate limits; retrying"))
+            .ok()?
+    }
+
+    fn set_shares(&self, shares: &BTreeMap<AccountId, Fractions>) {
+        for (account, throttle) in self.throttles.read().iter() {
+            throttle.set_share(shares.get(account).copied().unwrap_or_else(|| self.even_share()));
+        }
+    }
+
+    fn even_share(&self) -> Fractions {
+        let share = WHOLE / self.gateways.load(Ordering::Relaxed);
+        Fractions { requests: share, bytes: share }
+    }
+
+    fn clock(&self) -> &Clock {
+        &self.session.client().context().clock
+    }
+}

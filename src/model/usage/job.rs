@@ -1,0 +1,118 @@
+//! The job `usage`: closes each hour, and moves its lines from the root shard into the reserved bucket.
+//!
+//! # Crash
+//! Every step can be repeated, also by two gateways at once: objects are made only from sealed rows, and the rows are
+//! dropped only after all their objects exist.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use cairn_catalog::command::{AddUsage, DropUsage, RecordStorage, SealUsage};
+use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
+use cairn_catalog::query::{GetUsagePeriods, ListUsageLines};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{Hour, PendingPeriod, UsageLine, UsagePeriod};
+use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_metadata::{MetadataError, Route};
+
+use super::archive::Archive;
+use super::{MeteringFormat, deadline, read_storage};
+use crate::Model;
+use crate::limits::USAGE_KEPT_HOURS;
+
+pub struct UsageJob {
+    model: Model,
+    format: MeteringFormat,
+}
+
+#[async_trait]
+impl Job for UsageJob {
+    fn plan(&self) -> Plan {
+        Plan {
+            name: "usage",
+            runs_on: RunsOn::OldestGateway,
+            first_pause: Duration::from_secs(120),
+            pause: Duration::from_secs(60),
+            retry_pause: Duration::from_secs(60),
+            overdue_after: Duration::from_secs(6 * 3_600),
+            busy_percent: 100,
+        }
+    }
+
+    async fn has_work(&self) -> Result<bool, JobError> {
+        Ok(self.format.is_reached(self.model.metadata(), deadline(self.model.metadata())).await?)
+    }
+
+    async fn run(&self, pass: &Pass) -> Result<(), JobError> {
+        if !self.has_work().await? {
+            return Ok(());
+        }
+        let (client, now) = (self.model.metadata(), Hour::of(self.model.context().clock.wall()));
+        let pending = client.query(Route::ROOT, GetUsagePeriods, deadline(client)).await?.pending;
+        // An hour without requests needs a period too, for its storage. A full list refuses, so go on after an error.
+        let begun = match pending.iter().any(|pending| pending.period.hour == now) {
+            true => Ok(()),
+            false => client.submit(Route::ROOT, AddUsage::default(), deadline(client)).await,
+        };
+        // Seal all before writing any. Then storage is sampled on time, even while the disks take no objects.
+        let mut sealed = Vec::new();
+        for pending in pending.iter().filter(|pending| pending.period.hour < now) {
+            sealed.extend(self.seal(pending, now).await?.then_some(pending.period));
+        }
+        for period in sealed {
+            self.archive(period).await?;
+            pass.count("hours closed", 1);
+        }
+        Ok(begun?)
+    }
+}
+
+impl UsageJob {
+    pub fn new(model: Model) -> Self {
+        Self { model, format: MeteringFormat::default() }
+    }
+
+    /// Returns `false` if the hour is not over by the clock of the root shard.
+    async fn seal(&self, pending: &PendingPeriod, now: Hour) -> Result<bool, MetadataError> {
+        let (client, period) = (self.model.metadata(), pending.period);
+        if pending.sealed {
+            return Ok(true);
+        }
+        // The present counters say nothing about an earlier hour.
+        if period.hour.plus(1) == now {
+            self.record_storage(period).await?;
+        }
+        match client.submit(Route::ROOT, SealUsage { period, ..SealUsage::default() }, deadline(client)).await {
+            Err(MetadataError::Refused(Refusal::EntityInUse)) => Ok(false),
+            sealed => sealed.map(|()| true),
+        }
+    }
+
+    async fn record_storage(&self, period: UsagePeriod) -> Result<(), MetadataError> {
+        let (client, mut next) = (self.model.metadata(), Some(String::new()));
+        while let Some(after) = next {
+            let page = read_storage(client, None, &after).await?;
+            let buckets: Vec<_> =
+                page.lines.into_iter().filter_map(|line| Some((line.subject, line.storage?))).collect();
+            for buckets in buckets.chunks(USAGE_LINES_PER_PAGE) {
+                let record = RecordStorage { period, buckets: buckets.to_vec(), ..RecordStorage::default() };
+                client.submit(Route::ROOT, record, deadline(client)).await?;
+            }
+            next = page.next;
+        }
+        Ok(())
+    }
+
+    async fn archive(&self, period: UsagePeriod) -> Result<(), JobError> {
+        let (client, archive) = (self.model.metadata(), Archive::find_or_create(&self.model).await?);
+        archive.expire(period.hour.minus(USAGE_KEPT_HOURS)).await?;
+        let (mut next, end) = (Some(period.prefix()), UsagePeriod { began: period.began.next(), ..period });
+        while let Some(after) = next {
+            let page =
+                client.query(Route::ROOT, ListUsageLines { after, before: end.prefix() }, deadline(client)).await?;
+            next = page.lines.last().filter(|_| page.more).map(UsageLine::position);
+            archive.write(page.lines).await?;
+        }
+        Ok(client.submit(Route::ROOT, DropUsage { period, ..DropUsage::default() }, deadline(client)).await?)
+    }
+}

@@ -1,0 +1,160 @@
+//! Counts requests and bytes in a gateway, and sends the counts to the root shard.
+//!
+//! # Invariants
+//! A count moves from its tally into exactly one numbered batch. A batch is repeated unchanged until the shard
+//! acknowledges it, and the shard ignores numbers that it has seen.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use cairn_catalog::command::{AddUsage, CountList};
+use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
+use cairn_catalog::rows::{UsageCount, UsageSubject};
+use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
+use cairn_runtime::{Instant, boxed};
+use cairn_types::{AccountId, SessionId};
+use parking_lot::Mutex;
+
+use super::{MeteringFormat, deadline};
+use crate::limits::{METERING_CALL_MAX, TALLIES_MAX, USAGE_INTERVAL, USAGE_REPEAT_MAX};
+
+const COUNTS: [UsageCount; 8] = [
+    UsageCount::Reads,
+    UsageCount::Writes,
+    UsageCount::Lists,
+    UsageCount::Deletes,
+    UsageCount::Others,
+    UsageCount::Throttled,
+    UsageCount::ReceivedBytes,
+    UsageCount::SentBytes,
+];
+
+pub struct Meter {
+    client: MetadataClient,
+    sender: SessionId,
+    format: MeteringFormat,
+    tallies: Mutex<BTreeMap<UsageSubject, Arc<Tally>>>,
+    outbox: tokio::sync::Mutex<Outbox>,
+}
+
+/// The unsent counts of one account in one bucket. They are collected for as long as a request holds the tally.
+#[derive(Default)]
+pub struct Tally {
+    counters: [Arc<AtomicU64>; COUNTS.len()],
+    account: OnceLock<(AccountId, String)>,
+}
+
+#[derive(Default)]
+struct Outbox {
+    /// Unacknowledged batches, each with the time at which it was made.
+    batches: VecDeque<(Instant, AddUsage)>,
+    last_batch: u64,
+}
+
+impl Tally {
+    /// Notes the account's id and name, because the account may be deleted before the counts are sent.
+    #[inline]
+    pub fn name_account(&self, id: AccountId, name: &str) {
+        self.account.get_or_init(|| (id, name.to_owned()));
+    }
+
+    #[inline]
+    pub fn add(&self, count: UsageCount, amount: u64) {
+        self.counter(count).fetch_add(amount, Ordering::Relaxed);
+    }
+
+    #[inline]
+    pub fn counter(&self, count: UsageCount) -> &Arc<AtomicU64> {
+        &self.counters[COUNTS.iter().position(|known| *known == count).expect("every count is listed")]
+    }
+
+    fn take(&self) -> CountList {
+        let counts = COUNTS.into_iter().map(|count| (count, self.counter(count).swap(0, Ordering::Relaxed)));
+        let counts = counts.filter(|(_, amount)| *amount > 0).collect();
+        let (account_id, name) = self.account.get().cloned().unzip();
+        CountList { counts, account_id, account_name: name.unwrap_or_default(), ..CountList::default() }
+    }
+}
+
+impl Meter {
+    pub(crate) fn new(session: &WriterSession) -> Self {
+        Self {
+            client: session.client().clone(),
+            sender: session.id(),
+            format: MeteringFormat::default(),
+            tallies: Mutex::default(),
+            outbox: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub fn tally(&self, mut subject: UsageSubject) -> Arc<Tally> {
+        let mut tallies = self.tallies.lock();
+        if tallies.len() >= TALLIES_MAX && !tallies.contains_key(&subject) {
+            subject.bucket.clear();
+        }
+        Arc::clone(tallies.entry(subject).or_default())
+    }
+
+    /// Sends the counts at intervals, until the future is dropped.
+    #[boxed]
+    pub async fn run(&self) {
+        loop {
+            self.client.context().clock.sleep_about(USAGE_INTERVAL).await;
+            if let Err(error) = self.send_all().await {
+                metrics::counter!("cairn_usage_send_failures_total").increment(1);
+                tracing::debug!(%error, "cannot store the counts of usage; retrying");
+            }
+        }
+    }
+
+    /// Sends the counts now, but waits only briefly. Returns whether all are stored.
+    #[boxed]
+    pub async fn flush(&self) -> bool {
+        matches!(self.client.context().clock.within(METERING_CALL_MAX, self.send_all()).await, Ok(Ok(())))
+    }
+
+    /// # Cancel safety
+    /// Cancel-safe: a batch stays in the outbox until it is acknowledged.
+    async fn send_all(&self) -> Result<(), MetadataError> {
+        let mut outbox = self.outbox.lock().await;
+        // During an outage, new counts add up in their tallies, so the outbox stays small.
+        self.empty(&mut outbox).await?;
+        for lines in self.take_lines().chunks(USAGE_LINES_PER_PAGE) {
+            outbox.last_batch += 1;
+            let add = AddUsage {
+                sender: self.sender,
+                batch: outbox.last_batch,
+                lines: lines.to_vec(),
+                ..AddUsage::default()
+            };
+            outbox.batches.push_back((self.client.context().clock.now(), add));
+        }
+        self.empty(&mut outbox).await
+    }
+
+    /// Sends the batches in order. Until an upgrade from format 1 is finished, drops them instead.
+    async fn empty(&self, outbox: &mut Outbox) -> Result<(), MetadataError> {
+        while let Some((made, add)) = outbox.batches.front() {
+            if self.client.context().clock.now() > *made + USAGE_REPEAT_MAX {
+                tracing::warn!("some counts of usage are lost, because the root shard has not taken them for a day");
+            } else if self.format.is_reached(&self.client, deadline(&self.client)).await? {
+                self.client.submit(Route::ROOT, add.clone(), deadline(&self.client)).await?;
+            }
+            outbox.batches.pop_front();
+        }
+        Ok(())
+    }
+
+    fn take_lines(&self) -> Vec<(UsageSubject, CountList)> {
+        let mut lines = Vec::new();
+        self.tallies.lock().retain(|subject, tally| {
+            // Ask this first: a request that ends after `take` may have added more.
+            let is_in_use = Arc::get_mut(tally).is_none();
+            let taken = tally.take();
+            lines.extend((!taken.counts.is_empty()).then(|| (subject.clone(), taken)));
+            is_in_use
+        });
+        lines
+    }
+}

@@ -1,0 +1,108 @@
+//! Reads the catalog's counters of all buckets, page by page.
+
+use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
+use cairn_catalog::query::{BucketUsage, FindAccount, ListAccounts, ListBuckets, ListedBucket, NamedAccount};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{AliasKind, Usage, UsageLine, UsageSubject};
+use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_runtime::{Instant, boxed};
+use cairn_types::BucketId;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::{bucket_label, deadline};
+use crate::limits::{STORAGE_ACCOUNTS_PER_PAGE, STORAGE_QUERIES_IN_FLIGHT};
+
+#[derive(Default)]
+pub struct StoragePage {
+    /// One line for each bucket, without period and counts.
+    pub lines: Vec<UsageLine>,
+    /// The value of `after` for the next page: `BUCKET/ACCOUNT`. The bucket is empty if the account is complete.
+    pub next: Option<String>,
+}
+
+/// Returns the present storage of the buckets of all accounts, or `only` of one. `after` is empty for the first page.
+#[boxed]
+pub async fn read_storage(
+    client: &MetadataClient,
+    only: Option<NamedAccount>,
+    after: &str,
+) -> Result<StoragePage, MetadataError> {
+    let (after_bucket, name) = after.split_once('/').unwrap_or_default();
+    let (accounts, last) = match only {
+        Some(account) => (vec![account], None),
+        None if after_bucket.is_empty() => {
+            let list =
+                ListAccounts { after: name.to_owned(), max: STORAGE_ACCOUNTS_PER_PAGE, ..ListAccounts::default() };
+            let page = client.query(Route::ROOT, list, deadline(client)).await?;
+            let last = page.entries.last().filter(|_| page.more).map(|account| account.row.name.clone());
+            (page.entries, last)
+        }
+        None => (Vec::from_iter(find_account(client, name).await?), Some(name.to_owned())),
+    };
+    let mut lines = Vec::new();
+    for account in &accounts {
+        let list = ListBuckets {
+            namespace: account.row.namespace.clone(),
+            owner: Some(account.id.clone()),
+            after: after_bucket.to_owned(),
+            max: USAGE_LINES_PER_PAGE.saturating_sub(lines.len()).max(1) as u32,
+            ..ListBuckets::default()
+        };
+        let page = client.query(Route::ROOT, list, deadline(client)).await?;
+        let each = stream::iter(page.entries).map(|bucket| line_of(client, account, bucket));
+        lines.extend(each.buffered(STORAGE_QUERIES_IN_FLIGHT).try_collect::<Vec<_>>().await?);
+        if let Some(bucket) = page.next {
+            return Ok(StoragePage { lines, next: Some(format!("{bucket}/{}", account.row.name)) });
+        }
+    }
+    Ok(StoragePage { lines, next: last.map(|name| format!("/{name}")) })
+}
+
+/// Adds up the counters of a bucket over its shards.
+#[boxed]
+pub async fn bucket_usage(
+    client: &MetadataClient,
+    bucket: BucketId,
+    deadline: Instant,
+) -> Result<Usage, MetadataError> {
+    let mut total = Usage::default();
+    for shard in client.shards_of_bucket(bucket, deadline).await? {
+        let found = client.query(Route::Shard(shard), BucketUsage { bucket }, deadline).await?;
+        let part = found.share.unwrap_or_default().usage;
+        total.objects += part.objects;
+        total.versions += part.versions;
+        total.markers += part.markers;
+        total.uploads += part.uploads;
+        total.part_bytes += part.part_bytes;
+        for (sums, classes) in [(&mut total.bytes, part.bytes), (&mut total.tiered_bytes, part.tiered_bytes)] {
+            classes.into_iter().for_each(|(class, bytes)| *sums.entry(class).or_default() += bytes);
+        }
+    }
+    Ok(total)
+}
+
+async fn find_account(client: &MetadataClient, name: &str) -> Result<Option<NamedAccount>, MetadataError> {
+    let find = FindAccount { kind: AliasKind::Name, name: name.to_owned(), ..FindAccount::default() };
+    match client.query(Route::ROOT, find, deadline(client)).await {
+        Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
+        found => Ok(Some(*found?)),
+    }
+}
+
+async fn line_of(
+    client: &MetadataClient,
+    owner: &NamedAccount,
+    listed: ListedBucket,
+) -> Result<UsageLine, MetadataError> {
+    let total = bucket_usage(client, listed.bucket, deadline(client)).await?;
+    Ok(UsageLine {
+        subject: UsageSubject {
+            account: owner.id.clone(),
+            bucket: bucket_label(&listed.row.namespace, &listed.row.name),
+        },
+        account_id: owner.row.account,
+        account_name: owner.row.name.clone(),
+        storage: Some(total),
+        ..UsageLine::default()
+    })
+}
