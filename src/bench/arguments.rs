@@ -34,10 +34,14 @@ pub(crate) enum BenchCommand {
     Replication(ReplicationArguments),
     /// Measure the cost of lifecycle rules: the walk, an expiration, and a move to a tier.
     Lifecycle(LifecycleArguments),
+    /// Measure the cost and the precision of rate limits, and the latency beside a flooding account.
+    Tenants(TenantsArguments),
     /// Measure how long a stop, a failover, a revocation and a renewal take.
     Delays(DelaysArguments),
     /// Measure the same loads with and without TLS, for S3 and between processes.
     Tls(TlsArguments),
+    /// Measure the cost of session tokens, groups and transit keys.
+    Identity(IdentityArguments),
     /// Measure the best rates of this machine's cores and disk.
     Floor(FloorArguments),
 }
@@ -170,6 +174,20 @@ pub(crate) struct ReplicationArguments {
     pub(crate) only: Vec<String>,
 }
 
+/// Measure the cost and the precision of rate limits, and the latency beside a flooding account.
+#[derive(Args)]
+pub(crate) struct TenantsArguments {
+    /// Directory in which the servers' data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub(crate) dir: PathBuf,
+    /// The servers' binary. By default, the running one.
+    #[arg(long)]
+    pub(crate) binary: Option<PathBuf>,
+    /// Seconds for each measurement.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    pub(crate) seconds: u64,
+}
+
 /// Measure how long a stop, a failover, a revocation and a renewal take.
 #[derive(Args)]
 pub(crate) struct DelaysArguments {
@@ -195,6 +213,20 @@ pub(crate) struct TlsArguments {
     pub(crate) binary_without_tls: PathBuf,
     /// Seconds for each of the 16 rows.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) seconds: u64,
+}
+
+/// Measure the cost of session tokens, groups and transit keys.
+#[derive(Args)]
+pub(crate) struct IdentityArguments {
+    /// Directory in which the server's data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub(crate) dir: PathBuf,
+    /// The server's binary. By default, the running one.
+    #[arg(long)]
+    pub(crate) binary: Option<PathBuf>,
+    /// Seconds for each side of a comparison.
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) seconds: u64,
 }
 

@@ -26,8 +26,10 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Healing(arguments) => crate::healing::run(&arguments),
         BenchCommand::Replication(arguments) => crate::replication::run(&arguments),
         BenchCommand::Lifecycle(arguments) => crate::lifecycle::run(&arguments),
+        BenchCommand::Tenants(arguments) => crate::tenants::run(&arguments),
         BenchCommand::Delays(arguments) => crate::delays::run(&arguments),
         BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),
+        BenchCommand::Identity(arguments) => crate::identity::run(&arguments),
         BenchCommand::Floor(arguments) => run_floor(&arguments),
     }
 }
@@ -51,6 +53,7 @@ fn run_one(arguments: &RunArguments) -> Result<()> {
         region: arguments.region.clone(),
         access_key: arguments.access_key.clone(),
         secret_key: SecretKey::new(secret_key(arguments)?),
+        session_token: None,
     };
     let probe = ServerProbe { pid: arguments.pid, metrics: arguments.metrics_url.clone() };
     let load = load_of(arguments)?;

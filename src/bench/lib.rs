@@ -24,8 +24,10 @@ mod delays;
 mod drive;
 #[cfg(test)]
 mod fake_server;
+mod figure;
 mod floor;
 mod healing;
+mod identity;
 mod keys;
 mod lifecycle;
 pub mod limits;
@@ -42,6 +44,7 @@ mod signature;
 mod size;
 mod table;
 mod target;
+mod tenants;
 mod tls_cost;
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::uri_encode;
 use md5::{Digest, Md5};
 use sha2::Sha256;
@@ -153,6 +154,44 @@ impl Worker {
         }
         let body = format!("<LifecycleConfiguration>{rules}</LifecycleConfiguration>");
         expect(&self.configure("lifecycle=", body).await?, 200)
+    }
+
+    /// Assumes a role as `caller`. Signs later requests with the new credentials, and returns them.
+    pub(crate) async fn assume_role(&mut self, caller: &BenchTarget, role: &str) -> Result<BenchTarget> {
+        let role = role.replace(':', "%3A").replace('/', "%2F");
+        let head = Signer::of_service(caller, "sts").sign(&UnsignedRequest {
+            method: "POST",
+            path: "/",
+            query: &format!("Action=AssumeRole&RoleArn={role}&RoleSessionName=bench"),
+            payload: EMPTY_SHA256,
+            decoded_length: None,
+            body_length: 0,
+            extra_headers: "",
+        });
+        let mut request = Pieces::default();
+        request.push(head.bytes);
+        let answer = self.connection.exchange(request, BodyHandling::Keep).await?;
+        expect(&answer, 200)?;
+        let text = String::from_utf8(answer.body)?;
+        let [Some(access_key), Some(secret_key), session_token] =
+            ["AccessKeyId", "SecretAccessKey", "SessionToken"].map(|tag| between(&text, tag).map(str::to_owned))
+        else {
+            bail!("the answer of STS has no credentials");
+        };
+        let session =
+            BenchTarget { access_key, secret_key: SecretKey::new(secret_key), session_token, ..caller.clone() };
+        self.signer = Signer::new(&session);
+        Ok(session)
+    }
+
+    /// Makes a KMS key the bucket's default encryption.
+    pub(crate) async fn set_kms_key(&mut self, key: &str) -> Result<()> {
+        let body = format!(
+            "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
+             <SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>{key}</KMSMasterKeyID>\
+             </ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"
+        );
+        expect(&self.configure("encryption=", body).await?, 200)
     }
 
     /// Counts the versions of the bucket with ListObjectVersions.

@@ -115,6 +115,7 @@ mod tests {
             region: "us-east-1".to_owned(),
             access_key: "a".to_owned(),
             secret_key: SecretKey::new("s".to_owned()),
+            session_token: None,
         })
     }
 

@@ -79,6 +79,7 @@ impl ServerProcess {
         let mut command = Command::new(&self.binary);
         command.arg("admin").args(words).env("CAIRN_ADMIN_ENDPOINT", format!("http://{}", self.admin.address()));
         command.env_remove("CAIRN_CERTIFICATES");
+        command.env("CAIRN_KMS_SECRET", SECRET_KEY);
         // A tier is another server of the benchmark, with the same key pair.
         command.env("CAIRN_TIER_ACCESS_KEY", ACCESS_KEY).env("CAIRN_TIER_SECRET_KEY", SECRET_KEY);
         Ok(command.env("CAIRN_ROOT_ACCESS_KEY", ACCESS_KEY).env("CAIRN_ROOT_SECRET_KEY", SECRET_KEY).output()?)
@@ -208,6 +209,7 @@ fn target_at(endpoint: Endpoint) -> BenchTarget {
         region: "us-east-1".to_owned(),
         access_key: ACCESS_KEY.to_owned(),
         secret_key: SecretKey::new(SECRET_KEY.to_owned()),
+        session_token: None,
     }
 }
 

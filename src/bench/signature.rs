@@ -18,6 +18,8 @@ use crate::target::BenchTarget;
 /// The SHA-256 of an empty body.
 pub(crate) const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
+const TOKEN: &str = "x-amz-security-token";
+
 /// A request to be signed.
 pub(crate) struct UnsignedRequest<'a> {
     /// HTTP method, such as `PUT`.
@@ -47,6 +49,7 @@ pub(crate) struct SignedHead {
 /// Signs requests for one target. Each connection has its own signer.
 pub(crate) struct Signer {
     target: BenchTarget,
+    service: &'static str,
     host: String,
     stamp: Stamp,
     canonical: String,
@@ -63,8 +66,13 @@ struct Stamp {
 
 impl Signer {
     pub(crate) fn new(target: &BenchTarget) -> Self {
-        let stamp = Stamp::at(now_seconds(), target);
+        Self::of_service(target, "s3")
+    }
+
+    pub(crate) fn of_service(target: &BenchTarget, service: &'static str) -> Self {
+        let stamp = Stamp::at(now_seconds(), target, service);
         Self {
+            service,
             host: target.endpoint.host_header(),
             target: target.clone(),
             stamp,
@@ -98,7 +106,7 @@ impl Signer {
 
     fn refresh(&mut self, second: u64) {
         if self.stamp.second != second {
-            self.stamp = Stamp::at(second, &self.target);
+            self.stamp = Stamp::at(second, &self.target, self.service);
         }
     }
 
@@ -115,7 +123,10 @@ impl Signer {
             Some(length) => writeln!(self.canonical, "x-amz-decoded-content-length:{length}"),
             None => Ok(()),
         })
-        .and_then(|()| write!(self.canonical, "\n{}\n{payload}", signed_headers(request)))
+        .and_then(|()| match &self.target.session_token {
+            Some(token) => write!(self.canonical, "{TOKEN}:{token}\n\n{};{TOKEN}\n{payload}", signed_headers(request)),
+            None => write!(self.canonical, "\n{}\n{payload}", signed_headers(request)),
+        })
         .expect("writing to a string does not fail");
         let hash = hex::encode(Sha256::digest(self.canonical.as_bytes()));
         self.stamp.key.sign(format!("AWS4-HMAC-SHA256\n{date_time}\n{}\n{hash}", self.stamp.scope).as_bytes())
@@ -136,17 +147,20 @@ impl Signer {
             write!(head, "x-amz-decoded-content-length: {length}\r\nContent-Encoding: aws-chunked\r\n")?;
         }
         let signed = signed_headers(request);
-        write!(head, "Authorization: AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={signed}, ")?;
-        write!(head, "Signature={signature}\r\n{extra_headers}\r\n")
+        write!(head, "Authorization: AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={signed}")?;
+        match &self.target.session_token {
+            Some(token) => write!(head, ";{TOKEN}, Signature={signature}\r\n{TOKEN}: {token}\r\n{extra_headers}\r\n"),
+            None => write!(head, ", Signature={signature}\r\n{extra_headers}\r\n"),
+        }
     }
 }
 
 impl Stamp {
-    fn at(second: u64, target: &BenchTarget) -> Self {
+    fn at(second: u64, target: &BenchTarget, service: &str) -> Self {
         let date_time = UnixMillis(second * 1_000).to_basic_iso();
         let (date, _) = date_time.split_once('T').expect("a T follows the date");
-        let key = SigningKey::derive(&target.secret_key, date, &target.region, "s3");
-        let scope = format!("{date}/{}/s3/aws4_request", target.region);
+        let key = SigningKey::derive(&target.secret_key, date, &target.region, service);
+        let scope = format!("{date}/{}/{service}/aws4_request", target.region);
         Self { second, date_time, scope, key }
     }
 }
@@ -177,9 +191,10 @@ mod tests {
             region: "us-east-1".to_owned(),
             access_key: "AKIAIOSFODNN7EXAMPLE".to_owned(),
             secret_key: SecretKey::new("wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY".to_owned()),
+            session_token: None,
         };
         let mut signer = Signer::new(&target);
-        signer.stamp = Stamp::at(1_369_353_600, &target);
+        signer.stamp = Stamp::at(1_369_353_600, &target, "s3");
         let request = UnsignedRequest {
             method: "GET",
             path: "/",
@@ -201,9 +216,10 @@ mod tests {
             region: "us-east-1".to_owned(),
             access_key: "AKIAIOSFODNN7EXAMPLE".to_owned(),
             secret_key: SecretKey::new("wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY".to_owned()),
+            session_token: None,
         };
         let mut signer = Signer::new(&target);
-        signer.stamp = Stamp::at(1_369_353_600, &target);
+        signer.stamp = Stamp::at(1_369_353_600, &target, "s3");
         let seed = "4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9";
         let first = signer.sign_chunk(seed, &hex::encode(Sha256::digest(vec![b'a'; 65_536])));
         assert_eq!(first, "ad80c730a21e5b8d04586a2213dd63b9a0e99e0e2307b0ade35a65485a288648");

@@ -19,6 +19,7 @@ pub(crate) struct BenchTarget {
     pub(crate) region: String,
     pub(crate) access_key: String,
     pub(crate) secret_key: SecretKey,
+    pub(crate) session_token: Option<String>,
 }
 
 /// Host and port of an endpoint.

@@ -20,6 +20,7 @@ fn target(server: &FakeServer) -> BenchTarget {
         region: "us-east-1".to_owned(),
         access_key: "key".to_owned(),
         secret_key: SecretKey::new("secret".to_owned()),
+        session_token: None,
     }
 }
 

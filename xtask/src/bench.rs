@@ -16,8 +16,8 @@ use crate::run::{Profile, binary};
 /// The library of releases. The prebuilt one computes its checksums in software.
 const ROCKSDB: RocksDb = RocksDb::Own(Architecture::HOST);
 
-/// Builds the binary and runs six benchmarks: the standard table, healing, replication, lifecycle, delays and TLS. If
-/// there are `arguments`, runs only `cairn bench table`, with these arguments.
+/// Builds the binary and runs all benchmarks. If there are `arguments`, runs only `cairn bench table`, with these
+/// arguments.
 pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     packages::ensure_build()?;
     let binary = binary(places, &ROCKSDB, Profile::Release)?;
@@ -32,7 +32,9 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "healing", &directory, &[])?;
     measure(&binary, "replication", &directory, &[])?;
     measure(&binary, "lifecycle", &directory, &[])?;
+    measure(&binary, "tenants", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
+    measure(&binary, "identity", &directory, &[])?;
     let without_tls = binary_without_tls(places, &binary)?.display().to_string();
     measure(&binary, "tls", &directory, &["--binary-without-tls".to_owned(), without_tls])
 }
