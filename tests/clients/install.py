@@ -24,6 +24,7 @@ GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 MC_DIRECTORY = CACHE / "mc"
 SEAWEEDFS_DIRECTORY = CACHE / "seaweedfs"
+VAULT_DIRECTORY = CACHE / "vault"
 DUCKDB_DIRECTORY = CACHE / "duckdb"
 OPENTOFU_DIRECTORY = CACHE / "opentofu"
 OLD_BOTO3_DIRECTORY = CACHE / "old-boto3"
@@ -89,6 +90,7 @@ def main(parts):
     failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
     failed += install_seaweedfs() if "faults" in parts else []
+    failed += install_vault() if {"core", "faults"} & set(parts) else []
     failed += install_kubernetes() if "kubernetes" in parts else []
     for failure in failed:
         print(f"install: {failure}", file=sys.stderr)
@@ -147,6 +149,14 @@ def install_seaweedfs():
         return []
     create = ["micromamba", "create", "-q", "-y", "-p", SEAWEEDFS_DIRECTORY, "--override-channels", "-c", "conda-forge"]
     return [] if succeeds([*create, "seaweedfs"], HERE) else ["SeaweedFS could not be installed"]
+
+
+def install_vault():
+    """Installs Vault from conda-forge. Without micromamba, its tests are skipped. Returns error texts."""
+    if (VAULT_DIRECTORY / "bin" / "vault").exists() or not shutil.which("micromamba"):
+        return []
+    create = ["micromamba", "create", "-q", "-y", "-p", VAULT_DIRECTORY, "--override-channels", "-c", "conda-forge"]
+    return [] if succeeds([*create, "vault=1.21"], HERE) else ["Vault could not be installed"]
 
 
 def install_python_packages(requirements, directory):

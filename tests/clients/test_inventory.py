@@ -227,6 +227,18 @@ def test_a_refusing_destination_is_named_and_stops_nothing_else(server):
     assert [row["Key"] for row in wait_for_report(s3, closed, f"{source}/denied").rows()] == ["kept"]
 
 
+def test_a_report_into_a_full_bucket_names_the_quota(server):
+    s3 = server.s3()
+    source, full = new_bucket(s3), new_bucket(s3)
+    allow_reports(s3, full, source)
+    admin_cli(server).call("quota", "set", "--bucket", full, "--objects", "0")
+    put_inventory(s3, source, "all", full)
+    jobs = walk(server)
+    admin_cli(server).call("quota", "unset", "--bucket", full)
+    assert f"all to {full}: QuotaExceeded" in jobs
+    assert source not in walk(server)
+
+
 @pytest.mark.heavy
 def test_the_commands_of_the_reference_order_a_report(server):
     s3 = server.s3()

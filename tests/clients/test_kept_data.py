@@ -5,7 +5,7 @@ The tests read them with this build, and with the stand-in: a build for tests th
 import pytest
 
 from harness.errors import refused
-from harness.kept_data import FOLDER, LARGE, complete_upload, describe, kept_tier, restore
+from harness.kept_data import FOLDER, LARGE, complete_upload, describe, kept_tier, kept_vault, restore
 from harness.kept_identities import check_identities
 from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
 from harness.waiting import wait_until
@@ -39,7 +39,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
         own_server.start()
     newest = FORMATS[-1] + (release is STAND_IN)
     wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}")
-    with kept_tier(own_server):
+    with kept_tier(own_server), kept_vault(own_server):
         assert_everything_works(own_server.s3(), expected)
     check_identities(own_server)
 
@@ -49,6 +49,9 @@ def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finish
     assert_everything_works(own_cluster.start().s3(), expected)
     assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("job", "list")
     assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("group", "create", "staff")
+    assert "upgrade finish" in own_cluster.admin.refusal("quota", "set", "--bucket", "versions", "--bytes", "1")
+    for words in (["usage"], ["limit", "set", "--account", "root", "--requests", "1"]):
+        assert "cairn cluster upgrade finish" in own_cluster.admin.refusal(*words)
 
 
 def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):

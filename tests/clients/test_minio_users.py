@@ -60,6 +60,14 @@ def test_a_set_up_script_runs_twice_and_is_undone(server, links, tmp_path, progr
     assert json.loads(mc("user svcacct info local app-reader --json"))["parentUser"] == "app"
     assert "app-reader" in mc("user svcacct ls local app") and "app-reader" in mc("accesskey ls local app")
 
+    for line, expected in [
+        ("set local/uploads --size 1kB", (1_000, "QuotaExceeded")),
+        ("clear local/uploads", (0, None)),
+    ]:
+        shown = run([*manual.BASH, f"mc quota {line} >&2; mc quota info local/uploads --json"], environment).stdout
+        code = code_of(server.s3().put_object, Bucket="uploads", Key=program, Body=bytes(1_001))
+        assert (json.loads(shown).get("quota", 0), code) == expected
+
     mc("group add local staff app")
     mc("policy attach local consoleAdmin --group staff")
     assert both() == ("rwl", "rl")

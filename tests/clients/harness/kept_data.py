@@ -19,11 +19,13 @@ from .processes import run
 from .releases import format_of
 from .signing import sha256_hex
 from .tiers import add_tier, fill_bucket, objects_in, small_server, wait_for_counts
+from .vault import running_vault
 from .waiting import wait_until
 
 FOLDER = Path(__file__).parent.parent / "kept_data"
 DISK_COUNT = 4  # the fewest disks on which objects are cut into several data fragments
 TIER_FILE = "tier.json"  # in the archive: the objects on the store's tier
+TRANSIT_FILE = "transit-key"  # in the archive: a backup of the key in the store's Vault
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
 ENCRYPTIONS = {
     "plain": {},
@@ -108,6 +110,21 @@ def protect_by_default(store):
         wait_for_replica(store, {"Bucket": "originals", "Key": key})
 
 
+def set_quotas(store):
+    """Stores a bucket that has filled its quota, and a quota for the account that owns all buckets."""
+    s3 = store.s3()
+    s3.create_bucket(Bucket="bounded")
+    store.admin.command("quota", "set", "--account", "root", "--bytes", "1TiB", "--buckets", "1000")
+    store.admin.command("quota", "set", "--bucket", "bounded", "--bytes", "1MiB", "--objects", "1")
+    s3.put_object(Bucket="bounded", Key="only", Body=SMALL)
+
+
+def meter(store):
+    """Stores a rate limit that no test reaches, and the usage of the requests so far."""
+    store.admin.command("limit", "set", "--account", "root", "--requests", "100000", "--bytes", "10GiB")
+    assert any(line["writes"] for line in store.admin.show("usage")["usage"])
+
+
 def age(store, tier):
     """Stores lifecycle rules, a pool with a version, and a tier. In a single server, the rules then move one version to
     the pool and two to the tier. The cluster has no replicator, so there the rules stay due."""
@@ -159,6 +176,32 @@ def kept_tier(store):
         fill_bucket(tier.s3(), "tier", objects)
         store.admin.command("tier", "set", "cold", "--url", tier.endpoint)
         store.admin.command("job", "resume", "tiers")
+        yield
+
+
+def guard_with_vault(store, vault):
+    """Stores a key service, a transit key, and an object that has moved from SSE-S3 to that key."""
+    vault.engine("kept", exportable=True, allow_plaintext_backup=True)
+    vault.connect(store, "kept")
+    key = store.admin.show("kms", "create", "guarded", "--transit", "key")
+    s3, at = store.s3(), {"Bucket": "encrypted", "Key": "transit/moved"}
+    s3.put_object(**at, Body=LARGE, **ENCRYPTIONS["managed"])
+    s3.update_object_encryption(**at, ObjectEncryption={"SSEKMS": {"KMSKeyArn": key["arn"]}})
+    # Otherwise the unpacked store would call Vault's old port.
+    store.admin.command("job", "pause", "kms-services")
+    (store.directory / TRANSIT_FILE).write_text(vault.call("kept/backup/key", "GET")["data"]["backup"])
+
+
+@contextmanager
+def kept_vault(store):
+    """Serves the key service of an unpacked, running store, if it has one."""
+    if not (file := store.directory / TRANSIT_FILE).exists():
+        yield
+        return
+    with running_vault(store.directory / "vault") as vault:
+        vault.engine("kept")
+        vault.call("kept/restore/key", backup=file.read_text(), force=True)
+        vault.connect(store, "kept", verb="set")
         yield
 
 
@@ -239,13 +282,16 @@ def restore(store, folder, replicator_count=0):
     return json.loads((folder / f"{store.kind}.json").read_text())
 
 
-def keep(store, tier):
+def keep(store, tier, vault):
     """Fills a new store, and writes its archive and its description."""
     fill(shrink(store).start().s3())
     replicate(store)
     protect_by_default(store)
+    set_quotas(store)
+    meter(store)
     age(store, tier)
     keep_identities(store)
+    guard_with_vault(store, vault)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()
@@ -262,7 +308,7 @@ def keep(store, tier):
     (folder / f"{store.kind}.json").write_text(json.dumps(seen, indent=1) + "\n")
     # Leave out the ballast files, which only reserve disk space, and RocksDB's text logs.
     options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--directory", store.directory]
-    names = [path.relative_to(store.directory) for path in paths] + [TIER_FILE, IDENTITIES_FILE]
+    names = [path.relative_to(store.directory) for path in paths] + [TIER_FILE, IDENTITIES_FILE, TRANSIT_FILE]
     run(["tar", "--create", "--file", folder / f"{store.kind}.tar.xz", *options, *names])
     print(f"wrote the {store.kind} in {folder}")
 
@@ -272,8 +318,8 @@ def main():
         with tempfile.TemporaryDirectory() as directory:
             store = kind(Path(directory).resolve())
             try:
-                with empty_tier(store) as tier:
-                    keep(store, tier)
+                with empty_tier(store) as tier, running_vault(store.directory / "vault") as vault:
+                    keep(store, tier, vault)
             finally:
                 store.close()
 
