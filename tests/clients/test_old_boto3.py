@@ -11,8 +11,9 @@ from harness.places import CACHE, CHECKOUT
 
 PACKAGES = CACHE / "old-boto3"
 # These files need a second gateway or the admin port, and the inner run gets only one S3 endpoint.
-NEED_MORE_THAN_S3 = {"test_cached_buckets.py", "test_guards.py"}
-FILES = [*sorted(CORE_ON_A_CLUSTER - NEED_MORE_THAN_S3), "test_tagging.py", "test_lenience.py"]
+NEED_MORE_THAN_S3 = {"test_cached_buckets.py", "test_guards.py", "test_iam.py"}
+CORE = [entry for entry in CORE_ON_A_CLUSTER if entry.partition("::")[0] not in NEED_MORE_THAN_S3]
+FILES = [*sorted(CORE), "test_tagging.py", "test_lenience.py"]
 FILES_WITH_MANY_CLIENTS = ["test_lifecycle.py", "test_sdks.py"]
 
 # The tests that use parameters which came after boto3 1.34.
