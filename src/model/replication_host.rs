@@ -259,6 +259,7 @@ fn default_key_failed(error: S3Error) -> SiteError {
         S3ErrorCode::KmsDisabledException | S3ErrorCode::KmsInvalidStateException => {
             SiteError::refused(DESTINATION_KEYS.unusable, message)
         }
+        _ if Vault::is_service_outage(&error) => SiteError::refused(DESTINATION_KEYS.unusable, message),
         _ => SiteError::Unavailable(message),
     }
 }

@@ -20,6 +20,7 @@ from harness.regions import admin_environment, administer, wait_for_object
 from harness.tiers import small_server
 from harness.vault import running_vault
 from harness.waiting import wait_until
+from test_replica_defaults import encrypt
 
 pytestmark = pytest.mark.xdist_group("vault")
 
@@ -361,6 +362,10 @@ def test_a_carried_transit_key_waits_for_the_service_of_the_other_region(vault, 
     wait_until(lambda: "DstKmsKeyNotFound" in str(administer(east, "replication", "failures", "photos")), "a refusal")
     assert f"KMS key '{name}'" in str(own_regions.verify("photos"))
     assert name not in AdminCli(west).text("kms", "list", *of)
+    assert not own_regions.verify("photos", "--repair")["equal"]
+    team = AdminCli(east).account("team")
+    administer(east, "region", "carry", "west", "--accounts", "team")
+    assert team.client(west).list_buckets()["Buckets"] == []
 
     vault.connect(west, name, *SHORT_CACHE)
     wait_for_read(there, name, "ok")
@@ -388,6 +393,21 @@ def test_a_carried_transit_key_waits_for_the_service_of_the_other_region(vault, 
     wait_until(lambda: administer(west, "kms", "show", name, *of)["version"] == 2, "the rotation arrives")
     vault.call(f"{name}/keys/key/config", min_decryption_version=2)
     assert administer(west, "kms", "service", "check", name)["working_keys"] == 1
+
+
+@pytest.mark.faults
+def test_a_version_is_set_aside_while_the_default_key_of_its_destination_is_sealed(vault, own_regions, name):
+    own_regions.link().replicate("photos")
+    east, west = own_regions.east, own_regions.west
+    vault.connect(west, name, *SHORT_CACHE)
+    encrypt(west.s3(), "photos", create_key(west, name)["arn"])
+    put(west.s3(), name)
+    with vault.sealed():
+        wait_for_read(west.s3(), name, "ServiceUnavailable")
+        east.s3().put_object(Bucket="photos", Key="plain", Body=BODY)
+        failures = ["replication", "failures", "photos"]
+        wait_until(lambda: "DstKmsKeyInvalidState" in str(administer(east, *failures)), "the version is set aside")
+    wait_for_read(west.s3(), "plain", "ok")
 
 
 @pytest.mark.faults

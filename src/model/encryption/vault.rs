@@ -22,6 +22,8 @@ use crate::cluster_key::ClusterKey;
 use crate::kms::{KeyError, KeyId, KeyService, TransitError, WrappedKey};
 use crate::log_and_convert;
 
+const KEY_SERVICE_OF: &str = "The key service of";
+
 #[derive(Clone, Debug)]
 pub struct NewEncryption {
     /// The encryption as the object's row stores it, with the wrapped data key.
@@ -93,6 +95,11 @@ impl Vault {
             }
         }
         Ok(NewEncryption { row, key })
+    }
+
+    /// Returns whether an error of [`Vault::encrypt`] is the outage of a key service, which leaves other keys usable.
+    pub(crate) fn is_service_outage(error: &S3Error) -> bool {
+        error.code == S3ErrorCode::ServiceUnavailable && error.message.starts_with(KEY_SERVICE_OF)
     }
 
     /// Returns the data key of an existing object or upload; `None` if it is not encrypted. `by` is the account that
@@ -230,7 +237,7 @@ fn key_failed(error: &KeyError, arn: &str) -> S3Error {
             (S3ErrorCode::KmsDisabledException, format!("{arn} is disabled in its key service."))
         }
         KeyError::Transit(TransitError::Unavailable { .. }) | KeyError::SlowService(_) => {
-            (S3ErrorCode::ServiceUnavailable, format!("The key service of {arn} is unavailable."))
+            (S3ErrorCode::ServiceUnavailable, format!("{KEY_SERVICE_OF} {arn} is unavailable."))
         }
         other => return log_and_convert(other),
     };

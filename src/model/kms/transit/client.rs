@@ -31,6 +31,8 @@ pub(super) struct TransitClient {
     /// Locked during a login, so that concurrent calls share it.
     login: Mutex<Option<Login>>,
     calls: Semaphore,
+    /// After a timeout, calls fail at once until this time. So a caller with many keys waits only once.
+    silent_until: parking_lot::Mutex<Option<Instant>>,
 }
 
 /// The result of the last login. A failure is remembered too, so that many keys do not cause many attempts.
@@ -78,7 +80,7 @@ impl TransitClient {
         // Calls are rare, and a new connection finds the active node after a failover.
         let http = HttpClient::new(context, endpoint, timeouts, Reuse::Never);
         let calls = Semaphore::new(TRANSIT_CALLS_MAX);
-        Ok(Self { name: name.to_owned(), row, secret, http, login: Mutex::new(None), calls })
+        Ok(Self { name: name.to_owned(), row, secret, http, login: Mutex::new(None), calls, silent_until: None.into() })
     }
 
     pub(super) async fn encrypt(&self, key: &str, plain: &[u8]) -> Result<Bytes, TransitError> {
@@ -114,12 +116,19 @@ impl TransitClient {
 
     /// Runs `work` within the limits of time and concurrency.
     async fn bounded<T>(&self, work: impl Future<Output = Result<T, TransitError>>) -> Result<T, TransitError> {
+        let (clock, began) = (self.http.clock(), self.http.clock().now());
+        let timed_out = || Err(self.unavailable(format!("no answer within {TRANSIT_WAIT_MAX:?}")));
+        if self.silent_until.lock().is_some_and(|until| began < until) {
+            return timed_out();
+        }
         let in_turn = Box::pin(async {
             let _permit = self.calls.acquire().await;
             work.await
         });
-        let result = self.http.clock().within(TRANSIT_WAIT_MAX, in_turn).await;
-        let result = result.unwrap_or_else(|_| Err(self.unavailable(format!("no answer within {TRANSIT_WAIT_MAX:?}"))));
+        let result = clock.within(TRANSIT_WAIT_MAX, in_turn).await.unwrap_or_else(|_| timed_out());
+        if result.is_err() && clock.now() >= began + TRANSIT_WAIT_MAX {
+            *self.silent_until.lock() = Some(clock.now() + *TRANSIT_RETRY_PAUSES.start());
+        }
         metrics::counter!("cairn_kms_service_calls_total").increment(1);
         metrics::counter!("cairn_kms_service_failed_calls_total").increment(u64::from(result.is_err()));
         result
@@ -292,4 +301,27 @@ async fn read_pod_token(path: PathBuf) -> io::Result<Zeroizing<String>> {
     let text = Zeroizing::new(files::blocking(read).await??);
     let is_token = text.starts_with("eyJ") && text.split('.').count() == 3;
     if is_token { Ok(text) } else { Err(io::Error::other("the file holds no service-account token")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_runtime::sim::SimWorld;
+
+    use super::{Context, TRANSIT_RETRY_PAUSES, TRANSIT_WAIT_MAX, TransitClient, TransitService, Zeroizing};
+
+    #[test]
+    fn many_calls_in_a_row_wait_only_once_for_a_hanging_service() {
+        SimWorld::run(1, |_| async {
+            let context = Context::current();
+            let row = TransitService { url: "http://127.0.0.1:8200".to_owned(), ..TransitService::default() };
+            let client = TransitClient::new(&context, "vault", row, Zeroizing::default()).unwrap();
+            let began = context.clock.now();
+            for _ in 0..10 {
+                assert!(client.bounded::<()>(std::future::pending()).await.is_err());
+            }
+            assert!(context.clock.now() < began + 2 * TRANSIT_WAIT_MAX);
+            context.clock.sleep(*TRANSIT_RETRY_PAUSES.start()).await;
+            assert!(client.bounded(async { Ok(()) }).await.is_ok());
+        });
+    }
 }

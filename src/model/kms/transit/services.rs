@@ -124,7 +124,7 @@ impl TransitServices {
     }
 
     async fn client(&self, name: &str) -> Result<Arc<TransitClient>, KeyError> {
-        let missing = || TransitError::unavailable(name, "add it in this region with `cairn admin kms service add`");
+        let missing = || TransitError::unavailable(name, "add it in each region with `cairn admin kms service add`");
         self.client_of(self.list().await?.iter().find(|service| service.name == name).ok_or_else(missing)?)
     }
 

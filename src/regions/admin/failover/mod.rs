@@ -65,13 +65,22 @@ pub(super) async fn carry_accounts(
     accounts: &[AccountReference],
 ) -> Result<(), AdminError> {
     let peer = PeerRegion::new(&by.model, region.cluster);
+    let mut carried = Vec::new();
     for reference in accounts {
         let account = by.account(Some(reference)).await?;
         require_no_earlier_replicas(by, &account, region.cluster).await?;
+        carried.push(account.id.clone());
         peer.carry(account).await?;
     }
-    if !accounts.is_empty() {
-        peer.ask_to_pull().await?;
+    if !carried.is_empty()
+        && let Err(error) = peer.ask_to_pull().await
+    {
+        // The other region pulls all carried accounts, so the error may be about another one.
+        for id in &carried {
+            if !peer.differences(id).await.is_ok_and(|differences| differences.pending.is_empty()) {
+                return Err(error.into());
+            }
+        }
     }
     Ok(())
 }

@@ -177,8 +177,12 @@ impl Perform for VerifyIdentities {
         for region in regions {
             let mut found = failover::identity_differences(model, &bucket.row.owner, region).await?;
             if self.repair && !found.is_empty() {
-                failover::repair_identities(model, region).await?;
+                let repaired = failover::repair_identities(model, region).await;
                 found = failover::identity_differences(model, &bucket.row.owner, region).await?;
+                // The repair covers all carried accounts, so its error may be about another one.
+                if !found.is_empty() {
+                    found.extend(repaired.err().map(|error| error.to_string()));
+                }
             }
             differences.extend(found);
             for there in self.routes.among(model, enabled_destinations(&bucket, region)).await? {
