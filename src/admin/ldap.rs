@@ -160,6 +160,7 @@ impl SetLdap {
                 && is_filter(&search.filter)
                 && marks.iter().any(|mark| search.filter.contains(mark))
         };
+        let login = self.users.filter.split(['(', ')']).find(|part| part.contains("%s")).unwrap_or_default();
         Some(match url.as_ref().and_then(Uri::scheme_str) {
             Some("ldaps") if self.plain => "--plain needs a URL with ldap://",
             scheme if !matches!(scheme, Some("ldap" | "ldaps")) => {
@@ -169,6 +170,7 @@ impl SetLdap {
                 "--bind-dn and --bind-password-file need each other"
             }
             _ if !names_user(&self.users, &["%s"]) => "users need a base, and a filter with %s such as (uid=%s)",
+            _ if login.contains('*') => "the first comparison with %s gives the user's name, so it must have no *",
             _ if !self.groups.iter().all(|groups| names_user(groups, &["%s", "%d"])) => {
                 "groups need a base, and a filter with %d or %s such as (member=%d)"
             }

@@ -31,14 +31,14 @@ def authority(tmp_path_factory):
 
 
 @pytest.fixture
-def slapd(tmp_path, authority):
+def slapd(request, tmp_path, authority):
     slapd = Slapd(tmp_path, authority)
+    request.addfinalizer(slapd.daemon.kill)
     slapd.alice = slapd.user("alice")
     slapd.editors = slapd.group("editors", slapd.alice)
     slapd.password_file = tmp_path / "ldap-password"
     slapd.password_file.write_text(f"{READER_PASSWORD}\r\n")
-    yield slapd
-    slapd.daemon.kill()
+    return slapd
 
 
 def connect(store, slapd, *options):
@@ -95,7 +95,7 @@ def test_a_user_who_leaves_a_group_or_the_directory_loses_those_rights(server, s
 def test_no_spelling_of_a_name_escapes_a_deny(server, slapd):
     filters = ["--user-filter", "(|(uid=%s)(mail=%s))", "--group-filter", "(memberUid=%s)"]
     tenant, bob = connect(server, slapd, slapd.url, "--plain", *filters), slapd.user("Bob")
-    slapd.change(bob, "changetype: modify", "add: mail", "mail: b@example.org")
+    slapd.change(bob, "changetype: modify", "add: mail", "mail: b@example.org", "-", "add: uid", "uid: Alias")
     guests = slapd.change(f"cn=guests,{GROUPS}", "objectClass: posixGroup", "gidNumber: 1", "memberUid: Bob")
     tenant.policy("guest", deny("s3:PutObject", Condition={"StringEquals": {"aws:username": "bob"}}))
     admin_cli(server).call("ldap", "attach", "readwrite", "--dn", bob)
@@ -104,6 +104,18 @@ def test_no_spelling_of_a_name_escapes_a_deny(server, slapd):
         assert tenant.rights(sign_in(server, name)) == "rl", name
     with pytest.raises(Refused, match="name a user or a group"):
         admin_cli(server).call("ldap", "attach", "guest", "--dn", PEOPLE)
+
+
+def test_a_user_needs_a_login_name_of_its_own(server, slapd):
+    connect(server, slapd, slapd.url, "--plain", "--user-filter", "(|(mail=%s)(uid=%s))")
+    assert refusal(server, "alice", "wrong") == refusal(server, "alice", USER_PASSWORD) == (403, "AccessDenied")
+    mail = ["changetype: modify", "add: mail", "mail: a@example.org"]
+    slapd.change(slapd.alice, *mail)
+    assert sign_in(server).token
+    slapd.change(slapd.user("twin"), *mail)
+    assert refusal(server, "alice", USER_PASSWORD) == (403, "AccessDenied")
+    with pytest.raises(Refused, match="must have no"):
+        connect(server, slapd, slapd.url, "--plain", "--user-filter", "(mail=%s@*)")
 
 
 def test_bad_names_and_passwords_are_refused(server, slapd):

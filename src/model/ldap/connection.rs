@@ -97,8 +97,22 @@ async fn converse(
     let found = search(&mut ldap, &settings.user_base, Scope::Subtree, &filter, login.attribute).await?;
     let [SearchEntry { dn, attrs, .. }] = &found[..] else { return Ok(None) };
     let names: BTreeSet<_> = attrs.values().flatten().filter_map(|value| login.name_in(value)).collect();
-    let unreadable = || DirectoryError(format!("it does not show the attribute {} of the user", login.attribute));
-    let user_name = (*names.first().ok_or_else(unreadable)?).to_owned();
+    let Some(user_name) = login.main_name(dn, &names) else {
+        let error = DirectoryError(format!("it does not show the attribute {} of the user", login.attribute));
+        if !matches!(inquiry, Inquiry::SignIn { .. }) {
+            return Err(error);
+        }
+        // An error would tell a caller without the password that the user exists.
+        tracing::warn!(%error, "a user of the directory cannot sign in");
+        return Ok(None);
+    };
+    // Two users with one name would share the rights of `${aws:username}`.
+    let by_name = settings.user_filter.replace("%s", &ldap_escape(user_name.as_str()));
+    if by_name != filter
+        && search(&mut ldap, &settings.user_base, Scope::Subtree, &by_name, ONLY_THE_NAME).await?.len() != 1
+    {
+        return Ok(None);
+    }
     let mut groups = Vec::new();
     if !settings.group_base.is_empty() {
         let filters: String = names.iter().map(|name| group_filter(settings, name, dn)).collect();
@@ -132,6 +146,13 @@ impl<'a> LoginAttribute<'a> {
         let (attribute, pattern) = filter.split(['(', ')']).find(|part| part.contains("%s"))?.split_once('=')?;
         let (prefix, suffix) = pattern.split_once("%s")?;
         Some(Self { attribute: attribute.split(':').next()?, prefix, suffix })
+    }
+
+    /// Chooses among the names of an entry. Prefers the one in `dn`, so that a new alias does not rename the user.
+    fn main_name(&self, dn: &str, names: &BTreeSet<&str>) -> Option<String> {
+        let own = dn.split([',', '+']).next().and_then(|part| self.name_in(part.split_once('=')?.1));
+        let in_dn = names.iter().find(|name| own.is_some_and(|own| own.eq_ignore_ascii_case(name)));
+        in_dn.or_else(|| names.first()).map(|name| (*name).to_owned())
     }
 
     fn name_in<'v>(&self, value: &'v str) -> Option<&'v str> {

@@ -127,10 +127,14 @@ class Slapd:
         (folder / "slapd.conf").write_text("\n".join([*lines, f"rootpw {READER_PASSWORD}", ""]))
         command = ["/usr/sbin/slapd", "-d", "0", "-f", folder / "slapd.conf", "-h", f"{self.url} {self.tls_url}"]
         self.daemon = Daemon(command, folder / "slapd.log", clean_environment())
-        wait_until(lambda: self.daemon.require_running() and self.is_up(), "slapd answers")
-        self.change(SUFFIX, "objectClass: domain")
-        for dn in (PEOPLE, GROUPS):
-            self.change(dn, "objectClass: organizationalUnit")
+        try:
+            wait_until(lambda: self.daemon.require_running() and self.is_up(), "slapd answers")
+            self.change(SUFFIX, "objectClass: domain")
+            for dn in (PEOPLE, GROUPS):
+                self.change(dn, "objectClass: organizationalUnit")
+        except BaseException:
+            self.daemon.kill()
+            raise
 
     def is_up(self) -> bool:
         return run(["ldapwhoami", "-x", "-H", self.url], check=False).returncode == 0
