@@ -307,7 +307,7 @@ impl FromIterator<Action> for ActionSet {
 }
 
 /// Returns the actions that `text` names. For example, `s3:List*` names all listings.
-pub(crate) fn actions_matching(text: &str) -> ActionSet {
+pub fn actions_matching(text: &str) -> ActionSet {
     if !text.contains(['*', '?']) {
         return Action::parse(text).into_iter().collect();
     }

@@ -27,7 +27,7 @@ mod principal;
 mod public_access;
 
 pub use acl::{Acl, AclError, AclTarget};
-pub use action::{Action, ActionScope, ActionSet};
+pub use action::{Action, ActionScope, ActionSet, actions_matching};
 pub use arn::BucketRef;
 pub use condition_key::{ConditionKey, Fact, KeyGroup};
 pub use context::{NoContext, RequestContext, Value, Values};

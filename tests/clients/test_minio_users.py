@@ -87,6 +87,8 @@ def test_a_set_up_script_runs_twice_and_is_undone(server, links, tmp_path, progr
     made = json.loads(mc("accesskey create local app --expiry-duration 23h60m --json"))
     assert "app" in mc(f"accesskey info local {made['accessKey']}")
     assert rights(server, made["accessKey"], made["secretKey"]) == "rw"
+    (tmp_path / "twice.json").write_text(policy(allow("s3:*")).replace('"Effect"', '"Effect": "Deny", "Effect"'))
+    mc("user svcacct edit local app-reader --policy twice.json", fails=True)
     mc("user svcacct rm local app-reader")
     assert "detach it" in mc("policy rm local app-files", fails=True)
     for line in ("user rm local app", "group rm local staff", "policy rm local app-files"):
@@ -122,6 +124,30 @@ def test_a_service_account_cannot_get_around_its_policy_or_expiry(server):
     s3.create_bucket(Bucket="closed")
     server.s3().put_bucket_policy(Bucket="closed", Policy=policy(deny("s3:*", "arn:aws:s3:::closed", Principal="*")))
     assert code_of(s3.delete_bucket_policy, Bucket="closed") == "AccessDenied"
+
+
+def test_every_form_of_a_deny_covers_versions(server):
+    admin, keys = minio_admin(server), Keys("keeper", "secret-of-keeper")
+    admin.user_add(keys.access_key, keys.secret_key)
+    admin.policy_add("keeping", policy={"Statement": [deny("s3:PutObject")]})
+    admin.policy_set("readwrite,keeping", user="keeper")
+    s3, from_outside = keys.client(server), {"NotIpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
+    for call, statement in [
+        (s3.delete_object, [deny("s3:DeleteObject"), deny("s3:*", Condition=from_outside)]),
+        (s3.delete_object, [deny("s3:deleteobject")]),
+        (s3.get_object, [deny("s3:*Object")]),
+        (s3.delete_object, deny("s3:DeleteObject")),
+        (s3.delete_object_tagging, [deny("s3:DeleteObjectTagging")]),
+    ]:
+        server.s3().put_object(Bucket="uploads", Key="kept")
+        admin.policy_add("keeping", policy={"Statement": statement})
+        assert code_of(s3.list_objects_v2, Bucket="uploads") is None
+        assert code_of(call, Bucket="uploads", Key="kept", VersionId="null") == "AccessDenied", statement
+
+
+def test_minio_py_gets_a_service_account_without_choosing_its_keys(server):
+    made = json.loads(minio_admin(server).add_service_account())["credentials"]
+    assert rights(server, made["accessKey"], made["secretKey"]) == "rwl"
 
 
 def test_only_administrators_may_call(server):

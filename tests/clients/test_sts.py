@@ -133,11 +133,22 @@ def test_a_revoked_session_cannot_renew_itself_at_any_gateway(tenant):
     assert code_of(renew, RoleSessionName="after") == "InvalidToken"
 
 
+def test_a_caller_that_has_just_lost_its_key_or_right_gets_no_session_at_any_gateway(tenant):
+    role, ann = tenant.role("worker", allow("*")), tenant.user("ann", allow("sts:*"))
+    clients = [keys.client(tenant.store, "sts", gateway=-1) for keys in (ann, tenant.assume(role))]
+    asked = {"RoleArn": role, "RoleSessionName": "next"}
+    assert [code_of(sts.assume_role, **asked) for sts in clients] == [None, None]
+    tenant.iam.delete_access_key(UserName="ann", AccessKeyId=ann.access_key)
+    tenant.iam.put_role_policy(RoleName="worker", PolicyName="stop", PolicyDocument=policy(deny("*")))
+    assert [code_of(sts.assume_role, **asked) for sts in clients] == ["InvalidAccessKeyId", "AccessDenied"]
+
+
 def test_a_policy_that_misspells_a_role_or_provider_is_refused(tenant):
     role = tenant.role("Worker", Path="/team/")
     session = f"arn:aws:sts::{tenant.account.account_id}:assumed-role/Worker"
     tenant.set_bucket_policy(deny("s3:*", tenant.objects, Principal={"AWS": [role, f"{session}/work"]}))
-    for arn in (tenant.arn("role/Worker"), role.lower(), session):
+    with_path = session.replace("/Worker", "/team/Worker/work")
+    for arn in (tenant.arn("role/Worker"), role.lower(), f"{role} ", session, with_path):
         with refused(400, "MalformedPolicy"):
             tenant.set_bucket_policy(deny("s3:*", tenant.objects, Principal={"AWS": arn}))
         assert code_of(tenant.role, name="next", trust=trusting(arn)) == "MalformedPolicyDocument"
@@ -149,6 +160,10 @@ def test_the_placeholder_role_of_minio_gives_the_own_rights_unless_denied(tenant
     ann, bob = tenant.user("ann", allow("s3:GetObject")), tenant.user("bob", deny("sts:*"))
     assert tenant.rights(tenant.assume("arn:xxx:xxx:xxx:xxxx", ann)) == "r"
     assert code_of(tenant.assume, role="arn:xxx:xxx:xxx:xxxx", by=bob) == "AccessDenied"
+    keeping = tenant.assume("arn:x:ignored:by:minio:", Policy=policy(allow("s3:*"), deny("s3:DeleteObject")))
+    version = {"Bucket": tenant.bucket, "Key": "file", "VersionId": "null"}
+    assert tenant.rights(keeping) == "rwl"
+    assert code_of(keeping.client(tenant.store).delete_object, **version) == "AccessDenied"
 
 
 def test_bad_parameters_get_their_errors_and_a_large_token_fits(tenant):

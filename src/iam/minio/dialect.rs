@@ -1,7 +1,7 @@
 //! Translates a policy that was written for MinIO. It never adds a right.
 
 use cairn_model::admin::AdminError;
-use cairn_policy::{DialectWarning, IdentityPolicy, PolicyError, dialect_warnings};
+use cairn_policy::{DialectWarning, IdentityPolicy, PolicyError, actions_matching, dialect_warnings};
 use serde_json::{Map, Value, json};
 
 type Statement = Map<String, Value>;
@@ -18,21 +18,30 @@ pub(super) fn in_own_dialect(name: &str, document: &[u8]) -> Result<String, Admi
         }
         Err(_) => text = changed(&text, mend_grammar),
     }
-    for warning in dialect_warnings(text.as_bytes()) {
-        if let DialectWarning::VersionsNotDenied { denied, missing } = warning {
-            text = changed(&text, |statement| deny_too(statement, denied, missing));
-        }
-    }
+    let text = with_versions_denied(text);
     for warning in dialect_warnings(text.as_bytes()) {
         tracing::warn!(policy = name, warning = warning.to_string(), "a policy means less than on MinIO");
     }
     Ok(text)
 }
 
+/// Extends each `Deny` to the actions for versions, which it covers on MinIO.
+pub(crate) fn with_versions_denied(mut text: String) -> String {
+    for warning in dialect_warnings(text.as_bytes()) {
+        if let DialectWarning::VersionsNotDenied { denied, missing } = warning {
+            text = changed(&text, |statement| deny_too(statement, denied, missing));
+        }
+    }
+    text
+}
+
 fn changed(text: &str, change: impl Fn(&mut Statement)) -> String {
     let mut policy: Value = serde_json::from_str(text).unwrap_or_default();
-    let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
-    statements.filter_map(Value::as_object_mut).for_each(change);
+    let statements = match policy.get_mut("Statement") {
+        Some(Value::Array(all)) => all.as_mut_slice(),
+        one => one.map(std::slice::from_mut).unwrap_or_default(),
+    };
+    statements.iter_mut().filter_map(Value::as_object_mut).for_each(change);
     policy.to_string()
 }
 
@@ -56,7 +65,9 @@ fn mend_grammar(statement: &mut Statement) {
 
 fn deny_too(statement: &mut Statement, denied: &str, missing: &str) {
     let mut named = actions(statement);
-    if statement.get("Effect").is_some_and(|effect| effect == "Deny") && named.contains(&denied) {
+    let covers =
+        |name: &str| named.iter().any(|text| actions_matching(text).iter().any(|action| action.as_str() == name));
+    if statement.get("Effect").is_some_and(|effect| effect == "Deny") && covers(denied) && !covers(missing) {
         named.push(missing);
         let named = json!(named);
         statement.insert("Action".to_owned(), named);

@@ -6,7 +6,7 @@
 //! is known to be an administrator, and only one at a time.
 
 pub mod cipher;
-mod dialect;
+pub(crate) mod dialect;
 mod policies;
 mod quota;
 mod service_accounts;

@@ -5,11 +5,13 @@ use cairn_model::admin::{AdminError, Entity};
 use cairn_model::identity::{ChosenPair, KeyPair};
 use cairn_policy::IdentityPolicy;
 use cairn_s3::header::parse_iso_date;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::dialect::in_own_dialect;
 use super::{Call, Outcome, chosen, is_enabled};
+use crate::json_text::without_white_space;
 use crate::limits::NARROWING_CHARACTERS_MAX;
 use crate::store::HolderKind::User;
 use crate::store::{check_description, check_size};
@@ -19,11 +21,13 @@ use crate::store::{check_description, check_size};
 #[serde(default, rename_all = "camelCase")]
 struct Settings {
     target_user: String,
+    #[serde(deserialize_with = "text_or_null")]
     access_key: String,
-    #[serde(alias = "newSecretKey")]
+    #[serde(alias = "newSecretKey", deserialize_with = "text_or_null")]
     secret_key: String,
+    /// `Value` would hide a repeated key, and with it perhaps a `Deny`.
     #[serde(alias = "newPolicy")]
-    policy: Value,
+    policy: Option<Box<RawValue>>,
     #[serde(alias = "newName")]
     name: String,
     #[serde(alias = "newDescription")]
@@ -31,6 +35,10 @@ struct Settings {
     #[serde(alias = "newExpiration")]
     expiration: Option<String>,
     new_status: String,
+}
+
+fn text_or_null<'de, D: Deserializer<'de>>(reader: D) -> Result<String, D::Error> {
+    Option::deserialize(reader).map(Option::unwrap_or_default)
 }
 
 impl Call<'_> {
@@ -79,8 +87,8 @@ impl Call<'_> {
         let (id, mut settings) = (self.parameter("accessKey"), self.document::<Settings>()?);
         let mut row = self.service_account(id).await?;
         let mut service = row.service.take().unwrap_or_default();
-        if settings.policy == json!({}) {
-            (settings.policy, service.policy) = (Value::Null, String::new());
+        if settings.policy.take_if(|policy| without_white_space(policy.get()) == "{}").is_some() {
+            service.policy.clear();
         }
         row.service = Some(self.changed(service, &settings)?);
         if !settings.secret_key.is_empty() {
@@ -98,8 +106,8 @@ impl Call<'_> {
     }
 
     fn changed(&self, mut service: ServiceAccount, settings: &Settings) -> Result<ServiceAccount, AdminError> {
-        if !settings.policy.is_null() {
-            service.policy = in_own_dialect("of a service account", settings.policy.to_string().as_bytes())?;
+        if let Some(policy) = &settings.policy {
+            service.policy = in_own_dialect("of a service account", without_white_space(policy.get()).as_bytes())?;
             check_size(&service.policy, NARROWING_CHARACTERS_MAX, "the policy of a service account")?;
             IdentityPolicy::parse(service.policy.as_bytes()).map_err(AdminError::BadPolicy)?;
         }

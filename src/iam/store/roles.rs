@@ -1,7 +1,7 @@
 //! The settings that only roles have, and the look-up of roles and users by their ARNs.
 
 use cairn_model::Model;
-use cairn_model::admin::AdminError;
+use cairn_model::admin::{AdminError, RoleName};
 use cairn_policy::{KeptPolicy, KeptUser, NamedPrincipal, PolicyError, TrustPolicy};
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
@@ -68,14 +68,17 @@ pub async fn find_role(model: &Model, arn: &str) -> Result<Option<(Transaction, 
     find_at(model, HolderKind::Role, arn).await
 }
 
-/// Returns whether an ARN has the name of an existing role, but matches none of its sessions: the path or the case
-/// differs, or the name of the session is missing. A `Deny` for it would never apply.
+/// Returns whether an ARN of a role is malformed, or names an existing role but matches none of its sessions: the
+/// path or the case differs, or the name of the session is missing. A `Deny` for it would never apply.
 #[boxed]
 pub async fn is_misspelled_role(model: &Model, arn: &str) -> Result<bool, AdminError> {
     let fields: Vec<_> = arn.splitn(6, ':').collect();
     let [_, _, _, _, account, resource] = fields[..] else { return Ok(false) };
     let parts: Vec<_> = resource.split('/').collect();
     let (["role", .., name] | ["assumed-role", name, ..]) = parts[..] else { return Ok(false) };
+    if (parts[0] == "assumed-role" && parts.len() > 3) || RoleName::parse(name).is_err() {
+        return Ok(true);
+    }
     let store = match Transaction::of(model, account).await {
         Err(AdminError::NotFound(_)) => return Ok(false),
         store => store?,

@@ -20,6 +20,7 @@ use crate::Iam;
 use crate::call::QueryCall;
 use crate::json_text::without_white_space;
 use crate::limits::{MINIO_SESSION_SECONDS_MAX, SESSION_POLICY_CHARACTERS_MAX, SESSION_SECONDS_MIN};
+use crate::minio::dialect::with_versions_denied;
 use crate::store::Transaction;
 
 type Answer = Result<XmlWriter, S3Error>;
@@ -120,7 +121,9 @@ impl Sts<'_> {
                 return Err(S3ErrorCode::PackedPolicyTooLarge.into());
             }
             IdentityPolicy::parse(document.as_bytes()).map_err(AdminError::BadPolicy)?;
-            token.policy = without_white_space(document);
+            let text = without_white_space(document);
+            // Only MinIO's actions take a policy for a session without a name.
+            token.policy = if token.name.is_empty() { with_versions_denied(text) } else { text };
         }
         let arns = self.call.parameters.fields("PolicyArns", ".arn")?;
         if arns.len() > POLICIES_PER_USER_MAX {

@@ -13,13 +13,13 @@ use crate::store::{Holder, Transaction, add_tags, find_role, has_key, provider_n
 
 const SESSION_NAME: &str = "RoleSessionName";
 const SESSION_NAME_MAX: usize = 64;
-/// The AWS CLI requires a role, so MinIO's manual gives it this one.
-const NO_ROLE: &str = "arn:xxx:xxx:xxx:xxxx";
+/// The AWS CLI requires a role, so scripts for MinIO give it one such as `arn:xxx:xxx:xxx:xxxx`.
+const NO_ROLE_PREFIX: &str = "arn:x";
 
 impl Sts<'_> {
     pub(super) async fn assume_role(self) -> Answer {
         let (caller, parameters) = (self.call.signer()?, self.call.parameters);
-        let Some(arn) = parameters.nonempty("RoleArn").filter(|arn| *arn != NO_ROLE) else {
+        let Some(arn) = parameters.nonempty("RoleArn").filter(|arn| !arn.starts_with(NO_ROLE_PREFIX)) else {
             return self.assume_own_rights().await;
         };
         if caller.is_service_account() {
@@ -38,10 +38,8 @@ impl Sts<'_> {
         // A missing role gets the same answer as one that does not trust the caller.
         let found = find_role(&self.iam.model, arn).await?.filter(|_| !is_federated);
         let (store, role) = found.ok_or_else(|| denial(caller.permissions(), Action::AssumeRole, arn))?;
-        if let Some(own) = caller.token() {
-            // This must follow the role's read, or a revoked session could get the new count of revocations.
-            self.iam.model.identities().confirm(own).await?;
-        }
+        // This must follow the role's read, or a revoked caller could get the new count of revocations.
+        let caller = self.iam.model.identities().confirm(caller).await?;
         let mut values = self.call.values();
         values.parameters.push(("ExternalId", parameters.get("ExternalId")));
         let asked = AskedSession { store, role, token };

@@ -41,7 +41,7 @@ pub struct Identity {
     namespace: Namespace,
     /// The stored key, or the key that asked for the token.
     key: Option<Arc<StoredKey>>,
-    session: Option<Arc<Session>>,
+    pub(super) session: Option<Arc<Session>>,
 }
 
 struct StoredKey {

@@ -8,10 +8,13 @@ use crate::action::{Action, ActionScope, ActionSet, actions_matching};
 use crate::pattern::Glob;
 
 /// Actions that also cover versions on MinIO, each with the action that AWS uses for versions.
-const VERSION_ACTIONS: [(Action, Action); 3] = [
+const VERSION_ACTIONS: [(Action, Action); 6] = [
     (Action::GetObject, Action::GetObjectVersion),
     (Action::DeleteObject, Action::DeleteObjectVersion),
     (Action::ListBucket, Action::ListBucketVersions),
+    (Action::GetObjectTagging, Action::GetObjectVersionTagging),
+    (Action::PutObjectTagging, Action::PutObjectVersionTagging),
+    (Action::DeleteObjectTagging, Action::DeleteObjectVersionTagging),
 ];
 
 /// A part of a valid policy that does less than it seems to.
@@ -95,20 +98,20 @@ fn uncovered_bucket(statements: &[Json], statement: &Json, action: &str) -> Opti
     })
 }
 
-/// Warns if `statement` denies an action such as `s3:DeleteObject`, and no statement denies the action for versions on
-/// the same resources. An `Allow` is not looked for, because it may be in another policy of the user.
+/// Warns if `statement` denies an action such as `s3:DeleteObject`, and no statement denies the action for versions in
+/// the same cases. An `Allow` is not looked for, because it may be in another policy of the user.
 fn undenied_versions(statements: &[Json], statement: &Json) -> Vec<DialectWarning> {
     let denies = |one: &Json, action: Action| is_deny(one) && actions_of(one).contains(action);
     let names = |other: &Json, resource: &str| texts(other, "Resource").any(|text| Glob::parse(text).matches(resource));
-    let has_same_resources = |other: &Json| {
+    let applies_too = |other: &Json| {
         other.items_of("NotResource") == statement.items_of("NotResource")
             && texts(statement, "Resource").all(|resource| names(other, resource))
+            && (other.items_of("Condition").is_empty()
+                || other.items_of("Condition") == statement.items_of("Condition"))
     };
     let mut warnings = Vec::new();
     for (plain, versioned) in VERSION_ACTIONS {
-        if denies(statement, plain)
-            && !statements.iter().any(|other| denies(other, versioned) && has_same_resources(other))
-        {
+        if denies(statement, plain) && !statements.iter().any(|other| denies(other, versioned) && applies_too(other)) {
             warnings.push(DialectWarning::VersionsNotDenied { denied: plain.as_str(), missing: versioned.as_str() });
         }
     }

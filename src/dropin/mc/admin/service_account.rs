@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use cairn_policy::{IdentityPolicy, PolicyError};
 use cairn_runtime::Context;
 use cairn_s3::header::parse_iso_date;
 use cairn_text::text_file;
@@ -96,6 +97,12 @@ impl Settings {
     /// Returns the given settings under these names.
     fn json(self, names: [&str; 5]) -> Result<Value> {
         let policy = self.policy.as_deref().map(text_file::read).transpose()?;
+        // `Value` would hide a repeated key from the server.
+        if let Some(Err(error @ PolicyError::Json { .. })) =
+            policy.as_ref().map(|text| IdentityPolicy::parse_inline(text.as_bytes()))
+        {
+            return Err(error.into());
+        }
         let policy =
             policy.as_deref().map(serde_json::from_str::<Value>).transpose().context("the policy is not JSON")?;
         let from_now =

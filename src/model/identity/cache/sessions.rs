@@ -35,10 +35,18 @@ impl Identities {
         identity.check_usable(token, self.0.context.clock.wall()).map(|()| identity)
     }
 
-    /// Checks with the catalog, and not with the cache, that the source of a token still exists and is not revoked.
-    pub async fn confirm(&self, token: &Token) -> Result<(), S3Error> {
-        let (subject, deadline) = (subject_of(token), self.0.context.clock.now() + IDENTITY_FIRST_WAIT_MAX);
-        self.look_up(&subject, deadline).await.map(drop).map_err(|error| error.refusal(&subject))
+    /// Returns the caller as the catalog has it now, without the cache. Fails if its credentials have ended.
+    pub async fn confirm(&self, caller: &Identity) -> Result<Identity, S3Error> {
+        let of_key = || Subject::Key(caller.key().expect("a caller has a token or a key").id.clone());
+        let (subject, clock) = (caller.token().map_or_else(of_key, subject_of), &self.0.context.clock);
+        let source = self.look_up(&subject, clock.now() + IDENTITY_FIRST_WAIT_MAX).await;
+        let source = source.map_err(|error| error.refusal(&subject))?;
+        let fresh = match &caller.session {
+            Some(session) => source.in_session(session),
+            None => (source.key() == caller.key()).then(|| Identity::clone(&source)),
+        };
+        let fresh = fresh.ok_or_else(|| LookupError::Unknown.refusal(&subject))?;
+        fresh.check_usable(None, clock.wall()).map(|()| fresh)
     }
 
     async fn find_session(&self, id: &str, text: &str) -> Result<Arc<Identity>, S3Error> {
