@@ -162,8 +162,8 @@ def token_environment(web, provider, tmp_path):
     """An environment without an access key."""
     (tmp_path / "token").write_text(provider.token() + "\n")
     variables = {"AWS_ROLE_ARN": web.web_role, "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token")}
-    variables |= {"AWS_ENDPOINT_URL": web.store.endpoint, "AWS_REGION": web.store.region}
-    return clean_environment(HOME=str(tmp_path), **variables)
+    variables |= dict.fromkeys(["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_STS"], web.store.endpoint)
+    return clean_environment(HOME=str(tmp_path), AWS_REGION=web.store.region, **variables)
 
 
 def test_awscli_signs_in_with_a_token_file(web, token_environment):
