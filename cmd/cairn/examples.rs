@@ -161,10 +161,10 @@ const EXAMPLES: &[&str] = &[
     "cairn bench healing --dir /srv/bench",
     "cairn bench replication --dir /srv/bench",
     "cairn bench lifecycle --dir /srv/bench",
-    "cairn bench tenants --dir /mnt/disk/bench",
+    "cairn bench tenants --dir /srv/bench",
     "cairn bench delays --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",
-    "cairn bench transit --dir /srv/bench",
+    "cairn bench identity --dir /srv/bench",
     "cairn bench floor --dir /srv/bench",
     "cairn completions bash",
 ];
