@@ -237,6 +237,7 @@ def test_quotas_follow_a_carried_account(own_regions):
     for holder in (["--account", "shop"], ["--bucket", "photos"]):
         with pytest.raises(Refused, match="home is region east"):
             quota(west, "unset", *holder)
+    own_regions.wait_in_step("photos")
     administer(east, "region", "handover", "west")
     assert not fits(abroad, "photos", "key", 0)
     quota(west, "unset", "--bucket", "photos")
