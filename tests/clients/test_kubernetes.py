@@ -118,9 +118,9 @@ def test_the_chart_installs_one_storage_pod_on_each_machine_in_its_zone(lab, cai
 def test_a_pod_signs_in_with_the_token_of_its_service_account(lab, cairn):
     number = cairn.show("account", "create", "sales", "--email", "sales@example.org")["account_id"]
     names = {"501627895812": number, "https://s3.example.org": cairn.endpoint, "example.org/backup": PAUSE_IMAGE}
-    old_gateways = set(cairn.pods("gateway"))
+    old = cairn.uids()
     cairn.shell(manual.block("Pods", replace=names))
-    lab.wait(lambda: not old_gateways & set(cairn.pods("gateway")), "all gateways have the new setting")
+    assert not old & cairn.uids(), "a pod lacks the new setting"
     # No image here has an SDK, so the pod borrows the Python of the tests.
     spec = yaml.safe_load(manual.block("Pods", language="yaml", replace=names))
     for index, path in enumerate(filter(os.path.exists, {"/usr", "/lib", "/lib64", sys.prefix, sys.base_prefix})):
