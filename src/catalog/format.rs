@@ -58,6 +58,9 @@ pub const QUOTA_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, the cluster stores the progress of jobs, lifecycle rules, inventories, pools and tiers.
 pub const LIFECYCLE_FORMAT: FormatNumber = FormatNumber(2);
 
+/// The first format with event targets, bucket logs, websites, domains, and readers of other kinds than replication.
+pub const EVENTS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, accounts have groups, roles, inline policies, boundaries, providers and service accounts.
 pub const IAM_FORMAT: FormatNumber = FormatNumber(2);
 
