@@ -96,6 +96,7 @@ actions! {
         PutBucketLogging "s3:PutBucketLogging";
         GetBucketNotification "s3:GetBucketNotification";
         PutBucketNotification "s3:PutBucketNotification";
+        ListenBucketNotification "s3:ListenBucketNotification";
         GetBucketWebsite "s3:GetBucketWebsite";
         PutBucketWebsite "s3:PutBucketWebsite";
         DeleteBucketWebsite "s3:DeleteBucketWebsite";

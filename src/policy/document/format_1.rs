@@ -47,7 +47,8 @@ fn text_of_format_2(statement: &Json) -> Option<&str> {
 fn new_bucket_action(statement: &Json) -> Option<&str> {
     statement.items_of("Principal").iter().chain(statement.items_of("NotPrincipal")).next()?;
     let actions = statement.items_of("Action").iter().chain(statement.items_of("NotAction"));
-    actions.filter_map(Json::as_text).find(|text| actions_matching(text).iter().eq([Action::UpdateObjectEncryption]))
+    let is_new = |action| matches!(action, Action::UpdateObjectEncryption | Action::ListenBucketNotification);
+    actions.filter_map(Json::as_text).find(|text| actions_matching(text).iter().all(is_new))
 }
 
 fn is_new_key(name: &str) -> bool {
