@@ -113,6 +113,13 @@ pub const LANES: u8 = 8;
 /// Maximum number of readers of one feed, which is the number of destinations of one bucket. AWS allows 28.
 pub const READERS_PER_BUCKET_MAX: usize = 32;
 
+/// Maximum number of a feed's subscribers of one kind: the targets of a bucket, or the gateways that watch it. Each adds
+/// about 20 bytes to a row that every write rewrites.
+pub const SUBSCRIBERS_PER_KIND_MAX: usize = 64;
+
+/// Longest name of a subscriber, in bytes. The name can hold the URL of a webhook.
+pub const SUBSCRIBER_NAME_BYTES_MAX: usize = 2_048;
+
 /// A command deletes up to this many feed rows one by one. If there are more, it deletes them all as one range. Ranges
 /// must stay rare, because each deleted range slows down the key-value engine's reads until its next flush to disk.
 pub const FEED_ROW_DELETES_MAX: u64 = 3_072;

@@ -104,10 +104,18 @@ pub enum Bug {
     FreedBeforeReadBack,
     /// An expiration leaves no removal row, so a repair brings the version back.
     ExpiredVersionRepaired,
+    /// The cursor of a lane passes an event before the target has taken it.
+    CursorBeforeEvent,
+    /// An event that its target has refused is sent again after the later events of its lane.
+    RetryOvertaken,
+    /// The reader of a new notification rule is added after the client has got its answer.
+    EventMissedAfterRule,
+    /// A retry writes the lines of a journal into a second log object.
+    JournalLineWrittenTwice,
 }
 
 impl Bug {
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 45] = [
         Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
@@ -149,6 +157,10 @@ impl Bug {
         Self::UsageCountedTwice,
         Self::FreedBeforeReadBack,
         Self::ExpiredVersionRepaired,
+        Self::CursorBeforeEvent,
+        Self::RetryOvertaken,
+        Self::EventMissedAfterRule,
+        Self::JournalLineWrittenTwice,
     ];
 
     /// Returns whether this bug is active on this thread.

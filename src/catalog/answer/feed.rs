@@ -25,8 +25,8 @@ use crate::query::{
 };
 use crate::reply::Refusal;
 use crate::rows::{
-    FeedMark, FeedPosition, FeedRow, FeedState, Gap, ReaderId, ReaderRow, SetAsideRow, ShareRow, ShareState,
-    VersionRow, lane_of,
+    FeedMark, FeedPosition, FeedRow, FeedState, Gap, ReaderId, ReaderKind, ReaderRow, SetAsideRow, ShareRow,
+    ShareState, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, required_row};
 
@@ -104,10 +104,11 @@ pub(super) fn readers<S: CatalogRead>(
     for (key, row) in found {
         let bucket = bucket_of_reader_key(&key).ok_or_else(|| contradiction(&key, "the key names no bucket"))?;
         let share: ShareRow = required_row(state, &share_key(shard.shard, bucket))?;
-        let Some(feed) = share.feed.filter(|_| share.state == ShareState::Open) else { continue };
+        let is_listed = share.state == ShareState::Open || row.kind == ReaderKind::Notification;
+        let Some(feed) = share.feed.filter(|_| is_listed) else { continue };
         readers.push(ListedReader {
             bucket,
-            id: ReaderId::of(&row.destination),
+            id: row.id(),
             lag: lag(&row, &feed, |sequence| feed_row(state, shard.shard, bucket, sequence))?,
             row,
             head: feed.head,
@@ -248,9 +249,14 @@ fn may_include(gap: Gap, mark: FeedMark) -> bool {
     (gap.first..=gap.last).contains(&mark.sequence) || (gap.first == 0 && mark.written_under <= gap.after_config)
 }
 
-/// Reads the share of a bucket. Refuses if the shard does not know the bucket, or the bucket is sealed for deletion.
+/// Reads the share of a bucket. Refuses if the shard does not know the bucket, or the bucket is sealed for deletion
+/// and sends no events.
 fn open_share<S: CatalogRead>(state: &S, shard: &ShardContext, bucket: BucketId) -> Result<ShareRow, Halt> {
     let row: Option<ShareRow> = read_row(state, &share_key(shard.shard, bucket))?;
+    let row = match row {
+        Some(row) if row.feed.as_ref().is_some_and(|feed| feed.notifiers().next().is_some()) => return Ok(row),
+        row => row,
+    };
     // Pass the share's own configuration version, so that `check_share` never refuses because of an outdated version.
     let version = row.as_ref().map(|row| row.config_version).unwrap_or_default();
     Ok(check_share(row, bucket, version)?)

@@ -79,18 +79,34 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
     let shard = draft.shard.shard;
     for bucket in &command.buckets {
         let key = share_key(shard, *bucket);
-        let Some(row) = draft.get::<ShareRow>(&key)? else { continue };
+        let Some(mut row) = draft.get::<ShareRow>(&key)? else { continue };
         if row.state != ShareState::Sealed {
             // This bucket is not deleted. Skip it and go on: the seals of the other buckets must still be removed.
             continue;
         }
-        delete_feed(draft, *bucket, &row);
-        quota::forget_share(draft, &row)?;
-        draft.delete(key);
+        match row.feed.as_mut().filter(|feed| feed.rows() > 0 && feed.notifiers().next().is_some()) {
+            Some(feed) => {
+                feed.outlives_bucket = true;
+                draft.put(key, &row);
+            }
+            None => delete_share(draft, *bucket, &row)?,
+        }
     }
     if command.deleted > forgotten(draft)? {
         draft.put(forgotten_key(shard), &ForgottenBucketsRow { deleted: command.deleted });
     }
+    Ok(())
+}
+
+/// Deletes all that the shard keeps of a deleted bucket.
+pub(super) fn delete_share<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    bucket: BucketId,
+    row: &ShareRow,
+) -> Result<(), Halt> {
+    delete_feed(draft, bucket, row);
+    quota::forget_share(draft, row)?;
+    draft.delete(share_key(draft.shard.shard, bucket));
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::key_edit::{KeyEdit, OldBody, find_older};
 use super::lock::{Bypass, check_removable};
-use super::multipart::{end_upload, open_upload};
+use super::multipart::{end_upload, open_upload, upload_event};
 use super::share::Share;
 use crate::command::{Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, KeyScope};
 use crate::keys::version_key;
@@ -168,6 +168,8 @@ pub(super) fn expire_uploads<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
             Some(_) if draft.now < due.due => ActionOutcome::NotDue,
             Some(row) => {
                 end_upload(draft, &mut share, &scope, due.upload, &row, NumberSet::default())?;
+                share.cause = Some(LifecycleCause::Expiration);
+                share.feed_upload(draft, || upload_event(&scope, due.upload, FeedEvent::UploadAborted));
                 ActionOutcome::Aborted
             }
         });

@@ -4,7 +4,7 @@
 //! # Invariants
 //! E9: a feed has a row for every change after its slowest cursor. A cursor moves past a change in only three cases:
 //! the change was delivered, the change was set aside, or the reader is marked as having a *gap*. A gap means that both
-//! buckets must be compared to find the missing changes.
+//! buckets must be compared to find the missing changes. A subscriber gets a *loss* instead, which counts the changes.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -17,6 +17,7 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::readers::{ReaderEdit, count_set_aside, uncount_set_aside};
 use super::share::Share;
+use super::subscribers;
 use crate::command::{AdvanceReader, CutFeed};
 use crate::format::SECOND_COPY_FORMAT;
 use crate::keys::{feed_key, set_aside_key};
@@ -24,7 +25,9 @@ use crate::limits::{
     FAILURE_REASON_BYTES_MAX, FEED_ROW_DELETES_MAX, LANES, SET_ASIDE_PER_COMMAND_MAX, SET_ASIDE_PER_READER_MAX,
 };
 use crate::reply::Refusal;
-use crate::rows::{Cursor, FeedPosition, FeedRow, FeedTotals, Gap, GapCause, ReaderRow, SetAsideReason, SetAsideRow};
+use crate::rows::{
+    Cursor, FeedPosition, FeedRow, FeedTotals, Gap, GapCause, Loss, ReaderRow, SetAsideReason, SetAsideRow,
+};
 use crate::state::{CatalogRead, ReadError, required_row};
 
 /// Moves cursors, writes and removes set-aside rows, and trims the feed.
@@ -33,7 +36,7 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
     if entries > SET_ASIDE_PER_COMMAND_MAX || command.cursors.len() > usize::from(LANES) {
         return refuse(Refusal::OutOfBounds);
     }
-    let mut share = Share::open(draft, command.bucket)?;
+    let mut share = Share::open_for(draft, command.bucket, command.reader)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     let head = share.feed_state().head;
     for moved in &command.cursors {
@@ -52,6 +55,9 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
             return refuse(Refusal::UnknownFeedPosition);
         }
         *cursor = cursor_at(moved.to, &row.totals, moved.lane);
+    }
+    if reader.row.is_subscriber() {
+        subscribers::advance(&mut reader.row, command)?;
     }
     // If the reader has too many set-aside rows, some changes cannot be recorded. Only a comparison can find them.
     if !edit_set_aside(draft, command, &mut reader.row)? {
@@ -74,22 +80,28 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
 /// this way is marked as having a gap. The feed keeps recording new changes.
 pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -> Result<(), Halt> {
     let mut share = Share::read(draft, command.bucket)?;
+    let has_removed = subscribers::remove_expired(draft, &mut share)?;
     let feed = share.feed_state();
     let sequence = command.through.min(feed.head.sequence);
     if sequence <= feed.trimmed.sequence {
-        return Ok(());
+        return if has_removed { share.store(draft) } else { Ok(()) };
     }
     let row = feed_row(draft.state, draft.shard.shard, command.bucket, sequence)?;
     let through = FeedPosition { sequence, time: row.time };
     for mut reader in ReaderEdit::read_all(draft, &share)? {
-        let mut first_lost = None;
+        let (mut first_lost, mut changes) = (None, 0);
         for (lane, cursor) in (0..).zip(&mut reader.row.cursors).filter(|(_, at)| at.position.sequence < sequence) {
             if cursor.changes < row.totals.changes_of(lane) {
+                changes += row.totals.changes_of(lane) - cursor.changes;
                 first_lost = Some(first_lost.unwrap_or(u64::MAX).min(cursor.position.sequence + 1));
             }
             *cursor = cursor_at(through, &row.totals, lane);
         }
-        if let Some(first) = first_lost.filter(|_| !Bug::CutFeedReadOn.is_planted()) {
+        if let Some(sequence) = first_lost.filter(|_| reader.row.is_subscriber()) {
+            let time = feed_row(draft.state, draft.shard.shard, command.bucket, sequence)?.time;
+            let loss = Loss { changes, first: FeedPosition { sequence, time }, last: through, cut_at: draft.now };
+            subscribers::note_loss(&mut reader.row, loss);
+        } else if let Some(first) = first_lost.filter(|_| !Bug::CutFeedReadOn.is_planted()) {
             let after_config = ConfigVersion::default();
             reader.open_gap(draft, Gap { cause: GapCause::Cut, after_config, first, last: sequence, ..Gap::default() });
         }
@@ -208,8 +220,12 @@ fn has_room<S: CatalogRead>(draft: &Draft<'_, S>, reader: &ReaderRow, new: &SetA
 fn with_short_reason(row: &SetAsideRow) -> SetAsideRow {
     let mut row = row.clone();
     if let SetAsideReason::Failed(reason) = &mut row.reason {
-        let end = (0..=FAILURE_REASON_BYTES_MAX).rev().find(|end| reason.is_char_boundary(*end));
-        reason.truncate(end.unwrap_or(0));
+        shorten(reason);
     }
     row
+}
+
+pub(super) fn shorten(reason: &mut String) {
+    let end = (0..=FAILURE_REASON_BYTES_MAX).rev().find(|end| reason.is_char_boundary(*end));
+    reason.truncate(end.unwrap_or(0));
 }

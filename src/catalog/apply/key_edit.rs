@@ -230,7 +230,7 @@ impl KeyEdit {
         if (version.replica.is_none() && version.stays_local()) || is_forgotten {
             return Ok(());
         }
-        if version.replica.is_none() && !share.has_readers() {
+        if version.replica.is_none() && !share.is_replicated() {
             removal::note_missing_row(share, version.order);
             return Ok(());
         }

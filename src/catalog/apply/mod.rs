@@ -53,6 +53,7 @@ mod sender;
 mod session;
 mod share;
 mod stand_in;
+mod subscribers;
 mod tier_copy;
 mod tier_list;
 mod tier_move;

@@ -16,8 +16,8 @@ use crate::keys::{part_inline_key, part_key, upload_key};
 use crate::limits::{INLINE_BYTES_MAX, PART_NUMBER_MAX};
 use crate::reply::{PartPublished, Refusal};
 use crate::rows::{
-    AttemptId, GarbageRow, Holder, InlinePlace, NumberSet, PartBody, PartHolder, PartRow, ShareRow, UploadGarbage,
-    UploadRow, UploadState,
+    AttemptId, FeedEvent, FeedRow, GarbageRow, Holder, InlinePlace, NumberSet, PartBody, PartHolder, PartRow, ShareRow,
+    UploadGarbage, UploadRow, UploadState,
 };
 use crate::state::{CatalogRead, ReadError, read_row};
 use cairn_types::{UploadId, VersionOrder};
@@ -87,6 +87,12 @@ pub(super) fn publish_part<S: CatalogRead>(
     upload.parts += u32::from(before.is_none());
     upload.part_bytes = (upload.part_bytes - size_before).saturating_add(part.size);
     share.replace_part(size_before, part.size)?;
+    share.feed_upload(draft, || FeedRow {
+        part_number: command.number,
+        size: part.size,
+        etag: part.etag.clone(),
+        ..upload_event(scope, command.upload, FeedEvent::PartUploaded)
+    });
     draft.put(upload_key(scope.bucket, &scope.key, command.upload), &upload);
     share.store(draft)?;
     Ok(PartPublished { attempt: part.attempt, modified: part.modified, ..Default::default() })
@@ -138,8 +144,13 @@ pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &A
         return refuse(Refusal::NoSuchUpload);
     };
     end_upload(draft, &mut share, scope, command.upload, &upload, NumberSet::default())?;
+    share.feed_upload(draft, || upload_event(scope, command.upload, FeedEvent::UploadAborted));
     share.store(draft)?;
     Ok(())
+}
+
+pub(super) fn upload_event(scope: &KeyScope, upload: UploadId, event: FeedEvent) -> FeedRow {
+    FeedRow { key: scope.key.clone(), event, upload: Some(upload), ..FeedRow::default() }
 }
 
 /// Removes the row of an upload. `named` lists the parts that the new version uses, and these parts are kept. If the

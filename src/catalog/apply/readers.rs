@@ -14,17 +14,18 @@ use std::ops::Range;
 use bytes::Bytes;
 use cairn_types::BucketId;
 
-use super::configuration::share_or_new;
+use super::configuration::{delete_share, share_or_new};
 use super::draft::Draft;
 use super::feed::{cursor_at, trim};
 use super::halt::{Halt, refuse};
 use super::share::Share;
+use super::subscribers;
 use crate::command::{AddReader, ComparisonNote, Mended, NoteComparison, OpenGap, RemoveReader};
-use crate::format::SECOND_COPY_FORMAT;
+use crate::format::{EVENTS_FORMAT, SECOND_COPY_FORMAT};
 use crate::keys::{ObjectRowKey, ShardContext, Table, object_range, reader_key};
 use crate::limits::{COMPARISON_RESUME_BYTES_MAX, LANES, READERS_PER_BUCKET_MAX, SET_ASIDE_PER_COMMAND_MAX};
 use crate::reply::{Refusal, Stepped};
-use crate::rows::{FeedTotals, Gap, GapCause, ReaderId, ReaderRow, SetAsideRow};
+use crate::rows::{FeedState, FeedTotals, Gap, GapCause, ReaderId, ReaderKind, ReaderRow, SetAsideRow};
 use crate::state::{CatalogRead, ReadError, decode_row};
 
 /// Edits the row of a reader. The row is read at the start of a command and written at its end.
@@ -38,7 +39,7 @@ pub(super) struct ReaderEdit {
 }
 
 impl ReaderEdit {
-    fn of(id: ReaderId, row: ReaderRow) -> Self {
+    pub(super) fn of(id: ReaderId, row: ReaderRow) -> Self {
         Self { id, had_gap: row.gap.is_some(), set_aside_before: row.set_aside, row }
     }
 
@@ -51,7 +52,7 @@ impl ReaderEdit {
     }
 
     pub(super) fn read_all<S: CatalogRead>(draft: &Draft<'_, S>, share: &Share) -> Result<Vec<Self>, ReadError> {
-        share.row.readers().iter().map(|id| Self::required(draft, share, *id)).collect()
+        share.row.feed.iter().flat_map(FeedState::reader_ids).map(|id| Self::required(draft, share, id)).collect()
     }
 
     /// Reads all readers except `id`.
@@ -60,11 +61,15 @@ impl ReaderEdit {
         share: &Share,
         id: ReaderId,
     ) -> Result<Vec<Self>, ReadError> {
-        let others = share.row.readers().iter().filter(|other| **other != id);
-        others.map(|other| Self::required(draft, share, *other)).collect()
+        let others = share.row.feed.iter().flat_map(FeedState::reader_ids).filter(|other| *other != id);
+        others.map(|other| Self::required(draft, share, other)).collect()
     }
 
-    fn required<S: CatalogRead>(draft: &Draft<'_, S>, share: &Share, id: ReaderId) -> Result<Self, ReadError> {
+    pub(super) fn required<S: CatalogRead>(
+        draft: &Draft<'_, S>,
+        share: &Share,
+        id: ReaderId,
+    ) -> Result<Self, ReadError> {
         Ok(Self::of(id, draft.required(&reader_key(draft.shard.shard, share.bucket, id))?))
     }
 
@@ -109,6 +114,7 @@ impl ReaderEdit {
         self.uncount(share);
         let feed = share.feed_state();
         feed.readers.retain(|id| *id != self.id);
+        feed.subscribers.retain(|subscriber| subscriber.id != self.id);
         feed.arrival_readers = feed.arrival_readers.saturating_sub(self.row.wants_arrivals.into());
         draft.delete(reader_key(draft.shard.shard, share.bucket, self.id));
     }
@@ -128,6 +134,9 @@ pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader)
     // Raise the share's configuration version to `added_under`. The sender has read that version from the root shard,
     // so all older versions are outdated.
     share.row.config_version = share.row.config_version.max(command.added_under);
+    if command.kind != ReaderKind::Replication && draft.has_reached(EVENTS_FORMAT)? {
+        return subscribers::add(draft, share, command);
+    }
     let id = ReaderId::of(&command.destination);
     let mut reader = match share.row.readers().contains(&id) {
         true => ReaderEdit::required(draft, &share, id)?,
@@ -174,10 +183,15 @@ fn new_reader<S: CatalogRead>(
 /// Removes a reader. That can take several commands if other readers have set-aside rows too: the rows of all readers
 /// are interleaved, so this reader's rows must be deleted one by one.
 pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveReader) -> Result<Stepped, Halt> {
-    let mut share = Share::open(draft, command.bucket)?;
+    let mut share = Share::open_for(draft, command.bucket, command.reader)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     if command.unused_in <= reader.row.added_under {
         return Err(Refusal::ReaderInUse(reader.row.added_under).into());
+    }
+    let feed = share.feed_state();
+    if feed.outlives_bucket && feed.notifiers().eq([command.reader]) {
+        delete_share(draft, command.bucket, &share.row)?;
+        return Ok(Stepped::default());
     }
     // If all set-aside rows of the bucket belong to this reader, delete them as one range.
     let has_all_rows = reader.row.set_aside == share.feed_state().set_aside;
@@ -191,18 +205,28 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveR
     if more {
         reader.store(draft, &mut share);
     } else {
-        let others = ReaderEdit::read_others(draft, &share, command.reader)?;
-        let head = share.feed_state().head;
-        trim(draft, &mut share, others.iter().map(|other| other.row.slowest()).min().unwrap_or(head))?;
-        reader.delete(draft, &mut share);
-        if others.is_empty() {
-            // The feed's running totals only serve to compute how far a reader is behind. Drop them, so that the share
-            // is smaller.
-            share.feed_state().totals = FeedTotals::default();
-        }
+        drop_reader(draft, &mut share, reader)?;
     }
     share.store(draft)?;
     Ok(Stepped { more, ..Stepped::default() })
+}
+
+/// Deletes a reader that has no set-aside rows, and the feed rows that only this reader needed.
+pub(super) fn drop_reader<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    share: &mut Share,
+    reader: ReaderEdit,
+) -> Result<(), ReadError> {
+    let others = ReaderEdit::read_others(draft, share, reader.id)?;
+    let head = share.feed_state().head;
+    trim(draft, share, others.iter().map(|other| other.row.slowest()).min().unwrap_or(head))?;
+    reader.delete(draft, share);
+    if others.is_empty() {
+        // The feed's running totals only serve to compute how far a reader is behind. Drop them, so that the share is
+        // smaller.
+        share.feed_state().totals = FeedTotals::default();
+    }
+    Ok(())
 }
 
 /// Examines the next set-aside rows of the bucket, and deletes those of the reader. After the last row, the next call

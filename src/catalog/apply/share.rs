@@ -19,7 +19,7 @@ use crate::keys::{feed_key, news_key, share_key};
 use crate::reply::{Refusal, SealedBy};
 use crate::rows::{
     Amount, BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, LifecycleCause, ReaderId, Requester,
-    Row, ShareRow, ShareState, VersionRow, lane_of,
+    Row, ShareRow, ShareState, Subscriber, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction};
 
@@ -52,7 +52,7 @@ impl Share {
         let row = draft.get(&key)?;
         let mut row = check_share(row, scope.bucket, scope.config_version)?;
         row.config_version = scope.config_version;
-        let requester = if row.readers().is_empty() { None } else { scope.requester.clone() };
+        let requester = if row.feed.as_ref().is_some_and(FeedState::is_on) { scope.requester.clone() } else { None };
         let amount_before = Amount::of_usage(&row.usage);
         Ok(Self { bucket: scope.bucket, key, had_news: has_news(&row), amount_before, requester, cause: None, row })
     }
@@ -81,6 +81,17 @@ impl Share {
     /// Does the same as `read`, and also refuses if the bucket is sealed.
     pub(super) fn open<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId) -> Result<Self, Halt> {
         Self::read(draft, bucket)?.if_open()
+    }
+
+    /// Does the same as `open`, but lets a reader that sends events go on in a sealed bucket.
+    pub(super) fn open_for<S: CatalogRead>(
+        draft: &Draft<'_, S>,
+        bucket: BucketId,
+        reader: ReaderId,
+    ) -> Result<Self, Halt> {
+        let share = Self::read(draft, bucket)?;
+        let sends_events = share.row.feed.iter().flat_map(FeedState::notifiers).any(|id| id == reader);
+        if sends_events { Ok(share) } else { share.if_open() }
     }
 
     /// Refuses if the bucket is sealed.
@@ -161,9 +172,13 @@ impl Share {
         Ok(())
     }
 
-    /// Returns whether the bucket's feed is on.
-    pub(super) fn has_readers(&self) -> bool {
+    /// Returns whether a reader replicates the bucket.
+    pub(super) fn is_replicated(&self) -> bool {
         !self.row.readers().is_empty()
+    }
+
+    fn subscribers(&self) -> &[Subscriber] {
+        self.row.feed.as_ref().map_or(&[], |feed| &feed.subscribers)
     }
 
     /// Returns the state of the bucket's feed, for a command that changes it.
@@ -188,7 +203,8 @@ impl Share {
             && version.order.region == draft.shard.region
             && version.order.time >= draft.now.0;
         let is_new = event == FeedEvent::Published || has_new_order;
-        if !self.has_readers() {
+        if !self.is_replicated() {
+            self.tell_subscribers(draft, key, version, event);
             return version.feed.filter(|_| !is_new);
         }
         let mark = match is_new {
@@ -197,6 +213,33 @@ impl Share {
         };
         let row = FeedRow { requester: self.requester.clone(), cause: self.cause, ..describe(key, version, event) };
         Some(FeedMark { sequence: self.append(draft, row), ..mark })
+    }
+
+    /// Writes a feed row that replication skips, if the feed has a subscriber.
+    pub(super) fn tell_subscribers<S: CatalogRead>(
+        &mut self,
+        draft: &mut Draft<'_, S>,
+        key: &ObjectKey,
+        version: &VersionRow,
+        event: FeedEvent,
+    ) {
+        if !self.subscribers().is_empty() {
+            self.append_for_subscribers(draft, describe(key, version, event));
+        }
+    }
+
+    /// Writes a feed row about an upload, if a subscriber wants such rows.
+    pub(super) fn feed_upload<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, row: impl FnOnce() -> FeedRow) {
+        if self.subscribers().iter().any(|subscriber| subscriber.wants_uploads) {
+            self.append_for_subscribers(draft, row());
+        }
+    }
+
+    fn append_for_subscribers<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, row: FeedRow) {
+        self.append(
+            draft,
+            FeedRow { requester: self.requester.clone(), cause: self.cause, subscribers_only: true, ..row },
+        );
     }
 
     /// Writes a feed row for a change that arrived from the bucket `origin`, if the row is needed. Returns the new
@@ -217,10 +260,12 @@ impl Share {
         // Only an adopted replica accepts changes from another bucket than its source.
         let is_sent_from_here = version.replica.as_ref().is_none_or(|replica| replica.source != *origin);
         let goes_on = is_sent_from_here && feed.readers.iter().any(|reader| *reader != ReaderId::of(origin));
-        if !goes_on && feed.arrival_readers == 0 {
+        let subscribers_only = !goes_on && feed.arrival_readers == 0;
+        if subscribers_only && feed.subscribers.is_empty() {
             return version.feed;
         }
-        let sequence = self.append(draft, FeedRow { origin: Some(origin.clone()), ..describe(key, version, event) });
+        let row = FeedRow { origin: Some(origin.clone()), subscribers_only, ..describe(key, version, event) };
+        let sequence = self.append(draft, row);
         if goes_on { Some(FeedMark { sequence, ..version.feed.unwrap_or_default() }) } else { version.feed }
     }
 

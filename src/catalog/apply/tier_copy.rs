@@ -18,14 +18,14 @@ use crate::keys::{head_key, part_inline_key, part_key, version_key};
 use crate::limits::INLINE_BYTES_MAX;
 use crate::reply::{Refusal, Restoring};
 use crate::rows::{
-    BodyPlace, GarbageRow, HeadRow, HeadSummary, Holder, InlinePlace, PartBody, PartHolder, PartRow, RestoreState,
-    TierPlace, UploadGarbage, UploadPlace, VersionRow,
+    BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, InlinePlace, PartBody, PartHolder, PartRow,
+    RestoreState, TierPlace, UploadGarbage, UploadPlace, VersionRow,
 };
 use crate::state::{CatalogRead, ReadError};
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
-/// A version whose bytes change their place. Clients see the same version as before, so there is no feed row.
+/// A version whose bytes change their place. Clients see the same version as before, so nothing is replicated.
 pub(super) struct PlaceEdit<'a> {
     scope: &'a KeyScope,
     pub(super) share: Share,
@@ -52,8 +52,15 @@ impl<'a> PlaceEdit<'a> {
         self.version.body.tier().cloned().ok_or_else(|| Refusal::SourceChanged.into())
     }
 
+    fn tell_subscribers<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, event: FeedEvent) {
+        self.share.tell_subscribers(draft, &self.scope.key, &self.version, event);
+    }
+
     /// Stores `place`. If its copy is complete, ends the recall or the restore that waits for it.
-    fn store_place<S: CatalogRead>(self, draft: &mut Draft<'_, S>, mut place: TierPlace) -> Result<(), Halt> {
+    fn store_place<S: CatalogRead>(mut self, draft: &mut Draft<'_, S>, mut place: TierPlace) -> Result<(), Halt> {
+        if place.has_copy() && place.restore.as_ref().is_some_and(|restore| restore.ongoing) {
+            self.tell_subscribers(draft, FeedEvent::RestoreCompleted);
+        }
         if place.has_copy() && place.recalled {
             tier_objects::mark_unused(draft, &place.object)?;
             let body = place.upload.map(BodyPlace::Upload).or_else(|| place.runs.map(BodyPlace::Runs));
@@ -107,7 +114,7 @@ fn ongoing() -> RestoreState {
 /// Asks for a temporary copy, or gives the existing copy a new date.
 pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RestoreVersion) -> Result<Restoring, Halt> {
     let share = Share::enter(draft, &command.scope)?;
-    let edit = PlaceEdit { share, ..PlaceEdit::read(draft, &command.scope, command.order)? };
+    let mut edit = PlaceEdit { share, ..PlaceEdit::read(draft, &command.scope, command.order)? };
     let Some(place) = edit.version.body.tier().filter(|place| place.archive).cloned() else {
         return Ok(Restoring::NotArchived);
     };
@@ -116,6 +123,7 @@ pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Restor
         Some(_) => Restoring::Extended,
         None => Restoring::Started,
     };
+    edit.tell_subscribers(draft, FeedEvent::RestoreRequested);
     edit.store_place(draft, TierPlace { restore: Some(ongoing()), keep_millis: command.keep_millis, ..place })?;
     Ok(reply)
 }
@@ -178,13 +186,16 @@ fn copy_part<S: CatalogRead>(
 
 /// Frees the local copy.
 pub(super) fn drop_copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DropTierCopy) -> Result<(), Halt> {
-    let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
+    let mut edit = PlaceEdit::read(draft, &command.scope, command.order)?;
     let place = edit.place()?;
     let has_ended = place.restore.as_ref().is_some_and(|restore| !restore.ongoing && restore.expires <= draft.now);
     if !has_ended && !command.again {
         return refuse(Refusal::SourceChanged);
     }
     free_local_bytes(draft, &command.scope, &edit.version)?;
+    if has_ended {
+        edit.tell_subscribers(draft, FeedEvent::RestoreEnded);
+    }
     let restore = place.restore.as_ref().filter(|_| !has_ended).map(|_| ongoing());
     edit.store_place(draft, TierPlace { runs: None, copied: 0, restore, ..place })
 }

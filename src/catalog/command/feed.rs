@@ -9,7 +9,9 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_choice};
 use cairn_types::{BucketId, ConfigVersion, LogIndex, ObjectKey, UnixMillis, VersionOrder};
 
-use crate::rows::{BucketAddress, FeedPosition, Findings, GapCause, ReaderId, RecoveryMarks, SetAsideRow};
+use crate::rows::{
+    BucketAddress, FeedPosition, Findings, GapCause, Hold, ReaderId, ReaderKind, RecoveryMarks, SetAsideRow,
+};
 
 record! {
     /// Adds the reader for a destination. Its cursors begin at the newest change. A reader that exists already keeps
@@ -32,6 +34,16 @@ record! {
         6 => pub known_at: LogIndex,
         /// The recovery marks that a new reader begins with. They let the reader notice a later recovery.
         7 => pub marks: RecoveryMarks,
+        /// Ignored before format 2, like the fields below. A subscriber has a `name` instead of a `destination`. It
+        /// ignores `gap` and `marks`, and always gets rows for arriving changes.
+        8 => pub kind: ReaderKind,
+        9 => pub name: String,
+        /// If set, the subscriber expires after this time, unless it is added again.
+        10 => pub lifetime_millis: Option<u64>,
+        /// Whether the present or the coming rules need rows for parts and for aborted uploads.
+        11 => pub wants_uploads: bool,
+        /// Unless empty, replaces the reader's field of this name.
+        12 => pub last_rules: Bytes,
     }
 }
 
@@ -150,12 +162,16 @@ record! {
         4 => pub set_aside: Vec<SetAsideChange>,
         /// Set-aside rows to remove. They are removed before the rows in `set_aside` are written.
         5 => pub cleared: Vec<ClearedChange>,
+        /// Only for subscribers. Each replaces the hold of its lane. A hold ends when the cursor passes it.
+        6 => pub holds: Vec<Hold>,
+        /// Only for subscribers. Forgets the reader's loss, unless the loss ends after this sequence number.
+        7 => pub clear_loss_through: u64,
     }
 }
 
 record! {
     /// Removes the oldest rows of a feed that takes too much space. A reader that has not read all these rows gets a
-    /// gap.
+    /// gap, and a subscriber gets a loss. Also removes the subscribers that have expired.
     #[derive(Copy, Eq)]
     pub struct CutFeed without unknown {
         1 => pub bucket: BucketId,

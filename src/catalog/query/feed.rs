@@ -69,8 +69,8 @@ record! {
         /// The newest configuration version of the bucket that the shard knows.
         2 => pub config_version: ConfigVersion,
         3 => pub feed: FeedState,
-        /// Whether the bucket is being deleted, or is deleted. The feed of such a bucket still takes space, but cannot
-        /// be read.
+        /// Whether the bucket is being deleted, or is deleted. The feed of such a bucket still takes space, but is
+        /// read only to send its events.
         4 => pub sealed: bool,
     }
 }
@@ -86,7 +86,7 @@ record! {
 
 record! {
     /// Asks for readers with their lag (the changes that they have not passed yet). Readers of buckets that are being
-    /// deleted are left out.
+    /// deleted are left out, unless they send events.
     #[derive(Eq)]
     pub struct ListReaders without unknown {
         /// Returns only the readers of this bucket. They always fit in one page. If absent, returns the readers of all

@@ -2,10 +2,11 @@
 
 use cairn_types::record::{record, record_enum};
 use cairn_types::s3::ETag;
-use cairn_types::{ConfigVersion, Digest128, ObjectKey, UnixMillis, VersionOrder};
+use cairn_types::{ConfigVersion, Digest128, ObjectKey, UnixMillis, UploadId, VersionId, VersionOrder};
 
 use super::bucket::BucketAddress;
 use super::reader::ReaderId;
+use super::subscriber::{ReaderKind, Subscriber};
 use crate::limits::LANES;
 
 /// Returns the lane of an object key, a number below [`LANES`]. A reader has one cursor for each lane, so several
@@ -22,6 +23,14 @@ record_enum! {
         2 => Changed,
         /// A version or delete marker was removed.
         3 => Removed,
+        /// A part of an upload was stored. This event and those below are only for subscribers, and need format 2.
+        4 => PartUploaded,
+        5 => UploadAborted,
+        /// A client asked for a temporary copy of an archived version.
+        6 => RestoreRequested,
+        7 => RestoreCompleted,
+        /// The temporary copy has expired.
+        8 => RestoreEnded,
     }
 }
 
@@ -72,6 +81,8 @@ record! {
         /// IP address of the client.
         3 => pub address: String,
         4 => pub request_id: String,
+        /// The answer's `x-amz-id-2`. Set only in buckets that send events, which need format 2.
+        5 => pub host_id: String,
     }
 }
 
@@ -136,6 +147,17 @@ record! {
         14 => pub requester: Option<Box<Requester>>,
         /// Set if lifecycle made the change. Such a change is not replicated. Needs format 2.
         15 => pub cause: Option<LifecycleCause>,
+        /// Whether replication skips the row. Needs format 2, like the fields below.
+        16 => pub subscribers_only: bool,
+        /// Set for `PartUploaded` and `UploadAborted`. Such a row names no version.
+        17 => pub upload: Option<UploadId>,
+        18 => pub part_number: u16,
+    }
+}
+
+impl FeedRow {
+    pub fn version_id(&self) -> VersionId {
+        if self.null { VersionId::Null } else { VersionId::Ordered(self.reserved_id.unwrap_or(self.order)) }
     }
 }
 
@@ -143,7 +165,7 @@ record! {
     /// State of a bucket's feed in a shard. The feed is *on* while it has a reader. Only then does it record changes.
     #[derive(Eq)]
     pub struct FeedState {
-        /// The readers, in ascending order. Each has a `ReaderRow`.
+        /// The readers of replication, in ascending order. Each has a `ReaderRow`.
         1 => pub readers: Vec<ReaderId>,
         /// Position of the newest change.
         2 => pub head: FeedPosition,
@@ -165,12 +187,26 @@ record! {
         /// A version that was written in this bucket before this time might have been removed without leaving a removal
         /// row.
         10 => pub removal_rows_since: UnixMillis,
+        /// The readers of all other kinds. Each has a `ReaderRow`. Empty before format 2.
+        11 => pub subscribers: Vec<Subscriber>,
+        /// Whether the bucket is deleted and forgotten. The share goes with the last reader that sends events.
+        12 => pub outlives_bucket: bool,
     }
 }
 
 impl FeedState {
     pub fn is_on(&self) -> bool {
-        !self.readers.is_empty()
+        !self.readers.is_empty() || !self.subscribers.is_empty()
+    }
+
+    /// Returns the readers of all kinds.
+    pub fn reader_ids(&self) -> impl Iterator<Item = ReaderId> {
+        self.readers.iter().copied().chain(self.subscribers.iter().map(|subscriber| subscriber.id))
+    }
+
+    /// Returns the readers that send events to targets.
+    pub fn notifiers(&self) -> impl Iterator<Item = ReaderId> {
+        self.subscribers.iter().filter(|entry| entry.kind == ReaderKind::Notification).map(|entry| entry.id)
     }
 
     /// Returns the number of stored rows.

@@ -10,6 +10,7 @@ use cairn_types::{BucketId, ConfigVersion, Digest128, UnixMillis};
 
 use super::bucket::BucketAddress;
 use super::feed::{FeedEvent, FeedPosition};
+use super::subscriber::{Hold, Loss, ReaderKind};
 
 /// Names a reader among the readers of one bucket.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
@@ -19,6 +20,17 @@ impl ReaderId {
     /// Returns the id of the reader that delivers to `destination`.
     pub fn of(destination: &BucketAddress) -> Self {
         Self(Digest128::of(0, &destination.encode()).0 as u64)
+    }
+
+    /// Returns the id of a subscriber.
+    pub fn named(kind: ReaderKind, name: &str) -> Self {
+        let seed = match kind {
+            ReaderKind::Replication => 1,
+            ReaderKind::Notification => 2,
+            ReaderKind::Journal => 3,
+            ReaderKind::Watch => 4,
+        };
+        Self(Digest128::of(seed, name.as_bytes()).0 as u64)
     }
 }
 
@@ -156,10 +168,27 @@ record! {
         /// Number of replicas from third buckets that the rules do not send on, as of the last comparison. Absent if
         /// no comparison has counted them in format 2.
         18 => pub skipped_replicas: Option<u64>,
+        /// A subscriber uses only `added`, `added_under`, `cursors` and the fields from here on, which need format 2.
+        19 => pub kind: ReaderKind,
+        /// Tells the subscribers of one kind apart. For notifications it is the target's name.
+        20 => pub name: String,
+        21 => pub loss: Option<Loss>,
+        /// At most one for each lane.
+        22 => pub holds: Vec<Hold>,
+        /// The rules that judge the remaining changes once the bucket is deleted, in the sender's encoding.
+        23 => pub last_rules: Bytes,
     }
 }
 
 impl ReaderRow {
+    pub fn id(&self) -> ReaderId {
+        if self.is_subscriber() { ReaderId::named(self.kind, &self.name) } else { ReaderId::of(&self.destination) }
+    }
+
+    pub fn is_subscriber(&self) -> bool {
+        self.kind != ReaderKind::Replication
+    }
+
     /// Returns the position of the cursor of a lane.
     pub fn cursor(&self, lane: u8) -> FeedPosition {
         self.cursors.get(usize::from(lane)).map(|cursor| cursor.position).unwrap_or_default()

@@ -71,7 +71,7 @@ impl ShareRow {
         self.slice.as_deref().cloned().unwrap_or_else(|| Slice::unlimited(Amount::of_usage(&self.usage)))
     }
 
-    /// Returns the readers of the bucket's feed.
+    /// Returns the readers that replicate the bucket.
     pub fn readers(&self) -> &[ReaderId] {
         self.feed.as_ref().map_or(&[], |feed| &feed.readers)
     }

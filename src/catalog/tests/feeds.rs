@@ -2,6 +2,8 @@
 //! reader had read them. This is invariant E9 in `docs/internals/invariants.md`.
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
+mod subscribers;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;

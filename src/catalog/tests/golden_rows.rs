@@ -755,6 +755,7 @@ fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("replica that its source has removed", version_key(bucket, key, order(1_000)), version);
     replica_defaults(golden, bucket, key);
     lifecycle_marks(golden, bucket, key);
+    subscribers(golden, bucket, key);
     let reader = reader_key(ShardId(3), bucket, ReaderId::of(&other_bucket()));
     let row = ReaderRow { has_overflowed: true, different_bodies: 2, skipped_replicas: Some(3), ..Default::default() };
     golden.row("reader with an overflow and counts", reader.clone(), row);
@@ -764,6 +765,23 @@ fn format_2(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     let filter = RuleFilter { adopted: vec![ClusterId([2; 16]), ClusterId([3; 16])], ..RuleFilter::default() };
     let row = BucketDocumentRow { document: filter.encode(), ..BucketDocumentRow::default() };
     golden.row("filter that adopts replicas", bucket_document_key(bucket, "filter"), row);
+}
+
+fn subscribers(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
+    let (kind, time) = (ReaderKind::Notification, UnixMillis(5));
+    let (id, position) = (ReaderId::named(kind, "hook"), FeedPosition { sequence: 2, time });
+    let reason = "refused".into();
+    let hold = Hold { position, key: key.clone(), reason, attempts: 3, next_try: time, settings: 4, ..Hold::default() };
+    let loss = Some(Loss { changes: 1, first: position, last: position, cut_at: time });
+    let row =
+        ReaderRow { kind, name: "hook".into(), loss, holds: vec![hold], last_rules: "r".into(), ..Default::default() };
+    golden.row("subscriber", reader_key(ShardId(3), bucket, id), row);
+    let subscribers = vec![Subscriber { id, kind, wants_uploads: true, expires: Some(time), ..Subscriber::default() }];
+    let feed = Some(FeedState { subscribers, outlives_bucket: true, ..FeedState::default() });
+    golden.row("share with a subscriber", share_key(ShardId(3), bucket), ShareRow { feed, ..ShareRow::default() });
+    let (event, upload) = (FeedEvent::PartUploaded, Some(Default::default()));
+    let change = FeedRow { event, subscribers_only: true, upload, part_number: 7, ..FeedRow::default() };
+    golden.row("change of an upload", feed_key(ShardId(3), bucket, 1), change);
 }
 
 fn quotas(golden: &mut Golden, bucket: BucketId) {

@@ -175,8 +175,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// the view after the last decision that the call relies on.
     pub(crate) fn view(&self) -> BucketView {
         let mut view = BucketView { checked: self.checked.clone(), ..self.bucket.view() };
-        // A replicated bucket records who made each change.
-        if !self.exchange.facts.parts.method.is_safe() && self.bucket.has_replication_rules() {
+        if !self.exchange.facts.parts.method.is_safe() && self.bucket.records_requesters() {
             view.requester = Some(Box::new(self.exchange.requester()));
         }
         view

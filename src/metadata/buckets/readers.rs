@@ -4,6 +4,7 @@
 use cairn_catalog::command::{AddReader, OpenGap, RemoveReader};
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::ReaderKind;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ShardId};
 
@@ -56,16 +57,32 @@ impl MetadataClient {
         Ok(())
     }
 
-    /// Returns the readers of a bucket. A reader appears once for each shard of the bucket.
+    /// Returns the readers that replicate a bucket. A reader appears once for each shard of the bucket.
     #[boxed]
     pub async fn readers_of(
         &self,
         bucket: BucketId,
         deadline: Instant,
     ) -> Result<Vec<(ShardId, ListedReader)>, MetadataError> {
+        self.readers_of_kind(ReaderKind::Replication, Some(bucket), deadline).await
+    }
+
+    /// Returns the readers of one kind, of one bucket or of all. A reader appears once for each shard of its bucket.
+    #[boxed]
+    pub async fn readers_of_kind(
+        &self,
+        kind: ReaderKind,
+        bucket: Option<BucketId>,
+        deadline: Instant,
+    ) -> Result<Vec<(ShardId, ListedReader)>, MetadataError> {
+        let shards = match bucket {
+            Some(bucket) => self.shards_of_bucket(bucket, deadline).await?,
+            None => self.data_shards(deadline).await?,
+        };
         let mut readers = Vec::new();
-        for shard in self.shards_of_bucket(bucket, deadline).await? {
-            readers.extend(self.readers_in(shard, Some(bucket), deadline).await?.into_iter().map(|row| (shard, row)));
+        for shard in shards {
+            let listed = self.readers_of_kind_in(kind, shard, bucket, deadline).await?;
+            readers.extend(listed.into_iter().map(|reader| (shard, reader)));
         }
         Ok(readers)
     }

@@ -7,7 +7,8 @@ use cairn_catalog::query::{
     BucketNews, FeedPage, FollowFeed, ListNews, ListReaders, ListSetAside, ListUntidyShares, ListedReader, ListedShare,
     SetAsidePage,
 };
-use cairn_runtime::Instant;
+use cairn_catalog::rows::ReaderKind;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ShardId};
 
 use super::{MetadataClient, Route};
@@ -46,9 +47,21 @@ impl MetadataClient {
         self.query(Route::Shard(shard), follow, deadline).await
     }
 
-    /// Returns the readers that a shard has for one bucket, or for all buckets.
+    /// Returns the readers of replication that a shard has for one bucket, or for all buckets.
     pub async fn readers_in(
         &self,
+        shard: ShardId,
+        bucket: Option<BucketId>,
+        deadline: Instant,
+    ) -> Result<Vec<ListedReader>, MetadataError> {
+        self.readers_of_kind_in(ReaderKind::Replication, shard, bucket, deadline).await
+    }
+
+    /// Returns the readers of one kind that a shard has for one bucket, or for all buckets.
+    #[boxed]
+    pub async fn readers_of_kind_in(
+        &self,
+        kind: ReaderKind,
         shard: ShardId,
         bucket: Option<BucketId>,
         deadline: Instant,
@@ -57,10 +70,24 @@ impl MetadataClient {
         loop {
             let query = ListReaders { bucket, after };
             let page = self.query(Route::Shard(shard), query, deadline).await?;
-            readers.extend(page.readers);
+            readers.extend(page.readers.into_iter().filter(|reader| reader.row.kind == kind));
             let Some(next) = page.next else { return Ok(readers) };
             after = next;
         }
+    }
+
+    /// Returns whether any bucket has a reader of this kind in a shard.
+    #[boxed]
+    pub async fn has_reader(&self, kind: ReaderKind, shard: ShardId, deadline: Instant) -> Result<bool, MetadataError> {
+        let mut next = Some(Bytes::new());
+        while let Some(after) = next {
+            let page = self.query(Route::Shard(shard), ListReaders { bucket: None, after }, deadline).await?;
+            if page.readers.iter().any(|reader| reader.row.kind == kind) {
+                return Ok(true);
+            }
+            next = page.next;
+        }
+        Ok(false)
     }
 
     pub async fn advance_reader(

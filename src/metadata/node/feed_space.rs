@@ -18,7 +18,7 @@ use cairn_catalog::query::{Answer, BucketNews, ListNews, Query};
 use cairn_catalog::state::ReadError;
 use cairn_runtime::kv;
 use cairn_runtime::select::{Either, select};
-use cairn_types::{BucketId, ShardId};
+use cairn_types::{BucketId, ShardId, UnixMillis};
 
 use super::{Node, Shard};
 use crate::client::{MetadataClient, Route};
@@ -48,6 +48,14 @@ async fn check(node: &Node, client: &MetadataClient) -> io::Result<()> {
         return Ok(());
     }
     let feeds = read_feeds(node, &shards).await?;
+    for (shard, feeds) in shards.iter().zip(&feeds).filter(|(shard, _)| shard.is_leader()) {
+        let clock = &node.context.clock;
+        for feed in feeds.iter().filter(|feed| feed.first_expiry.is_some_and(|expiry| expiry <= clock.wall())) {
+            // A cut of no rows only removes the expired subscribers.
+            let (cut, deadline) = (CutFeed { bucket: feed.bucket, through: 0 }, clock.now() + BACKGROUND_TIMEOUT);
+            client.submit(Route::Shard(shard.id), cut, deadline).await.map_err(io::Error::other)?;
+        }
+    }
     let sizes: Vec<u64> = feeds.iter().map(|feeds| feeds.iter().map(|feed| feed.bytes).sum()).collect();
     if sizes.iter().all(|size| *size == 0) {
         return Ok(());
@@ -63,8 +71,8 @@ async fn check(node: &Node, client: &MetadataClient) -> io::Result<()> {
             client.submit(Route::Shard(shard.id), cut, deadline).await.map_err(io::Error::other)?;
             tracing::warn!(
                 shard = %shard.id, bucket = %cut.bucket,
-                "a bucket's replication feed outgrew its space and was cut; a comparison of both \
-                 buckets will bring the destination up to date"
+                "a bucket's feed outgrew its space and was cut; a comparison will bring its replication up to date, \
+                 but the events and journal lines that waited in the removed part are lost"
             );
         }
     }
@@ -79,12 +87,20 @@ struct FeedSize {
     trimmed: u64,
     rows: u64,
     bytes: u64,
+    /// The earliest time at which one of the feed's subscribers expires.
+    first_expiry: Option<UnixMillis>,
 }
 
 impl FeedSize {
     fn of(news: &BucketNews) -> Self {
         let feed = &news.feed;
-        Self { bucket: news.bucket, trimmed: feed.trimmed.sequence, rows: feed.rows(), bytes: feed.stored_bytes() }
+        Self {
+            bucket: news.bucket,
+            trimmed: feed.trimmed.sequence,
+            rows: feed.rows(),
+            bytes: feed.stored_bytes(),
+            first_expiry: feed.subscribers.iter().filter_map(|subscriber| subscriber.expires).min(),
+        }
     }
 }
 
@@ -155,7 +171,13 @@ mod tests {
 
     #[test]
     fn the_largest_feed_is_halved_until_all_fit() {
-        let feed = |bucket, rows| FeedSize { bucket: BucketId(bucket), trimmed: 7, rows, bytes: rows * 10 };
+        let feed = |bucket, rows| FeedSize {
+            bucket: BucketId(bucket),
+            trimmed: 7,
+            rows,
+            bytes: rows * 10,
+            first_expiry: None,
+        };
         let feeds = vec![feed(1, 10), feed(2, 100)];
         assert_eq!(plan_cuts(feeds.clone(), 1_100), []);
         assert_eq!(plan_cuts(feeds.clone(), 400), [CutFeed { bucket: BucketId(2), through: 7 + 75 }]);

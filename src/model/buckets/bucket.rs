@@ -20,6 +20,9 @@ use cairn_types::{BucketId, ConfigVersion, UnixMillis, VersionId};
 
 use super::access::{Compiled, Unreadable};
 
+/// Name of the bucket document that says that a client has watched the bucket's events.
+pub const WATCHED_DOCUMENT: &str = "watched";
+
 /// A bucket as the root shard returned it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Bucket {
@@ -142,6 +145,13 @@ impl Bucket {
     #[inline]
     pub fn has_replication_rules(&self) -> bool {
         self.document(rules::DOCUMENT).is_some()
+    }
+
+    /// Returns whether a change must name its request, because the bucket's feed may have a reader.
+    #[inline]
+    pub fn records_requesters(&self) -> bool {
+        let names = [rules::DOCUMENT, "notification", "logging", WATCHED_DOCUMENT];
+        self.documents.iter().any(|(name, _)| names.contains(&name.as_str()))
     }
 
     /// Returns the enabled replication rules by destination. Unreadable rules count as absent, so that objects stay

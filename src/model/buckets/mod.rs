@@ -13,7 +13,7 @@ mod subject;
 mod write_rules;
 
 pub use access::Unreadable;
-pub use bucket::Bucket;
+pub use bucket::{Bucket, WATCHED_DOCUMENT};
 pub use directory::{Buckets, Freshness, Moment, QualifiedName};
 pub use subject::subject_of;
 pub use write_rules::{admit_version, require_writable, retry_later, unreadable_default};

@@ -27,10 +27,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cairn_catalog::command::{ReportReplicator, SetAsideChange};
-use cairn_catalog::query::{GetReplicators, ListReaders};
-use cairn_catalog::rows::FeedEvent;
+use cairn_catalog::query::GetReplicators;
+use cairn_catalog::rows::{FeedEvent, ReaderKind};
 use cairn_jobs::{Assignment, Job, JobError, Runner, Seat};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::select::select;
@@ -196,16 +195,14 @@ impl Replicator {
     }
 }
 
-/// Returns whether the cluster has a reader or a linked region.
+/// Returns whether the cluster has a reader of replication or a linked region.
 pub(crate) async fn is_in_use(replication: &Replication) -> Result<bool, MetadataError> {
     let (client, deadline) = (replication.metadata(), replication.context.clock.now() + REPLICATOR_WAIT_MAX);
     if !replication.regions.all().await?.is_empty() {
         return Ok(true);
     }
     for shard in client.data_shards(deadline).await? {
-        let query = ListReaders { bucket: None, after: Bytes::new() };
-        let page = client.query(Route::Shard(shard), query, deadline).await?;
-        if !page.readers.is_empty() || page.next.is_some() {
+        if client.has_reader(ReaderKind::Replication, shard, deadline).await? {
             return Ok(true);
         }
     }

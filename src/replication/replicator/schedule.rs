@@ -152,7 +152,8 @@ impl Schedule {
             let is_passed = self.cursors.get(&lane_of(&change.row.key)).is_none_or(|cursor| change.position <= *cursor);
             let came_from_there = change.row.origin.as_ref().is_some_and(|origin| ReaderId::of(origin) == self.reader);
             // The changes of lifecycle stay local. Only a removal needs a call: a notice that marks the replica.
-            let stays_local = change.row.cause.is_some() && change.row.event != FeedEvent::Removed;
+            let row = &change.row;
+            let stays_local = row.subscribers_only || (row.cause.is_some() && row.event != FeedEvent::Removed);
             if !is_passed && !stays_local && (!came_from_there || Bug::ReplicaShippedBack.is_planted()) {
                 self.add_change(change);
             }

@@ -18,6 +18,14 @@ fn destination(words: &Words<'_>) -> BucketAddress {
     BucketAddress { name: words.text("to").unwrap_or("west").into(), ..BucketAddress::default() }
 }
 
+/// `target=NAME` names a reader that sends events.
+fn reader_id(words: &Words<'_>) -> ReaderId {
+    match words.text("target") {
+        Some(name) => ReaderId::named(ReaderKind::Notification, name),
+        None => ReaderId::of(&destination(words)),
+    }
+}
+
 /// Parses a feed position. For example, `after=3` means the sequence number 3. The argument `time=` gives the
 /// position's time; the default is 1000.
 fn position(words: &Words<'_>, name: &str) -> Option<FeedPosition> {
@@ -26,7 +34,7 @@ fn position(words: &Words<'_>, name: &str) -> Option<FeedPosition> {
 }
 
 pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
-    let (bucket, reader) = (words.bucket(), ReaderId::of(&destination(words)));
+    let (bucket, reader) = (words.bucket(), reader_id(words));
     let config_version = ConfigVersion(words.number("cv").unwrap_or(1));
     Some(match words.verb {
         "add-reader" => CommandBody::AddReader(Box::new(AddReader {
@@ -35,6 +43,10 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
             added_under: config_version,
             gap: words.has("backfill").then_some(GapCause::Backfill),
             wants_arrivals: words.has("arrivals"),
+            kind: words.text("target").map_or(ReaderKind::Replication, |_| ReaderKind::Notification),
+            name: words.text("target").unwrap_or("").into(),
+            lifetime_millis: words.number("lifetime"),
+            wants_uploads: words.has("uploads"),
             ..AddReader::default()
         })),
         "remove-reader" => CommandBody::RemoveReader(RemoveReader { bucket, reader, unused_in: config_version }),
@@ -101,7 +113,7 @@ fn advance(words: &Words<'_>) -> AdvanceReader {
     let moves = |to| (0..LANES).map(|lane| CursorMove { lane, to }).collect();
     AdvanceReader {
         bucket: words.bucket(),
-        reader: ReaderId::of(&destination(words)),
+        reader: reader_id(words),
         cursors: position(words, "through").map(moves).unwrap_or_default(),
         set_aside: set_aside.collect(),
         cleared: Vec::from_iter(words.number("cleared").map(|sequence| ClearedChange { key, order, sequence })),
@@ -112,7 +124,7 @@ fn advance(words: &Words<'_>) -> AdvanceReader {
 /// Runs `fill failed` or `fill slow`: raises the reader's count of such set-aside rows to the limit. Real rows would
 /// make the golden files huge. The line is no command, so the digests in `tests/golden` see a reader with room.
 pub(crate) fn fill_set_aside(shard: &mut Shard, words: &Words<'_>) {
-    let key = reader_key(shard.context.shard, words.bucket(), ReaderId::of(&destination(words)));
+    let key = reader_key(shard.context.shard, words.bucket(), reader_id(words));
     let value = shard.state.get(&key).expect("rows are readable").expect("the reader exists");
     let mut row = ReaderRow::from_value(value).expect("a reader's row");
     let full = |name, count| if words.has(name) { SET_ASIDE_PER_READER_MAX } else { count };
@@ -130,7 +142,7 @@ fn digests(words: &Words<'_>) -> DigestVersions {
 }
 
 pub(crate) fn query(words: &Words<'_>) -> Query {
-    let (bucket, reader) = (words.bucket(), ReaderId::of(&destination(words)));
+    let (bucket, reader) = (words.bucket(), reader_id(words));
     match words.verb {
         "?feed" => {
             let after = position(words, "after").unwrap_or_default();
