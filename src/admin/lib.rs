@@ -20,6 +20,7 @@
 pub mod account;
 pub mod class;
 pub mod disk;
+pub mod domain;
 pub mod explain;
 pub mod group;
 mod identities;

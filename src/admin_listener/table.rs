@@ -2,8 +2,8 @@
 //! come from this table. [`crate::route`] explains the columns.
 
 use cairn_admin::{
-    account, class, disk, explain, group, key, key_import, kms, kms_service, ldap, limit, metering, node, policy,
-    provider, quota, role, tier, user,
+    account, class, disk, domain, explain, group, key, key_import, kms, kms_service, ldap, limit, metering, node,
+    policy, provider, quota, role, tier, user,
 };
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
@@ -163,6 +163,14 @@ routes! {
         POST "/admin/v1/disk/admit", Administrator, Perform(disk::AdmitDisk);
         /// Gives disks a label, or takes it away.
         POST "/admin/v1/disk/label", Administrator, Perform(disk::LabelDisks);
+    }
+    "Domains" {
+        /// Makes a host name lead to a bucket.
+        POST "/admin/v1/domain/add", Administrator, Perform(domain::AddDomain);
+        /// Lists the domains.
+        POST "/admin/v1/domain/list", Administrator, Perform(domain::ListDomains);
+        /// Removes a domain.
+        POST "/admin/v1/domain/remove", Administrator, Perform(domain::RemoveDomain);
     }
     "Quotas" {
         /// Sets bounds of a bucket or an account.

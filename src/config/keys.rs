@@ -187,6 +187,8 @@ const KEYS: &[Key] = &[
             "whether requests may name the bucket in the host (BUCKET.DOMAIN); needs `domain`",
         ),
     ),
+    one("website-listen", S3, "address:port", "where buckets are served as websites, with the TLS of the S3 port"),
+    may_be_empty(many("website-domain", S3, "host names", "domain of websites: BUCKET.DOMAIN shows the bucket's site")),
     with_default(
         "false",
         one(

@@ -55,6 +55,9 @@ pub struct S3Settings {
     pub access_log_buffer_bytes: usize,
     /// Domains of this service. A request to the host `BUCKET.DOMAIN` is for the bucket `BUCKET`.
     pub domains: Vec<String>,
+    /// The address of the website port; `None` leaves the port closed.
+    pub website_listen: Option<SocketAddr>,
+    pub website_domains: Vec<String>,
     pub path_style: bool,
     pub virtual_style: bool,
     /// Whether the `Authorization` header may use signature version 2. Presigned URLs may use it regardless.
@@ -399,6 +402,10 @@ impl<'a> Reader<'a> {
             }
             None => Some(None),
         };
+        let website_listen = self
+            .resolved
+            .one("website-listen")
+            .and_then(|text| self.faults.ok_or_add("website-listen", value::address(text)));
         let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
         let access_log_buffer_bytes = self.required("access-log-buffer-size", |text| value::size(text, MIB, GIB));
         Some(S3Settings {
@@ -409,6 +416,8 @@ impl<'a> Reader<'a> {
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,
             listen: listen?,
             domains: self.resolved.list("domain").iter().map(|domain| domain.to_lowercase()).collect(),
+            website_listen,
+            website_domains: self.resolved.list("website-domain").to_vec(),
             path_style: path_style?,
             virtual_style: virtual_style?,
             allow_sigv2: allow_sigv2?,

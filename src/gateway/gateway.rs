@@ -25,13 +25,14 @@ use cairn_runtime::select::{Either, Either3, select, select3};
 use cairn_runtime::{Context, OnExit, boxed};
 use cairn_s3::auth::SigningKeyCache;
 use futures::FutureExt;
+use futures::future::{OptionFuture, join};
 use http::Request;
 use hyper::body::Incoming;
 
 use crate::archive_memory::ArchiveMemory;
 use crate::leaving::Leaving;
 use crate::metrics::Metrics;
-use crate::pipeline::{HttpDate, MinioPages, answer};
+use crate::pipeline::{HttpDate, MinioPages, answer, answer_visitor};
 use crate::renames::Renames;
 use crate::request::{AnswerMemory, DocumentMemory, RequestIdSource};
 use crate::settings::GatewaySettings;
@@ -56,6 +57,12 @@ struct Core {
     refusal_log: RefusalLog,
     connections: Connections,
     leaving: Leaving,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Port {
+    S3,
+    Website,
 }
 
 impl Gateway {
@@ -93,10 +100,17 @@ impl Gateway {
     /// If the call is dropped, accepted connections go on in their own tasks.
     #[boxed]
     pub async fn serve(&self, listener: Arc<dyn Listener>) {
-        self.accept_until_stop(listener.as_ref()).await;
-        // Close the listener before waiting for the open connections. Otherwise new clients would hang in its queue
-        // meanwhile.
-        drop(listener);
+        self.serve_with_websites(listener, None).await;
+    }
+
+    /// Works like [`Gateway::serve`], and serves buckets as websites on `websites`. Both ports share the limit of
+    /// connections.
+    #[boxed]
+    pub async fn serve_with_websites(&self, s3: Arc<dyn Listener>, websites: Option<Arc<dyn Listener>>) {
+        let websites = OptionFuture::from(websites.map(|listener| self.accept_until_stop(listener, Port::Website)));
+        // The listeners are closed before the wait for the open connections. Otherwise new clients would hang in their
+        // queues meanwhile.
+        join(self.accept_until_stop(s3, Port::S3), websites).await;
         self.stop(Duration::ZERO);
         self.finish().await;
     }
@@ -121,9 +135,9 @@ impl Gateway {
         self.0.connections.count()
     }
 
-    async fn accept_until_stop(&self, listener: &dyn Listener) {
+    async fn accept_until_stop(&self, listener: Arc<dyn Listener>, port: Port) {
         let tasks = &self.context().tasks;
-        let mut stopped = pin!(self.0.leaving.until_listener_may_close(listener));
+        let mut stopped = pin!(self.0.leaving.until_listener_may_close(listener.as_ref()));
         loop {
             let accept = async {
                 let accepted = listener.accept().await?;
@@ -135,7 +149,7 @@ impl Gateway {
                     tasks.spawn(
                         "s3 connection",
                         OnExit::Ignore,
-                        self.clone().serve_peer(stream, peer.ip(), connection),
+                        self.clone().serve_peer(stream, peer.ip(), connection, port),
                     );
                 }
                 Either3::Third(Err(error)) => {
@@ -148,12 +162,17 @@ impl Gateway {
 
     /// Serves an accepted connection: reads the PROXY header and makes the TLS handshake if they are configured, then
     /// answers the requests.
-    async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection) {
+    async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection, port: Port) {
         let (clock, entrance, leaving) = (&self.context().clock, &self.0.settings.entrance, &self.0.leaving);
         let stopped = || select(leaving.until_connection_may_close(&connection), connection.told_to_end());
         let accepted = Accepted { stream, peer, idle_timeout: self.0.settings.limits.idle_timeout };
         // An async block, so that only the connection of another region makes the call.
-        let link_acceptor = async { self.other_regions().acceptor().await };
+        let link_acceptor = async {
+            match port {
+                Port::S3 => self.other_regions().acceptor().await,
+                Port::Website => Err(std::io::Error::other("regions call the S3 port, not the website port")),
+            }
+        };
         // Boxed, so that an open connection does not keep the memory of its handshake.
         let entering = Box::pin(entrance.enter(clock, accepted, link_acceptor));
         let Entered { stream, client, traffic } = match select(entering, stopped()).await {
@@ -164,12 +183,16 @@ impl Gateway {
         let handler = |state, mut request: Request<Incoming>| {
             let busy = connection.begin_request();
             let client = entrance.proxies.client_of(client, request.headers());
-            let answered = if traffic == Traffic::Link || is_call(&request) {
+            let answered = if port == Port::S3 && (traffic == Traffic::Link || is_call(&request)) {
                 let answered = self.other_regions().answer_call(state, client, traffic, request);
                 answered.map(|response| response.map(EitherBody::Left)).left_future()
             } else {
                 request.extensions_mut().insert(busy.unauthenticated_sender());
-                let answered = answer(self.clone(), state, client, request);
+                let answered = match port {
+                    Port::S3 => answer(self.clone(), state, client, request).left_future(),
+                    // Boxed, so that the futures of S3 requests keep their size.
+                    Port::Website => answer_visitor(self.clone(), state, client, request).boxed().right_future(),
+                };
                 answered.map(|response| response.map(EitherBody::Right)).right_future()
             };
             answered.map(|response| leaving.mark_last(response).map(|body| Guarded::new(body, busy)))

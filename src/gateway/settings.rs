@@ -19,6 +19,7 @@ use crate::limits::{ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY
 pub struct GatewaySettings {
     pub(crate) region: String,
     pub(crate) addressing: Addressing,
+    pub(crate) website_addressing: Addressing,
     pub(crate) auth: AuthSettings,
     pub(crate) default_origins: DefaultOrigins,
     pub(crate) connections_max: usize,
@@ -81,6 +82,7 @@ impl GatewaySettings {
         Ok(Self {
             region: region.to_owned(),
             addressing: Addressing::default(),
+            website_addressing: Addressing::default(),
             auth: AuthSettings {
                 region: region.to_owned(),
                 regions: Regions::default(),
@@ -104,6 +106,12 @@ impl GatewaySettings {
         styles: AddressStyles,
     ) -> Result<Self, GatewaySettingsError> {
         self.addressing = Addressing::new(domains, styles).map_err(GatewaySettingsError::Addressing)?;
+        Ok(self)
+    }
+
+    /// Sets the domains of the website port. With `web.example.org`, `blog.web.example.org` shows the bucket `blog`.
+    pub fn with_website_domains(mut self, domains: Vec<String>) -> Result<Self, AddressingError> {
+        self.website_addressing = Addressing::new(domains, AddressStyles::Both)?;
         Ok(self)
     }
 

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use cairn_catalog::query::WalkedVersion;
 use cairn_model::buckets::Bucket;
 use cairn_runtime::boxed;
-use cairn_s3::inventory::{DOCUMENT, Inventories, InventoryConfiguration};
+use cairn_s3::configuration::ConfigurationsById;
+use cairn_s3::inventory::{DOCUMENT, InventoryConfiguration};
 use cairn_types::UnixMillis;
 use cairn_types::record::Record;
 use futures::future::join_all;
@@ -219,9 +220,9 @@ impl Reports {
         self.configurations.clear();
         self.unreadable.clear();
         let document = self.bucket.document(DOCUMENT).cloned().unwrap_or_default();
-        let stored = Inventories::decode(document).unwrap_or_else(|_| {
+        let stored = ConfigurationsById::decode(document).unwrap_or_else(|_| {
             self.unreadable.push("the inventory configurations cannot be read: set them again".to_owned());
-            Inventories::default()
+            ConfigurationsById::default()
         });
         for (id, xml) in stored.by_id {
             match InventoryConfiguration::parse(&xml) {

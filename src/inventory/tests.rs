@@ -12,9 +12,10 @@ use cairn_catalog::query::{BucketFound, WalkedVersion};
 use cairn_model::buckets::Bucket;
 use cairn_model::delivery::DeliveryRequest;
 use cairn_s3::checksum::Md5Digest;
+use cairn_s3::configuration::ConfigurationsById;
 use cairn_s3::header::parse_iso_date;
-use cairn_s3::inventory::{DOCUMENT, Frequency, Inventories, InventoryConfiguration};
-use cairn_s3::limits::{INVENTORIES_MAX, INVENTORY_ID_BYTES_MAX, INVENTORY_PREFIX_BYTES_MAX};
+use cairn_s3::inventory::{DOCUMENT, Frequency, InventoryConfiguration};
+use cairn_s3::limits::{CONFIGURATIONS_PER_KIND_MAX, INVENTORY_ID_BYTES_MAX, INVENTORY_PREFIX_BYTES_MAX};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
 use cairn_types::{BucketId, BucketName, ObjectKey, UnixMillis};
@@ -83,7 +84,9 @@ impl Fake {
     }
 
     fn configure(&self, ids: &[impl AsRef<str>]) {
-        let all = ids.iter().fold(Inventories::default(), |all, id| all.with(&configuration(id.as_ref())).unwrap());
+        let all = ids
+            .iter()
+            .fold(ConfigurationsById::default(), |all, id| all.with_inventory(&configuration(id.as_ref())).unwrap());
         let mut found = BucketFound { documents: vec![(DOCUMENT.to_owned(), all.encode())], ..BucketFound::default() };
         found.row.name = BucketName::parse("photos").unwrap();
         self.0.lock().source = Some(Arc::new(Bucket::of(found)));
@@ -259,10 +262,10 @@ fn a_clock_that_ran_a_year_ahead_delays_no_report() {
 
 #[test]
 fn a_bucket_has_a_limited_number_of_configurations() {
-    let add = |all: Inventories, number: usize| all.with(&configuration(&number.to_string()));
-    let full = (0..INVENTORIES_MAX).try_fold(Inventories::default(), add).unwrap();
+    let add = |all: ConfigurationsById, number: usize| all.with_inventory(&configuration(&number.to_string()));
+    let full = (0..CONFIGURATIONS_PER_KIND_MAX).try_fold(ConfigurationsById::default(), add).unwrap();
     assert_eq!(add(full.clone(), 0).unwrap(), full);
-    assert_eq!(add(full, INVENTORIES_MAX).unwrap_err().code, S3ErrorCode::TooManyConfigurations);
+    assert_eq!(add(full, CONFIGURATIONS_PER_KIND_MAX).unwrap_err().code, S3ErrorCode::TooManyConfigurations);
 }
 
 #[test]
@@ -281,7 +284,7 @@ fn the_largest_state_stays_below_one_mebibyte() {
     let file = WrittenFile { name: sixteen.clone(), size: 1 << 27, md5: sixteen, ..WrittenFile::default() };
     let next = NextReport { due: UnixMillis(u64::MAX), failure: "x".repeat(REASON_BYTES_MAX), ..NextReport::default() };
     let state = State {
-        schedule: (0..INVENTORIES_MAX as u64).map(|number| (!number, next.clone())).collect(),
+        schedule: (0..CONFIGURATIONS_PER_KIND_MAX as u64).map(|number| (!number, next.clone())).collect(),
         running: vec![Progress { files: vec![file; FILES_MAX], ..Progress::default() }],
         ..State::default()
     };
@@ -307,7 +310,7 @@ fn stored_bytes_keep_their_layout() {
     };
     assert_eq!(hex::encode(state.encode()), "0a09080112050802120166121008031004180522080a016e10061a016d1a016b");
     assert_eq!(State::decode(state.encode()).unwrap(), state);
-    let document = Inventories { by_id: [("a".to_owned(), "x".into())].into(), ..Inventories::default() };
+    let document = ConfigurationsById { by_id: [("a".to_owned(), "x".into())].into(), ..ConfigurationsById::default() };
     assert_eq!(hex::encode(document.encode()), "0a060a0161120178");
     assert_eq!(fingerprint(b""), 0xd41d_8cd9_8f00_b204);
 }

@@ -24,6 +24,7 @@ pub mod admin;
 pub mod buckets;
 mod cluster_key;
 pub mod delivery;
+pub mod domains;
 pub mod encryption;
 pub mod failover;
 #[cfg(any(test, feature = "testing"))]

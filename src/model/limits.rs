@@ -8,6 +8,13 @@ pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of buckets in the cache; each takes about 500 bytes.
 pub const BUCKETS_KEPT_MAX: usize = 16_384;
 
+/// Domains that administrators may add. All are in one row, which each gateway reads again and again.
+pub const DOMAINS_MAX: usize = 1_000;
+/// Pause between two reads of the domains. A change must reach every gateway within 5 s.
+pub const DOMAINS_INTERVAL: Duration = Duration::from_secs(3);
+/// Attempts to change the domains while others change them too. Tools make about ten calls at once.
+pub const DOMAIN_CHANGE_ATTEMPTS_MAX: usize = 16;
+
 /// Interval at which a gateway reads the rate limits. A change then applies within 5 s, like a change of a key.
 pub const RATE_LIMITS_INTERVAL: Duration = Duration::from_secs(3);
 /// Interval at which a gateway reports its demand while any account has a limit.

@@ -16,6 +16,7 @@ use cairn_types::ClusterId;
 use crate::account_names::AccountNames;
 use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
+use crate::domains::Domains;
 use crate::encryption::Vault;
 use crate::identity::Identities;
 use crate::kms::{BuiltInKeys, KeyCatalog, KeyDeletionJob, ServiceCheckJob};
@@ -49,6 +50,7 @@ struct Core {
     key_catalog: Arc<KeyCatalog>,
     vault: Arc<Vault>,
     buckets: Arc<Buckets>,
+    domains: Domains,
     replication: Replication,
     tier_store: TierStore,
     account_names: AccountNames,
@@ -91,6 +93,7 @@ impl Model {
             key_catalog,
             vault,
             buckets,
+            domains: Domains::new(objects.metadata().clone()),
             replication: Replication::new(parts),
             tier_store,
             account_names: AccountNames::default(),
@@ -158,6 +161,11 @@ impl Model {
     #[inline]
     pub fn buckets(&self) -> &Buckets {
         &self.0.buckets
+    }
+
+    #[inline]
+    pub fn domains(&self) -> &Domains {
+        &self.0.domains
     }
 
     /// The parts that replication needs: the linked regions, the link, and the buckets of all clusters.

@@ -22,7 +22,7 @@ use cairn_repair::Collector;
 use cairn_replication::replicator::ReplicatorJobs;
 use cairn_rpc::{HttpTransport, Transport};
 use cairn_runtime::net::Listener;
-use cairn_runtime::select::select3;
+use cairn_runtime::select::{select, select3};
 use cairn_runtime::{Context, OnExit};
 use cairn_s3::address::AddressStyles;
 use cairn_s3::auth::{Regions, SigV2};
@@ -117,6 +117,7 @@ pub(super) async fn close_session(context: &Context, session: &WriterSession) {
 /// already in use, the start fails without side effects.
 pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
+    website: Option<Arc<dyn Listener>>,
     entrance: Entrance,
     access_log: Option<Arc<BufferedLog>>,
     pub(super) admin: Arc<AdminPort>,
@@ -128,6 +129,16 @@ impl Listeners {
         let tls = HttpsAcceptor::start(context, &settings.certificates, None).context("tls-certificate")?;
         Ok(Self {
             s3: context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?,
+            website: match settings.website_listen {
+                Some(address) => Some(
+                    context
+                        .net
+                        .listen(address)
+                        .await
+                        .with_context(|| format!("website-listen: cannot listen on {address}"))?,
+                ),
+                None => None,
+            },
             entrance: Entrance { tls: tls.map(|tls| tls.shown_as("s3")), proxies: settings.proxies.clone() },
             access_log: settings
                 .access_log
@@ -173,6 +184,7 @@ pub(super) async fn start_edge(
     let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
     gateway.show_minio_pages(pages);
     start_metering(&model).await?;
+    follow_domains(&model).await?;
     let runner = Runner::new(edge.client.clone());
     let (own_jobs, jobs) = (gateway_jobs(process, &model, &collector), replicator_jobs(&model));
     let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(edge.node)], &jobs].concat();
@@ -206,7 +218,9 @@ pub(super) async fn start_edge(
     }
 
     let serving = gateway.clone();
-    let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve(listeners.s3).await });
+    let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move {
+        serving.serve_with_websites(listeners.s3, listeners.website).await
+    });
     let context = context.clone();
     Ok(Box::pin(async move {
         gateway.stop(edge.settings.stop_delay);
@@ -272,6 +286,17 @@ async fn start_metering(model: &Model) -> Result<()> {
     Ok(())
 }
 
+/// Keeps the added domains up to date, until shutdown. Returns once they are known, because the S3 port would otherwise
+/// take the beginning of a key for a bucket.
+async fn follow_domains(model: &Model) -> Result<()> {
+    model.domains().refresh().await.context("cannot read the domains")?;
+    let own = model.clone();
+    model.context().tasks.spawn("domains", OnExit::Report, async move {
+        select(own.context().tasks.shutdown_requested(), own.domains().run()).await;
+    });
+    Ok(())
+}
+
 async fn store_last_usage(model: &Model) {
     if !model.meter().flush().await {
         tracing::info!("the root shard does not answer, so the last counts of usage may be lost");
@@ -308,6 +333,8 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
     let sigv2 = if settings.allow_sigv2 { SigV2::Everywhere } else { SigV2::PresignedOnly };
     let checked = GatewaySettings::new(region)?
         .with_addressing(settings.domains.iter().cloned(), styles)?
+        .with_website_domains(settings.website_domains.clone())
+        .context("website-domain")?
         .with_sigv2(sigv2)
         .with_sigv2_url_lifetime_max(settings.sigv2_url_lifetime_max)
         .with_regions(if settings.any_region { Regions::Any } else { Regions::Own })

@@ -3,6 +3,7 @@
 use http::request::Parts;
 use http::{HeaderMap, Method, Uri};
 
+use crate::address::{HostedBucket, KnownHost};
 use crate::header::RequestHeaders;
 use crate::query::Query;
 
@@ -15,6 +16,8 @@ pub struct RequestHead<'a> {
     /// Host and port from the request line (`GET http://host/b`) or from HTTP/2's `:authority`. Usually `None`, because
     /// most HTTP/1.1 clients send them only in the `Host` header.
     pub authority: Option<&'a str>,
+    /// The bucket of the host, if the gateway has looked it up.
+    pub known_host: Option<&'a KnownHost>,
     /// The path, still percent-encoded as the client sent it.
     pub path: &'a str,
     /// The text after the first `?`, as sent.
@@ -25,11 +28,15 @@ pub struct RequestHead<'a> {
 impl<'a> RequestHead<'a> {
     pub fn new(method: &'a Method, uri: &'a Uri, headers: &'a HeaderMap) -> Self {
         let authority = uri.authority().map(http::uri::Authority::as_str);
-        Self { method, authority, path: uri.path(), query: uri.query(), headers }
+        Self { method, authority, known_host: None, path: uri.path(), query: uri.query(), headers }
     }
 
     pub fn of(parts: &'a Parts) -> Self {
-        Self::new(&parts.method, &parts.uri, &parts.headers)
+        Self { known_host: parts.extensions.get(), ..Self::new(&parts.method, &parts.uri, &parts.headers) }
+    }
+
+    pub fn hosted_bucket(&self) -> Option<&'a HostedBucket> {
+        self.known_host?.bucket().ok()
     }
 
     /// Returns the decoded value of a query parameter, or `None` if it is absent or the query is malformed.

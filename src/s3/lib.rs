@@ -42,6 +42,7 @@ pub mod replication;
 pub mod response;
 pub mod restore;
 pub mod tagging;
+pub mod website;
 pub mod xml;
 
 pub use error::{RequestIds, S3Error, S3ErrorCode};

@@ -84,6 +84,10 @@ pub const RETENTION_DAYS_MAX: u32 = 36_500;
 pub const RETENTION_YEARS_MAX: u32 = 100;
 /// Length of a website redirect location (S3's limit).
 pub const WEBSITE_REDIRECT_BYTES_MAX: usize = 2_048;
+/// Routing rules of one website (S3's limit).
+pub const ROUTING_RULES_MAX: usize = 50;
+/// Size of the XML body of `PutBucketWebsite` (S3's limit).
+pub const WEBSITE_BODY_BYTES_MAX: usize = 128 * KIB as usize;
 /// Size of a bucket's policy (S3's limit).
 pub const POLICY_BYTES_MAX: usize = 20 * KIB as usize;
 /// Total size of the fields that come before the file in a form upload, including the boundaries between them (S3's
@@ -99,12 +103,14 @@ pub const CLIENT_TOKEN_BYTES_MAX: usize = 64;
 /// Length of the name or ARN of an encryption key (limit of AWS's key service).
 pub const KEY_ID_BYTES_MAX: usize = 2_048;
 
-/// Inventory configurations of one bucket (limit of AWS).
-pub const INVENTORIES_MAX: usize = 1_000;
+/// Configurations of one kind, such as inventories, in one bucket (limit of AWS).
+pub const CONFIGURATIONS_PER_KIND_MAX: usize = 1_000;
 /// Size of all inventory configurations of one bucket as XML. Every lookup of the bucket carries them.
 pub const INVENTORIES_BYTES_MAX: usize = 1_024 * KIB as usize;
-/// Inventory configurations in one page of their list (as on AWS).
-pub const INVENTORY_PAGE_ENTRIES: usize = 100;
+/// The same for each of `?metrics`, `?analytics` and `?intelligent-tiering`. They also travel to other regions.
+pub const STORED_ONLY_BYTES_MAX: usize = 256 * KIB as usize;
+/// Configurations of one kind in one page of their list (as on AWS).
+pub const CONFIGURATION_PAGE_ENTRIES: usize = 100;
 /// Length of an inventory's id.
 pub const INVENTORY_ID_BYTES_MAX: usize = 64;
 /// Length of the prefix of an inventory's files. It leaves room in the key for the bucket, the id and the file's name.

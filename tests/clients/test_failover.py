@@ -219,6 +219,21 @@ def test_lifecycle_and_inventory_stay_in_their_region_and_a_move_names_them(own_
     assert status_of(west.get_bucket_inventory_configuration, **PHOTOS, Id="all") == 404
 
 
+def test_the_website_and_the_stored_only_configurations_follow_a_carried_account(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    east.put_bucket_website(**PHOTOS, WebsiteConfiguration={"IndexDocument": {"Suffix": "start"}})
+    east.put_bucket_accelerate_configuration(**PHOTOS, AccelerateConfiguration={"Status": "Enabled"})
+    east.put_bucket_metrics_configuration(**PHOTOS, Id="all", MetricsConfiguration={"Id": "all"})
+    admin_cli(own_regions.east).text("region", "handover", "west")
+    assert west.get_bucket_website(**PHOTOS)["IndexDocument"] == {"Suffix": "start"}
+    assert west.get_bucket_accelerate_configuration(**PHOTOS)["Status"] == "Enabled"
+    assert west.list_bucket_metrics_configurations(**PHOTOS)["MetricsConfigurationList"] == [{"Id": "all"}]
+    west.delete_bucket_website(**PHOTOS)
+    wait_until(lambda: status_of(east.get_bucket_website, **PHOTOS) == 404, "the removal is copied")
+    assert status_of(east.delete_bucket_website, **PHOTOS) == 403
+
+
 def test_a_bucket_keeps_its_policy_when_it_is_replicated_to_the_home_of_its_owner(own_regions):
     shop = admin_cli(own_regions.east).account("shop")
     own_regions.link("--accounts", "shop")

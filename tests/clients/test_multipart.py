@@ -139,6 +139,17 @@ def test_completing_an_upload_drops_unlisted_parts(s3, bucket, bodies):
     assert s3.get_object(Bucket=bucket, Key="object")["Body"].read() == bodies[0] + bodies[2]
 
 
+def test_an_abort_can_name_the_time_at_which_the_upload_began(s3, bucket):
+    at = {"Bucket": bucket, "Key": "key"}
+    at["UploadId"] = s3.create_multipart_upload(**at)["UploadId"]
+    began = s3.list_multipart_uploads(Bucket=bucket)["Uploads"][0]["Initiated"]
+    with refused(412, "PreconditionFailed"):
+        s3.abort_multipart_upload(**at, IfMatchInitiatedTime=began.timestamp() + 1)
+    s3.abort_multipart_upload(**at, IfMatchInitiatedTime=began)
+    with refused(404, "NoSuchUpload"):
+        s3.list_parts(**at)
+
+
 def test_an_aborted_upload_is_gone(s3, bucket, bodies):
     upload = Upload(s3, bucket)
     upload.part(1, bodies[2])

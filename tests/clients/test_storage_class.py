@@ -1,4 +1,4 @@
-"""Storage classes and website redirects: the store keeps and shows them, and does nothing else with them."""
+"""Storage classes and website redirects: the store keeps and shows them."""
 
 import pytest
 

@@ -190,7 +190,8 @@ fn took_over(done: &TookOver) -> String {
         true => format!("{region} holds nothing that could move to this region.\n"),
         false => {
             fields(&[("accounts", &names(&done.accounts)), ("buckets", &names(&done.buckets))])
-                + &format!("Lifecycle and inventory configurations that were set in {region} do not apply here.\n")
+                + "Lifecycle, inventory, notification and logging "
+                + &format!("configurations that were set in {region} do not apply here.\n")
                 + &regional(&done.regional_configurations)
                 + "This region takes the writes now. Send the clients here.\n"
         }

@@ -8,6 +8,7 @@ mod class;
 mod collect;
 mod convert;
 mod disk;
+mod domain;
 mod endpoint;
 mod failover;
 mod group;
@@ -85,6 +86,7 @@ pub(crate) fn command() -> Command {
         .subcommand(disk::command())
         .subcommand(class::command())
         .subcommand(quota::command())
+        .subcommand(domain::command())
         .subcommand(node::command())
         .subcommand(tier::command())
         .subcommand(region::command())
@@ -192,6 +194,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "region" => region::run(client, output, verb, matches),
                 "replication" => replication::run(client, output, verb, matches),
                 "class" => class::run(client, output, verb, matches),
+                "domain" => domain::run(client, output, verb, matches),
                 "quota" => quota::run(client, output, verb, matches),
                 "disk" if verb == "list" => disk::list(client, output),
                 "node" if verb == "list" => node::list(client, output),

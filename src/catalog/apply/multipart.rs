@@ -11,7 +11,7 @@ use super::halt::{Halt, refuse};
 use super::runs;
 use super::share::Share;
 use crate::command::{AbortUpload, Body, CreateUpload, KeyScope, PublishPart};
-use crate::format::GUARDS_FORMAT;
+use crate::format::{EVENTS_FORMAT, GUARDS_FORMAT};
 use crate::keys::{part_inline_key, part_key, upload_key};
 use crate::limits::{INLINE_BYTES_MAX, PART_NUMBER_MAX};
 use crate::reply::{PartPublished, Refusal};
@@ -143,6 +143,11 @@ pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &A
     let Some(upload) = open_upload(draft.state, &share.row, scope, command.upload)? else {
         return refuse(Refusal::NoSuchUpload);
     };
+    // Compare whole seconds, because times in HTTP headers have no milliseconds.
+    let is_other = command.initiated.is_some_and(|time| time.seconds() != upload.initiated.seconds());
+    if is_other && draft.has_reached(EVENTS_FORMAT)? {
+        return refuse(Refusal::PreconditionFailed);
+    }
     end_upload(draft, &mut share, scope, command.upload, &upload, NumberSet::default())?;
     share.feed_upload(draft, || upload_event(scope, command.upload, FeedEvent::UploadAborted));
     share.store(draft)?;

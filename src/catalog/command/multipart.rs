@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cairn_types::record::record;
 use cairn_types::s3::Precondition;
-use cairn_types::{CanonicalId, UploadId};
+use cairn_types::{CanonicalId, UnixMillis, UploadId};
 
 use super::checked::CheckedObject;
 use super::object::{Body, KeyScope};
@@ -84,5 +84,7 @@ record! {
     pub struct AbortUpload {
         1 => pub scope: KeyScope,
         2 => pub upload: UploadId,
+        /// The upload must have begun in this second. Ignored before format 2.
+        40 => pub initiated: Option<UnixMillis>,
     }
 }

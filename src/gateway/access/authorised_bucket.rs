@@ -249,8 +249,12 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     }
 }
 
-async fn look_up(exchange: &Exchange, name: &QualifiedName, since: Moment) -> Result<Arc<Bucket>, S3Error> {
+/// Finds a bucket without checking any right. Through an added domain, a bucket of another owner counts as missing.
+pub(crate) async fn look_up(exchange: &Exchange, name: &QualifiedName, since: Moment) -> Result<Arc<Bucket>, S3Error> {
     let found = exchange.gateway.buckets().find(name, since, exchange.deadline).await;
     let found = found.map_err(|error| catalog_failed(&error))?;
+    let hosted = exchange.facts.head().hosted_bucket();
+    let hosted = hosted.filter(|hosted| hosted.name == name.name && hosted.namespace == name.namespace);
+    let found = found.filter(|bucket| hosted.is_none_or(|hosted| hosted.accepts(&bucket.access.owner)));
     found.ok_or_else(|| S3Error::new(S3ErrorCode::NoSuchBucket).element("BucketName", name.name.as_str()))
 }

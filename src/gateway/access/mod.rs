@@ -28,12 +28,12 @@ mod right;
 mod ruling;
 
 pub(crate) use authorised_bucket::{
-    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, WhenFound, retry_on_change, storage_headers,
+    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, WhenFound, look_up, retry_on_change, storage_headers,
 };
 pub(crate) use conditions::setting_headers;
 pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
 pub(crate) use missing_object::name_missing_key;
-pub(crate) use operation_keys::condition_keys_of;
+pub(crate) use operation_keys::{NO_KEYS, condition_keys_of};
 pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
 pub(crate) use other_region::require_configurable;
 pub(crate) use right::{READ, READ_TAGS, Right, ServedIn, VersionActions};

@@ -12,7 +12,8 @@ use cairn_s3::operation::Operation;
 
 use crate::request::OperationKeys;
 
-const NO_KEYS: OperationKeys = OperationKeys { actions: &[], of_request: &[], of_upload: &[], creates_object: None };
+pub(crate) const NO_KEYS: OperationKeys =
+    OperationKeys { actions: &[], of_request: &[], of_upload: &[], creates_object: None };
 
 /// The actions that a write needs for the object and for its settings.
 const NEW_OBJECT: &[Action] = &[

@@ -1,5 +1,5 @@
 //! `DELETE /bucket?policy`, `DELETE /bucket?cors` and the like: removes one configuration of a bucket. Succeeds even if
-//! the configuration was not set, except for an inventory.
+//! the configuration was not set, except for one with an id.
 
 use cairn_model::buckets::{Bucket, Freshness};
 use cairn_s3::S3Error;
@@ -9,7 +9,7 @@ use cairn_s3::response::NoContent;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::bucket_configuration::{Change, actions, inventory, ownership, replication};
+use crate::steps::bucket_configuration::{Change, actions, by_id, inventory, ownership, replication};
 
 impl Serve for DeleteBucketConfiguration {
     type Access = DecidedBeforeServing;
@@ -39,6 +39,9 @@ impl Serve for DeleteBucketConfiguration {
 
 async fn removal(exchange: &Exchange, bucket: &Bucket, delete: &DeleteBucketConfiguration) -> Result<Change, S3Error> {
     Ok(match delete.kind {
+        BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
+            by_id::removal(bucket, delete.kind, delete.id.as_deref())?
+        }
         BucketConfiguration::Inventory => inventory::removal(exchange, bucket, delete.id.as_deref()).await?,
         BucketConfiguration::OwnershipControls => ownership::removal(bucket),
         BucketConfiguration::Replication => replication::removal(),

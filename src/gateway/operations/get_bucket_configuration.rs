@@ -10,7 +10,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    actions, default_class, inventory, lifecycle, object_lock, ownership, policy, replication, versioning,
+    actions, default_class, inventory, lifecycle, object_lock, ownership, policy, replication, stored_only, versioning,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -45,6 +45,9 @@ impl Serve for GetBucketConfiguration {
 /// Returns the configuration for the client, or `None` if it is not set. Most kinds are shown as they are stored.
 fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
     Ok(match get.kind {
+        BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
+            stored_only::response(bucket, get)?
+        }
         BucketConfiguration::DefaultStorageClass => Some(default_class::response(bucket)),
         BucketConfiguration::Inventory => inventory::response(bucket, get)?,
         BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,

@@ -34,7 +34,7 @@ impl Serve for GetObject {
 }
 
 /// Returns the position of the first byte to send, like [`start_of`], for any kind of selection.
-fn download_start(selection: &RequestedBytes) -> BodyRange {
+pub(super) fn download_start(selection: &RequestedBytes) -> BodyRange {
     match selection {
         RequestedBytes::Whole => BodyRange::From(0),
         RequestedBytes::Range(range) => start_of(*range),

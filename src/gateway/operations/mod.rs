@@ -2,7 +2,7 @@
 //! same name in `src/s3/operation/` has its route, its request and its response.
 //!
 //! Three operations do not implement [`Serve`], because their sender cannot be authenticated from the request's head:
-//! `post_object`, `preflight` and `sts`. `pipeline/dispatch.rs` calls them directly.
+//! `post_object`, `preflight` and `sts`. `pipeline/dispatch.rs` calls them directly. `website` serves the website port.
 
 // The table of operations could generate these lines, but rustfmt skips files whose `mod` line comes from a macro.
 mod abort_multipart_upload;
@@ -51,6 +51,7 @@ mod untag_resource;
 mod update_object_encryption;
 mod upload_part;
 mod upload_part_copy;
+mod website;
 
 use cairn_s3::S3Error;
 use cairn_s3::operation::S3Operation;
@@ -60,6 +61,7 @@ pub(crate) use create_bucket::create_bucket;
 pub(crate) use post_object::{PostedFile, serve_post};
 pub(crate) use preflight::serve_preflight;
 pub(crate) use sts::serve_sts;
+pub(crate) use website::serve_page;
 
 use crate::access::Access;
 use crate::request::{Body, ConditionSource, Exchange};

@@ -1,8 +1,8 @@
 //! Finds out who sent a request, and verifies the signature.
 
-use cairn_s3::auth::{Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts};
+use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts};
 use cairn_s3::payload::BodyProof;
-use cairn_s3::{RequestHead, S3Error};
+use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 
 use crate::gateway::Gateway;
 use crate::request::Caller;
@@ -24,7 +24,15 @@ pub(super) async fn authenticate(
 ) -> Result<Authenticated, S3Error> {
     let now = gateway.context().clock.wall();
     let context = ClaimContext { service, addressing: &gateway.settings().addressing, now };
-    verify_claim(gateway, Claim::parse(head, &gateway.settings().auth, &context)?).await
+    let sender = verify_claim(gateway, Claim::parse(head, &gateway.settings().auth, &context)?).await?;
+    // Version 2 signs the bucket's name, but not the host. The signer meant a bucket of the signer's own namespace.
+    if head.hosted_bucket().is_some_and(|hosted| hosted.namespace != sender.caller.namespace())
+        && sender.signature.is_some_and(|facts| matches!(facts.scheme, AuthScheme::HeaderV2 | AuthScheme::QueryV2))
+    {
+        let message = "This host leads to a bucket of another namespace. Use Signature Version 4.";
+        return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+    }
+    Ok(sender)
 }
 
 /// Verifies the signature in the fields of a posted form.

@@ -31,14 +31,14 @@ pub(super) struct CorsLookup<'a> {
 impl<'a> CorsLookup<'a> {
     /// Returns `None` if the request has no `Origin` or names no bucket. Works even if the request could not be parsed.
     /// Also returns `None` for a preflight, which is an operation of its own.
-    pub(super) fn of(gateway: &Gateway, head: &RequestHead<'a>, parsed: &Result<S3Request, S3Error>) -> Option<Self> {
+    pub(super) fn of(gateway: &Gateway, head: &RequestHead<'a>, parsed: Option<&S3Request>) -> Option<Self> {
         let cross_origin = CrossOriginRequest::of_request(head.method, head.headers)?;
         if *head.method == Method::OPTIONS {
             return None;
         }
         let (namespace, bucket) = match parsed {
-            Ok(request) => (request.namespace.clone(), request.operation.bucket()?.clone()),
-            Err(_) => {
+            Some(request) => (request.namespace.clone(), request.operation.bucket()?.clone()),
+            None => {
                 let RequestAddress { namespace, resource } = gateway.settings().addressing.resolve(head).ok()?;
                 match resource {
                     Resource::Bucket(bucket) | Resource::Object { bucket, .. } => (namespace, bucket),

@@ -64,6 +64,10 @@ impl Metering {
         }
     }
 
+    pub(super) fn of_website(bucket: Option<BucketName>) -> Self {
+        Self { kind: UsageCount::Reads, bucket, is_download: true, ..Self::new(&Method::GET, None) }
+    }
+
     /// Returns a pacer for a successful answer, if it has an object's bytes. Documents are never slowed, because they
     /// hold memory that all accounts share.
     pub(super) fn download_pacer(&self) -> Option<Pacer> {

@@ -26,15 +26,18 @@ mod dispatch;
 mod form;
 mod http_date;
 mod incoming;
+mod known_host;
 mod large_answer;
 mod metering;
 mod minio;
 mod report;
 mod serve;
+mod website;
 
 pub(crate) use http_date::HttpDate;
 pub use minio::{MinioPage, MinioPages};
 pub(crate) use serve::answer;
+pub(crate) use website::answer_visitor;
 
 #[cfg(test)]
 mod tests;

@@ -11,6 +11,7 @@ use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
 use cairn_s3::operation::{Operation, QueryApi, S3Request, sts_error_response};
 use cairn_s3::response::ResponseHead;
+use cairn_s3::website::error_page;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
 use http::header::{CONNECTION, DATE, SERVER};
@@ -22,6 +23,7 @@ use tracing::Instrument;
 use super::cross_origin::{CorsLookup, add_default_headers};
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
+use super::known_host::note_s3_host;
 use super::large_answer::{count_read, recipient};
 use super::metering::Metering;
 use super::minio::{MinioCall, minio_refusal};
@@ -35,10 +37,10 @@ const SERVER_NAME: HeaderValue = HeaderValue::from_static("Cairn");
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
 
 /// The operation name that logs and metrics show for a request that cannot be parsed.
-const UNKNOWN: &str = "Unknown";
+pub(super) const UNKNOWN: &str = "Unknown";
 
 /// The body size to report for a request whose body was not read.
-const BODY_UNREAD: u64 = 0;
+pub(super) const BODY_UNREAD: u64 = 0;
 
 /// Answers one request. Errors of all later steps arrive here and become error documents.
 pub(crate) async fn answer(
@@ -53,8 +55,11 @@ pub(crate) async fn answer(
     let responder = Responder { gateway: &gateway, client, request_id: gateway.request_ids().next() };
     if let Some(error) = connection.refusal(request_number) {
         let report = responder.begin_report(&mut parts, UNKNOWN);
-        let answer = responder.refuse_head(&parts, &error);
+        let answer = responder.refuse_head(&parts, &error, ErrorFormat::S3);
         return responder.finish(answer, report, Ending::Close, BODY_UNREAD);
+    }
+    if !gateway.model().domains().is_empty() {
+        note_s3_host(&gateway, &mut parts).await;
     }
     if let Some(call) = MinioCall::of(&gateway, &RequestHead::of(&parts)) {
         let report = responder.begin_report(&mut parts, call.name());
@@ -71,7 +76,7 @@ pub(crate) async fn answer(
     let error_format = ErrorFormat::of(&parsed);
     let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
-    let cors = CorsLookup::of(&gateway, &RequestHead::of(&parts), &parsed);
+    let cors = CorsLookup::of(&gateway, &RequestHead::of(&parts), parsed.as_ref().ok());
     let bucket = parsed.as_ref().ok().and_then(|request| request.operation.bucket()).map(BucketName::as_str);
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
@@ -134,20 +139,20 @@ fn reported_name(operation: &Operation, parts: &Parts) -> &'static str {
 }
 
 /// Builds the response to one request.
-struct Responder<'a> {
-    gateway: &'a Gateway,
-    client: Client,
-    request_id: RequestId,
+pub(super) struct Responder<'a> {
+    pub(super) gateway: &'a Gateway,
+    pub(super) client: Client,
+    pub(super) request_id: RequestId,
 }
 
 impl Responder<'_> {
-    fn begin_report(&self, parts: &mut Parts, operation: &'static str) -> Report {
+    pub(super) fn begin_report(&self, parts: &mut Parts, operation: &'static str) -> Report {
         Report::begin(self.gateway, parts, self.client, self.request_id, operation)
     }
 
     /// Answers a request whose first line or headers were refused by the filter in front of hyper (`http1/gate.rs`).
     /// The filter gave hyper a harmless substitute, so `parts` says nothing about the real request.
-    fn refuse_head(&self, parts: &Parts, error: &S3Error) -> Answer {
+    pub(super) fn refuse_head(&self, parts: &Parts, error: &S3Error, format: ErrorFormat) -> Answer {
         let refused = RefusedRequest {
             request_id: &self.request_id,
             client: self.client,
@@ -157,7 +162,7 @@ impl Responder<'_> {
             caller: None,
         };
         log_refusal(self.gateway, &refused);
-        self.refuse(parts, error, ErrorFormat::S3)
+        self.refuse(parts, error, format)
     }
 
     async fn answer_minio(
@@ -173,7 +178,7 @@ impl Responder<'_> {
         })
     }
 
-    fn log_refusal(&self, parts: &Parts, operation: &'static str, caller: Option<&Caller>, error: &S3Error) {
+    pub(super) fn log_refusal(&self, parts: &Parts, operation: &'static str, caller: Option<&Caller>, error: &S3Error) {
         let refused = RefusedRequest {
             request_id: &self.request_id,
             client: self.client,
@@ -186,7 +191,7 @@ impl Responder<'_> {
     }
 
     /// Returns the error document, and notes the error for the request's report.
-    fn refuse(&self, parts: &Parts, error: &S3Error, format: ErrorFormat) -> Answer {
+    pub(super) fn refuse(&self, parts: &Parts, error: &S3Error, format: ErrorFormat) -> Answer {
         Notes::keep_error(parts, error.code);
         let document = |error: &S3Error| -> Answer {
             match format {
@@ -197,6 +202,9 @@ impl Responder<'_> {
                     sts_error_response(QueryApi::of(&parts.headers), error, self.request_id.as_str()).into()
                 }
                 ErrorFormat::Minio => minio_refusal(error),
+                ErrorFormat::Html => {
+                    error_page(error, &parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
+                }
             }
         };
         let answer = document(&error.clone().about(&RequestHead::of(parts), &self.gateway.settings().addressing));
@@ -209,7 +217,7 @@ impl Responder<'_> {
 
     /// Counts a large answer that is not counted yet, and adds the headers that every answer has. The report ends when
     /// the response's body is dropped.
-    fn finish(
+    pub(super) fn finish(
         &self,
         mut answer: Answer,
         report: Report,
@@ -236,10 +244,11 @@ impl Responder<'_> {
 
 /// The kind of error document that a client expects.
 #[derive(Clone, Copy)]
-enum ErrorFormat {
+pub(super) enum ErrorFormat {
     S3,
     Sts,
     Minio,
+    Html,
 }
 
 impl ErrorFormat {
@@ -250,13 +259,13 @@ impl ErrorFormat {
 
 /// Whether the connection stays open after an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Ending {
+pub(super) enum Ending {
     KeepAlive,
     Close,
 }
 
 /// Decides whether the connection stays open. Tells the connection to linger if the client may still be sending.
-fn decide_ending(connection: &ConnectionState, request_number: u64, body: &RequestBody) -> Ending {
+pub(super) fn decide_ending(connection: &ConnectionState, request_number: u64, body: &RequestBody) -> Ending {
     if !body.is_finished() {
         // The client may still be sending the body, so the connection cannot be reused. Closing at once could make the
         // client lose the answer. So the connection lingers: it reads and discards input for a while. The exception is

@@ -101,6 +101,10 @@ checked_name! {
 }
 
 checked_name! {
+    HostName, is_host_name, "a host name such as www.example.org: ASCII, with a dot, without scheme, port or *"
+}
+
+checked_name! {
     Email, is_email, "an e-mail address"
 }
 
@@ -162,6 +166,15 @@ fn is_policy_name(text: &str) -> bool {
 
 fn is_iam_name(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+=,.@_-".contains(&byte))
+}
+
+/// Applies the limits of DNS. Refuses IP addresses and names such as `localhost`, by which clients reach all buckets.
+fn is_host_name(text: &str) -> bool {
+    let name = text.strip_suffix('.').unwrap_or(text);
+    let good = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    name.len() <= 253
+        && name.split('.').all(|label| (1..=63).contains(&label.len()) && label.bytes().all(good))
+        && name.rsplit_once('.').is_some_and(|(_, last)| !last.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 fn is_email(text: &str) -> bool {

@@ -15,6 +15,7 @@ use cairn_s3::encryption::BucketEncryption;
 use cairn_s3::lifecycle::{self, Content, Lifecycle, LifecycleConfiguration, RemovalNotice, Standing, Subject};
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::website::Website;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion, UnixMillis, VersionId};
 
@@ -49,6 +50,8 @@ pub struct Bucket {
     pub is_closing: bool,
     /// The CORS rules, parsed on first use.
     cors: OnceLock<Option<CorsConfiguration>>,
+    /// The website, parsed on first use.
+    website: OnceLock<Result<Option<Website>, Unreadable>>,
     /// The replication rules by destination, decoded on first use.
     routes: OnceLock<Vec<ReplicationRoute>>,
     /// The lifecycle rules, compiled on first use.
@@ -84,6 +87,7 @@ impl Bucket {
             documents,
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
+            website: OnceLock::new(),
             routes: OnceLock::new(),
             lifecycle: OnceLock::new(),
         }
@@ -123,6 +127,15 @@ impl Bucket {
     #[inline]
     pub fn has_cors_rules(&self) -> bool {
         self.document(BucketConfiguration::Cors.parameter()).is_some()
+    }
+
+    /// Returns the website, if there is one.
+    pub fn website(&self) -> Result<Option<&Website>, &Unreadable> {
+        let read = || {
+            let parsed = self.document(BucketConfiguration::Website.parameter()).map(|xml| Website::parse(xml));
+            parsed.transpose().map_err(|error| Unreadable::new("website configuration", &error.message))
+        };
+        self.website.get_or_init(read).as_ref().map(Option::as_ref)
     }
 
     /// Returns the CORS rules, if there are any.

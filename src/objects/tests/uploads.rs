@@ -153,7 +153,7 @@ fn an_aborted_upload_is_gone() {
         let listed = cluster.objects.list_uploads(&cluster.bucket, request.clone()).await.unwrap();
         assert_eq!(listed.entries.iter().map(|entry| entry.upload).collect::<Vec<_>>(), [upload]);
         assert_eq!(cluster.objects.upload(&cluster.bucket, &key("key"), upload).await.unwrap().parts, 1);
-        cluster.objects.abort_upload(&cluster.bucket, &key("key"), upload).await.unwrap();
+        cluster.objects.abort_upload(&cluster.bucket, &key("key"), upload, None).await.unwrap();
         assert!(cluster.objects.list_uploads(&cluster.bucket, request).await.unwrap().entries.is_empty());
         let completed = cluster.complete(&complete(upload, vec![part])).await;
         assert_eq!(completed, Err(ObjectError::NoSuchUpload));
@@ -190,7 +190,7 @@ fn the_read_of_a_part_never_continues_with_other_bytes() {
         put_part(&cluster, upload, 1, &body(300_000, 72), None).await;
         assert_eq!(collect(replaced.stream(0..10)).await, Err(StreamError::VersionGone));
         let aborted = open_part(&cluster, upload, 1).await;
-        cluster.objects.abort_upload(&cluster.bucket, &key("key"), upload).await.unwrap();
+        cluster.objects.abort_upload(&cluster.bucket, &key("key"), upload, None).await.unwrap();
         assert_eq!(collect(aborted.stream(0..10)).await, Err(StreamError::VersionGone));
     });
 }

@@ -10,7 +10,7 @@ use cairn_catalog::query::{GetUpload, ListParts, PartPage, PartRows, PartWithNum
 use cairn_catalog::reply::PartPublished;
 use cairn_catalog::rows::{ChecksumForm, ObjectMeta, UploadOrigin, UploadPlace, UploadRow};
 use cairn_runtime::boxed;
-use cairn_types::{CanonicalId, ObjectKey, UploadId};
+use cairn_types::{CanonicalId, ObjectKey, UnixMillis, UploadId};
 
 use crate::bucket_view::BucketView;
 use crate::error::ObjectError;
@@ -82,16 +82,18 @@ impl Objects {
         Ok(*row)
     }
 
-    /// Aborts an upload. The garbage collector will delete its parts.
+    /// Aborts an upload, unless `initiated` differs from the second in which it began. The garbage collector will
+    /// delete its parts.
     #[boxed]
     pub async fn abort_upload(
         &self,
         bucket: &BucketView,
         key: &ObjectKey,
         upload: UploadId,
+        initiated: Option<UnixMillis>,
     ) -> Result<(), ObjectError> {
         let scope = bucket.key_scope(key);
-        let command = AbortUpload { scope: scope.clone(), upload, ..AbortUpload::default() };
+        let command = AbortUpload { scope: scope.clone(), upload, initiated, ..AbortUpload::default() };
         self.0.submit(scope, command, None).await?;
         Ok(())
     }

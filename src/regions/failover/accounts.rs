@@ -275,7 +275,7 @@ impl PeerRegion {
         Ok(())
     }
 
-    async fn own_format(&self) -> Result<FormatNumber, HomeError> {
+    pub(super) async fn own_format(&self) -> Result<FormatNumber, HomeError> {
         Ok(self.model.metadata().format(ShardId::ROOT, self.deadline()).await?.format)
     }
 

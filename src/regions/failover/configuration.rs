@@ -3,12 +3,13 @@
 //! A *carried* account exists in both of two linked regions, and can be changed only in one of them, its *home*.
 //!
 //! The configuration is copied from the account's home to the bucket of the same name and owner in the other region.
-//! Versioning, replication, lifecycle and inventory are set in each region separately, and are not copied.
+//! Versioning, replication, lifecycle, inventory, notification and logging are set in each region separately.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;
+use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, Quota, QuotaHolder, VersioningMode};
 use cairn_metadata::{quota, set_bucket_document};
 use cairn_model::buckets::Bucket;
@@ -33,6 +34,17 @@ const CARRIED: [BucketConfiguration; 8] = [
     BucketConfiguration::Tagging,
 ];
 
+/// More documents that are copied, once the receiving region has reached [`EVENTS_FORMAT`]. Until then they count as a
+/// difference between the regions, and the rest of the account is still copied.
+const CARRIED_LATER: [BucketConfiguration; 6] = [
+    BucketConfiguration::Website,
+    BucketConfiguration::Abac,
+    BucketConfiguration::Accelerate,
+    BucketConfiguration::Analytics,
+    BucketConfiguration::IntelligentTiering,
+    BucketConfiguration::Metrics,
+];
+
 record! {
     /// The part of a bucket's configuration that is copied to the other region.
     pub struct BucketImage {
@@ -44,7 +56,7 @@ record! {
 
 impl BucketImage {
     pub(super) fn of(settings: &BucketSettings, documents: &[(String, Bytes)]) -> Self {
-        let travels = |name: &str| CARRIED.iter().any(|kind| kind.parameter() == name);
+        let travels = |name: &str| CARRIED.iter().chain(&CARRIED_LATER).any(|kind| kind.parameter() == name);
         Self {
             settings: BucketSettings { versioning: VersioningMode::default(), local_quota: None, ..settings.clone() },
             documents: documents.iter().filter(|(name, _)| travels(name)).cloned().collect(),
@@ -107,6 +119,10 @@ impl PeerRegion {
     async fn apply_in_order(&self, bucket: &LocalBucket, changes: Vec<SetBucketDocument>) -> Result<(), HomeError> {
         let mut expected = bucket.row.config_version;
         for change in changes {
+            let needs_format = CARRIED_LATER.iter().any(|kind| kind.parameter() == change.sub_resource);
+            if needs_format && self.own_format().await? < EVENTS_FORMAT {
+                continue;
+            }
             let new_quota = change.settings.as_ref().map(Quota::of_bucket);
             let change = SetBucketDocument { bucket: bucket.view.id, expected, ..change };
             let session = self.model.objects().session();
@@ -121,7 +137,7 @@ impl PeerRegion {
 
 fn changes_towards(bucket: &LocalBucket, wanted: &BucketImage) -> Vec<SetBucketDocument> {
     let mut changes = Vec::new();
-    for name in CARRIED.map(BucketConfiguration::parameter) {
+    for name in CARRIED.into_iter().chain(CARRIED_LATER).map(BucketConfiguration::parameter) {
         if wanted.documents.get(name) != bucket.document(name) {
             changes.push(document_change(name, wanted.documents.get(name).cloned()));
         }

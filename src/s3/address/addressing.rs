@@ -3,6 +3,7 @@
 use cairn_types::BucketName;
 
 use super::resource::{RequestAddress, Resource, parse_bucket};
+use super::{HostedBucket, KnownHost, Namespace, host_name};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
@@ -56,6 +57,9 @@ impl Addressing {
 
     /// Returns the bucket and the key that the request addresses.
     pub fn resolve(&self, head: &RequestHead<'_>) -> Result<RequestAddress, S3Error> {
+        if let Some(known) = head.known_host {
+            return known.address(head.path);
+        }
         let Some(bucket) = self.host_bucket(head)? else {
             return self.path_style(head.path);
         };
@@ -69,15 +73,30 @@ impl Addressing {
     /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. A Version 2
     /// signature covers this name, so authentication and routing must both get the name from this function.
     pub fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
-        let host = without_port(super::request_host(head)?).trim_end_matches('.').to_ascii_lowercase();
+        if let Some(known) = head.known_host {
+            return known.bucket().map(|bucket| Some(bucket.name.clone()));
+        }
+        self.subdomain(&host_name(head)?).map(|bucket| parse_bucket(bucket.as_bytes())).transpose()
+    }
+
+    /// Returns the bucket of a website's host: the part before a configured domain, or else the whole host.
+    pub fn website_of(&self, host: &str) -> KnownHost {
+        match parse_bucket(self.subdomain(host).unwrap_or(host).as_bytes()) {
+            Ok(name) => KnownHost::Bucket(HostedBucket { namespace: Namespace::shared(), name, owner: None }),
+            Err(_) => KnownHost::Vacant,
+        }
+    }
+
+    pub fn has_domain(&self, host: &str) -> bool {
+        self.domains.iter().any(|domain| domain == host)
+    }
+
+    fn subdomain<'h>(&self, host: &'h str) -> Option<&'h str> {
         let label = self.domains.iter().find_map(|domain| {
             let before = host.strip_suffix(domain.as_str())?;
             if before.is_empty() { Some("") } else { before.strip_suffix('.') }
         });
-        match label {
-            None | Some("") => Ok(None),
-            Some(bucket) => parse_bucket(bucket.as_bytes()).map(Some),
-        }
+        label.filter(|label| !label.is_empty())
     }
 
     fn path_style(&self, path: &str) -> Result<RequestAddress, S3Error> {
@@ -86,14 +105,6 @@ impl Addressing {
             return Err(refused("Path style requests are not accepted here: name the bucket in the host"));
         }
         Ok(address)
-    }
-}
-
-/// Returns the host without its port. An IPv6 address keeps its brackets.
-fn without_port(host: &str) -> &str {
-    match host.rsplit_once(':') {
-        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-        _ => host,
     }
 }
 

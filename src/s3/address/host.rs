@@ -20,6 +20,19 @@ pub fn request_host<'a>(head: &RequestHead<'a>) -> Result<&'a str, S3Error> {
     }
 }
 
+/// Returns the host in lower case, without its port and without a final dot.
+pub fn host_name(head: &RequestHead<'_>) -> Result<String, S3Error> {
+    Ok(without_port(request_host(head)?).trim_end_matches('.').to_ascii_lowercase())
+}
+
+/// Returns the host without its port. An IPv6 address keeps its brackets.
+pub(crate) fn without_port(host: &str) -> &str {
+    match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        _ => host,
+    }
+}
+
 /// Returns the URL to which a request was sent, without its query.
 pub fn request_url(head: &RequestHead<'_>, scheme: &Scheme) -> Result<String, S3Error> {
     Ok(format!("{scheme}://{}{}", request_host(head)?, head.path))

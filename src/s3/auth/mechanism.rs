@@ -88,8 +88,14 @@ mod tests {
         if let Some(value) = authorization {
             headers.insert(AUTHORIZATION, HeaderValue::from_static(value));
         }
-        let head =
-            RequestHead { method: &Method::GET, authority: None, path: "/b", query: Some(query), headers: &headers };
+        let head = RequestHead {
+            method: &Method::GET,
+            authority: None,
+            known_host: None,
+            path: "/b",
+            query: Some(query),
+            headers: &headers,
+        };
         claimed_access_key(&head)
     }
 

@@ -11,4 +11,5 @@ mod stored;
 pub use configuration::{
     Destination, Frequency, IncludedVersions, InventoryConfiguration, OptionalField, ReportEncryption, ReportFormat,
 };
-pub use stored::{DOCUMENT, Inventories};
+pub(crate) use read::is_id;
+pub use stored::DOCUMENT;

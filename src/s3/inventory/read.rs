@@ -69,7 +69,7 @@ fn only_child<T>(
 }
 
 /// Returns whether `text` can be an id. An id becomes a folder in the keys of its reports.
-pub(super) fn is_id(text: &str) -> bool {
+pub(crate) fn is_id(text: &str) -> bool {
     (1..=INVENTORY_ID_BYTES_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
         && !matches!(text, "." | "..")

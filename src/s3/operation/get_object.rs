@@ -147,7 +147,7 @@ pub enum IfRange {
 }
 
 impl IfRange {
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         parse_date(text).map(Self::Date).or_else(|| ETag::parse(text).map(Self::Tag))
     }
 

@@ -77,6 +77,7 @@ use cairn_types::{BucketName, ObjectKey};
 pub use arguments::{
     BucketConfiguration, DocumentChecksums, KeyEncoding, ListScope, ObjectSettings, ObjectTarget, PageStart,
 };
+pub(crate) use arguments::{RequestParameters, WhenUnset};
 pub use definition::{BodyKind, OperationName, S3Operation, document_too_large};
 pub use routing::S3Request;
 pub(crate) use routing::control_path;

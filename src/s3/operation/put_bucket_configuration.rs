@@ -7,7 +7,9 @@ use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::error::S3Error;
 use crate::lifecycle::{MINIMUM_SIZE_HEADER, MinimumSize};
-use crate::limits::{CONFIGURATION_BODY_BYTES_MAX, LIFECYCLE_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX};
+use crate::limits::{
+    CONFIGURATION_BODY_BYTES_MAX, LIFECYCLE_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX, WEBSITE_BODY_BYTES_MAX,
+};
 use crate::response::{EmptyOk, IntoResponse, NoContent, Response};
 
 /// Sets one configuration. The body holds the document, and `kind` determines how it is parsed.
@@ -59,6 +61,7 @@ impl S3Operation for PutBucketConfiguration {
         match self.kind {
             BucketConfiguration::Lifecycle => BodyKind::Document { bytes_max: LIFECYCLE_BODY_BYTES_MAX },
             BucketConfiguration::Replication => BodyKind::Document { bytes_max: REPLICATION_BODY_BYTES_MAX },
+            BucketConfiguration::Website => BodyKind::Document { bytes_max: WEBSITE_BODY_BYTES_MAX },
             _ => BodyKind::Document { bytes_max: CONFIGURATION_BODY_BYTES_MAX },
         }
     }

@@ -23,7 +23,7 @@ pub(super) fn request(method: &Method, target: &str, headers: &[(&'static str, &
         map.insert(*name, HeaderValue::from_static(value));
     }
     let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
-    let head = RequestHead { method, authority: None, path, query, headers: &map };
+    let head = RequestHead { method, authority: None, known_host: None, path, query, headers: &map };
     S3Request::parse(&head, &Addressing::default()).expect(target).operation
 }
 

@@ -8,10 +8,12 @@
 
 mod malformed;
 mod reader;
+mod shape;
 mod spelling;
 mod writer;
 
 pub(crate) use malformed::{invalid_value, malformed, missing, too_many, unexpected};
 pub(crate) use reader::Document;
+pub(crate) use shape::{Element, Shape};
 pub(crate) use writer::escape_into;
 pub use writer::{DECLARATION, XmlWriter};

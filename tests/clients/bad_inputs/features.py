@@ -165,7 +165,7 @@ def unknown_method(arena, method):
 
 
 CONFIGURATIONS = [
-    "website", "notification", "logging", "accelerate",
+    "notification", "logging",
 ]  # fmt: skip
 
 

@@ -6,7 +6,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
-from .processes import Daemon, clean_environment
+from .processes import Daemon, clean_environment, run
 
 PAGE_HOST = "127.0.0.2"
 RESULT_SECONDS = 120
@@ -29,6 +29,22 @@ async function run(text) {
 </script>"""
 
 
+def chromium(directory, *own_hosts):
+    """Returns the command line of a headless Chromium, for which `own_hosts` are names of 127.0.0.1."""
+    flags = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"]
+    profile = [f"--user-data-dir={directory / 'profile'}", "--no-proxy-server", "--disable-extensions"]
+    # Chromium must reach nothing but the test's own servers.
+    rules = [*(f"MAP {host} 127.0.0.1" for host in own_hosts), "MAP * ~NOTFOUND", "EXCLUDE 127.0.0.*"]
+    flags += ["--disable-background-networking", f"--host-resolver-rules={', '.join(rules)}"]
+    return ["chromium", *flags, *profile]
+
+
+def open_page(url, directory):
+    """Opens a page whose server listens on 127.0.0.1, and returns its HTML after its scripts have run."""
+    command = [*chromium(directory, urlsplit(url).hostname), "--dump-dom", url]
+    return run(command, clean_environment(HOME=str(directory)), seconds=RESULT_SECONDS).stdout.decode()
+
+
 class Browser:
     """Runs scripts in a headless Chromium, on a page from an origin of its own."""
 
@@ -43,14 +59,8 @@ class Browser:
     def start(self, tasks):
         """Starts Chromium and the web server of its page. The server runs in the thread pool `tasks`."""
         tasks.submit(self.server.serve_forever)
-        flags = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"]
-        profile = [f"--user-data-dir={self.directory / 'profile'}", "--no-proxy-server", "--disable-extensions"]
-        # Chromium must reach nothing but the test's own servers.
-        flags += ["--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*"]
-        environment = clean_environment(HOME=str(self.directory))
-        self.daemon = Daemon(
-            ["chromium", *flags, *profile, f"{self.origin}/"], self.directory / "chromium.log", environment
-        )
+        command = [*chromium(self.directory), f"{self.origin}/"]
+        self.daemon = Daemon(command, self.directory / "chromium.log", clean_environment(HOME=str(self.directory)))
         return self
 
     def run(self, script, **values):

@@ -12,6 +12,7 @@ BUCKET_SETTINGS = (
     "bucket_replication",
     "bucket_tagging",
     "bucket_versioning",
+    "bucket_website",
     "object_lock_configuration",
     "public_access_block",
 )

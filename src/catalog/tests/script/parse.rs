@@ -324,7 +324,12 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             original: words.number("original").map(|number| support::upload(number as u8)),
             ..Default::default()
         })),
-        _ => CommandBody::AbortUpload(AbortUpload { scope, upload: words.upload(), ..Default::default() }),
+        _ => CommandBody::AbortUpload(AbortUpload {
+            scope,
+            upload: words.upload(),
+            initiated: words.number("if-time").map(UnixMillis),
+            ..Default::default()
+        }),
     }
 }
 

@@ -141,7 +141,7 @@ impl EncryptedCopy {
     /// Aborts the copy if it is still open.
     async fn abort(&self, copy: UploadId) {
         let view = self.bucket.view_for_cleanup().await;
-        match self.bucket.objects().abort_upload(&view, &self.command.key, copy).await {
+        match self.bucket.objects().abort_upload(&view, &self.command.key, copy, None).await {
             Ok(()) | Err(ObjectError::NoSuchUpload) => {}
             Err(error) => {
                 tracing::warn!(%error, "the encrypted copy of an upload stays open; abort it to free its space")

@@ -3,14 +3,14 @@
 use cairn_model::buckets::Bucket;
 use cairn_model::kms::KeyId;
 use cairn_policy::Action;
-use cairn_s3::inventory::{DOCUMENT, Inventories, InventoryConfiguration, ReportEncryption};
+use cairn_s3::configuration::ConfigurationsById;
+use cairn_s3::inventory::{InventoryConfiguration, ReportEncryption};
 use cairn_s3::operation::{BucketConfiguration, GetBucketConfiguration};
 use cairn_s3::response::Response;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
-use http::StatusCode;
 
-use super::{Change, unreadable_document};
+use super::{Change, by_id};
 use crate::access::{AuthorisedBucket, require_key_use};
 use crate::request::Exchange;
 use crate::steps::format::require_lifecycle_format;
@@ -19,13 +19,7 @@ const KIND: BucketConfiguration = BucketConfiguration::Inventory;
 
 /// Returns the configuration that `get` names, or a page of the list if it names none.
 pub(crate) fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
-    let mut all = stored(bucket)?;
-    let xml = match &get.id {
-        _ if all.by_id.is_empty() => None,
-        Some(id) => all.by_id.remove(id),
-        None => Some(all.page_xml(get.continuation_token.as_deref())?.into()),
-    };
-    Ok(xml.map(|xml| Response::xml(StatusCode::OK, xml)))
+    by_id::response(bucket, get, ConfigurationsById::inventory_page_xml)
 }
 
 /// Sets one configuration. The destination is checked when a report is due, so it may get its policy later.
@@ -36,7 +30,7 @@ pub(crate) async fn change(
     document: &[u8],
 ) -> Result<Change, S3Error> {
     require_lifecycle_format(exchange, "PutBucketInventoryConfiguration").await?;
-    let id = required(id)?;
+    let id = by_id::required(id)?;
     let configuration = InventoryConfiguration::parse(document)?;
     if configuration.id != id {
         return Err(S3Error::invalid_argument("id", id, "The id in the URL differs from the Id in the document."));
@@ -47,21 +41,11 @@ pub(crate) async fn change(
         require_key_use(exchange, Action::KmsGenerateDataKey, &KeyId::of_request(key, owner).ok_or_else(invalid)?)?;
     }
     // A PUT is the only way to replace a document that cannot be read.
-    let all = stored(bucket.configuration()).unwrap_or_default();
-    Ok(Change::set(KIND, all.with(&configuration)?.encode()))
+    let all = by_id::stored(bucket.configuration(), KIND).unwrap_or_default();
+    Ok(Change::set(KIND, all.with_inventory(&configuration)?.encode()))
 }
 
 pub(crate) async fn removal(exchange: &Exchange, bucket: &Bucket, id: Option<&str>) -> Result<Change, S3Error> {
     require_lifecycle_format(exchange, "DeleteBucketInventoryConfiguration").await?;
-    let mut all = stored(bucket)?;
-    all.by_id.remove(required(id)?).ok_or(S3ErrorCode::NoSuchConfiguration)?;
-    Ok(if all.by_id.is_empty() { Change::remove(KIND) } else { Change::set(KIND, all.encode()) })
-}
-
-fn required(id: Option<&str>) -> Result<&str, S3Error> {
-    id.ok_or_else(|| S3Error::invalid_argument("id", "", "The parameter id must name the inventory configuration."))
-}
-
-fn stored(bucket: &Bucket) -> Result<Inventories, S3Error> {
-    Inventories::decode(bucket.document(DOCUMENT).cloned().unwrap_or_default()).map_err(|_| unreadable_document(KIND))
+    by_id::removal(bucket, KIND, id)
 }

@@ -4,6 +4,7 @@
 //! parsing and storing a document.
 
 pub(crate) mod actions;
+pub(crate) mod by_id;
 pub(crate) mod default_class;
 pub(crate) mod inventory;
 pub(crate) mod lifecycle;
@@ -11,6 +12,7 @@ pub(crate) mod object_lock;
 pub(crate) mod ownership;
 pub(crate) mod policy;
 pub(crate) mod replication;
+pub(crate) mod stored_only;
 pub(crate) mod tagging;
 pub(crate) mod versioning;
 
@@ -126,7 +128,7 @@ impl Change {
 }
 
 /// Returns the error for a request that needs a stored document which this gateway cannot read.
-fn unreadable_document(kind: BucketConfiguration) -> S3Error {
+pub(crate) fn unreadable_document(kind: BucketConfiguration) -> S3Error {
     let message = format!("The bucket's stored {} configuration cannot be read. Set it again.", kind.parameter());
     S3Error::with_message(S3ErrorCode::InternalError, message)
 }

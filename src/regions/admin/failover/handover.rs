@@ -63,7 +63,8 @@ pub struct HandedOver {
     /// Whether some data stays behind, or could not be counted. If false, the kinds in `stays` have no versions.
     #[serde(default)]
     pub leaves_data: bool,
-    /// The lifecycle and inventory configurations of the moved buckets in this region. Each region keeps its own.
+    /// The lifecycle, inventory, notification and logging configurations of the moved buckets in this region. Each
+    /// region keeps its own.
     #[serde(default)]
     pub regional_configurations: Vec<String>,
 }

@@ -118,8 +118,13 @@ impl Holdings {
 
     /// Names the configurations of these buckets in this region that are never copied to the other one.
     fn regional_configurations(&self) -> Vec<String> {
-        let kinds =
-            [BucketConfiguration::Lifecycle, BucketConfiguration::Inventory].map(BucketConfiguration::parameter);
+        let kinds = [
+            BucketConfiguration::Lifecycle,
+            BucketConfiguration::Inventory,
+            BucketConfiguration::Notification,
+            BucketConfiguration::Logging,
+        ]
+        .map(BucketConfiguration::parameter);
         let mut named = Vec::new();
         for pair in &self.pairs {
             let set = kinds.into_iter().filter(|kind| pair.bucket.document(kind).is_some());

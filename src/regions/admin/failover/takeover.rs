@@ -32,7 +32,8 @@ pub struct TookOver {
     pub region_knows: bool,
     /// The paired buckets that accept writes in this region, but have no rule that sends the writes to the other one.
     pub without_rule: Vec<String>,
-    /// The lifecycle and inventory configurations of the moved buckets in this region. Each region keeps its own.
+    /// The lifecycle, inventory, notification and logging configurations of the moved buckets in this region. Each
+    /// region keeps its own.
     #[serde(default)]
     pub regional_configurations: Vec<String>,
 }

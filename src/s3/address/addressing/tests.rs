@@ -16,7 +16,8 @@ fn resolve(styles: AddressStyles, host: &str, path: &str) -> Result<Resource, S3
     };
     let mut headers = HeaderMap::new();
     headers.insert(HOST, HeaderValue::from_str(host).expect("host"));
-    let head = RequestHead { method: &Method::GET, authority: None, path, query: None, headers: &headers };
+    let head =
+        RequestHead { method: &Method::GET, authority: None, known_host: None, path, query: None, headers: &headers };
     Addressing::new(domains, styles).expect("good").resolve(&head).map(|address| address.resource)
 }
 
@@ -33,7 +34,14 @@ fn a_path_may_name_the_namespace_of_its_bucket() {
     let address = |path: &str| {
         let mut headers = HeaderMap::new();
         headers.insert(HOST, HeaderValue::from_static("h"));
-        let head = RequestHead { method: &Method::GET, authority: None, path, query: None, headers: &headers };
+        let head = RequestHead {
+            method: &Method::GET,
+            authority: None,
+            known_host: None,
+            path,
+            query: None,
+            headers: &headers,
+        };
         let address = Addressing::default().resolve(&head).map_err(|error| error.code)?;
         let (bucket, key) = named(&address.resource);
         Ok((address.namespace.map(|namespace| namespace.as_str().to_owned()), bucket, key))
@@ -155,7 +163,14 @@ fn a_request_has_one_host() {
         for host in hosts {
             headers.append(HOST, HeaderValue::from_static(host));
         }
-        let head = RequestHead { method: &Method::GET, authority, path: "/", query: None, headers: &headers };
+        let head = RequestHead {
+            method: &Method::GET,
+            authority,
+            known_host: None,
+            path: "/",
+            query: None,
+            headers: &headers,
+        };
         Addressing::default().resolve(&head).map(|address| address.resource).map_err(|error| error.code)
     };
     assert_eq!(get(&["a"], None), Ok(Resource::Service));

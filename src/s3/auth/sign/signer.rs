@@ -147,7 +147,7 @@ impl Signer {
     ) -> Result<String, S3Error> {
         let query = QueryParameters::parse(request.query)?;
         let UnsignedRequest { method, path, .. } = request;
-        let head = RequestHead { method, authority: None, path, query: request.query, headers };
+        let head = RequestHead { method, authority: None, known_host: None, path, query: request.query, headers };
         let date = expires.seconds().to_string();
         let text =
             StringToSign { head: &head, query: &query, bucket: virtual_host_bucket, date: &date, presigned: true };

@@ -105,6 +105,7 @@ impl Request {
             query: self.query.as_deref(),
             headers: &self.headers,
             authority: None,
+            known_host: None,
         }
     }
 

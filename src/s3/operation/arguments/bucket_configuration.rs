@@ -235,6 +235,11 @@ impl BucketConfiguration {
         (is_in_table && !has(OPERATIONS_NOT_BUILT, name)) || OTHER_NAMES.contains(&name)
     }
 
+    /// Returns whether Cairn stores and shows this configuration, but does not act on it.
+    pub fn is_stored_only(self) -> bool {
+        matches!(self, Self::Abac | Self::Accelerate | Self::Analytics | Self::IntelligentTiering | Self::Metrics)
+    }
+
     /// Returns whether a bucket may have several of these configurations, told apart by ids.
     pub(crate) fn has_ids(self) -> bool {
         matches!(self.when_unset(), WhenUnset::EmptyList(_))

@@ -6,8 +6,9 @@ mod listing;
 mod parameters;
 
 pub use bucket_configuration::BucketConfiguration;
-pub(super) use bucket_configuration::WhenUnset;
+pub(crate) use bucket_configuration::WhenUnset;
 pub use document_checksums::DocumentChecksums;
 pub use listing::{KeyEncoding, ListScope, PageStart};
+pub(crate) use parameters::RequestParameters;
 pub use parameters::{ObjectSettings, ObjectTarget};
-pub(super) use parameters::{RequestParameters, invalid_version_id, parse_count, version_id};
+pub(super) use parameters::{invalid_version_id, parse_count, version_id};

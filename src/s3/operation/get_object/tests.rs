@@ -35,8 +35,14 @@ fn read(query: &str, pairs: &[(&'static str, &'static str)], object: &ObjectFact
     for (name, value) in pairs {
         headers.append(HeaderName::from_static(name), HeaderValue::from_static(value));
     }
-    let head =
-        RequestHead { method: &Method::GET, authority: None, path: "/bkt/k", query: Some(query), headers: &headers };
+    let head = RequestHead {
+        method: &Method::GET,
+        authority: None,
+        known_host: None,
+        path: "/bkt/k",
+        query: Some(query),
+        headers: &headers,
+    };
     let Operation::GetObject(GetObject { read }) = S3Request::parse(&head, &Addressing::default())?.operation else {
         panic!("not a read");
     };

@@ -15,6 +15,8 @@ pub(crate) enum Guarded {
     WriteConditions,
     /// `x-amz-if-match-size` and `x-amz-if-match-last-modified-time`.
     DeleteConditions,
+    /// `x-amz-if-match-initiated-time`.
+    InitiatedTime,
     /// `x-amz-copy-source`.
     CopySource,
     /// `x-amz-rename-source` and its conditions.
@@ -32,7 +34,8 @@ pub(crate) enum Guarded {
 const WRITE_CONDITIONS: [&str; 3] = ["if-match", "if-none-match", "if-unmodified-since"];
 
 /// Header prefixes and their groups. If an operation does not read the group, such a header gets `NotImplemented`.
-const PREFIXES: [(&str, Guarded); 5] = [
+const PREFIXES: [(&str, Guarded); 6] = [
+    ("x-amz-if-match-initiated-time", Guarded::InitiatedTime),
     ("x-amz-if-match-last-modified-time", Guarded::DeleteConditions),
     ("x-amz-if-match-size", Guarded::DeleteConditions),
     ("x-amz-object-lock-", Guarded::ObjectLock),

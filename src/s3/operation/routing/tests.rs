@@ -35,7 +35,7 @@ fn parse(method: &str, target: &str, pairs: Headers<'_>) -> Result<S3Request, S3
     }
     let method = Method::from_bytes(method.as_bytes()).expect("method");
     let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
-    let head = RequestHead { method: &method, authority: None, path, query, headers: &headers };
+    let head = RequestHead { method: &method, authority: None, known_host: None, path, query, headers: &headers };
     S3Request::parse(&head, &Addressing::default())
 }
 
@@ -160,7 +160,7 @@ fn only_names_from_the_api_are_served() {
     for name in ["GetObject", "ListTagsForResource", "PutBucketCors", "GetBucketLifecycle"] {
         assert!(is_served(name), "{name}");
     }
-    for name in ["Sts", "Preflight", "PostObject", "GetBucketConfiguration", "PutBucketWebsite"] {
+    for name in ["Sts", "Preflight", "PostObject", "GetBucketConfiguration", "GetObjectTorrent"] {
         assert!(!is_served(name), "{name}");
     }
 }
@@ -262,7 +262,6 @@ fn ids_in_a_foreign_format_are_treated_as_unknown_ids() {
 #[test]
 fn unsupported_operations_get_not_implemented() {
     for (method, target) in [
-        ("PUT", "/bkt?website"),
         ("HEAD", "/bkt?acl"),
         ("PUT", "/bkt?metadataInventoryTable"),
         ("POST", "/bkt"),
@@ -294,7 +293,7 @@ fn parse_any_operation(method: &str, target: &str, pairs: Headers<'_>) -> Operat
     }
     let method = Method::from_bytes(method.as_bytes()).expect("method");
     let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
-    let head = RequestHead { method: &method, authority: None, path, query, headers: &headers };
+    let head = RequestHead { method: &method, authority: None, known_host: None, path, query, headers: &headers };
     let request = S3Request::parse_any(&head, &Addressing::default());
     request.unwrap_or_else(|error| panic!("{method} {target}: {error}")).operation
 }
@@ -308,8 +307,8 @@ const SSE_C: Headers<'static> = &[
 #[test]
 fn parsed_operations_that_are_not_built_are_refused() {
     for (method, target, headers, name) in [
-        ("DELETE", "/bkt?website", NONE, "DeleteBucketWebsite"),
-        ("PUT", "/bkt?metrics&id=a", NONE, "PutBucketMetricsConfiguration"),
+        ("DELETE", "/bkt?metadataTable", NONE, "DeleteBucketMetadataTableConfiguration"),
+        ("DELETE", "/bkt?metadataConfiguration", NONE, "DeleteBucketMetadataConfiguration"),
     ] {
         let operation = parse_any_operation(method, target, headers);
         assert_eq!(operation.name(), name, "{method} {target}");
@@ -767,7 +766,7 @@ proptest! {
         }
         let method = Method::from_bytes(method.as_bytes()).expect("method");
         let (path, query) = target.split_once('?').expect("a query");
-        let head = RequestHead { method: &method, authority: None, path, query: Some(query), headers: &headers };
+        let head = RequestHead { method: &method, authority: None, known_host: None, path, query: Some(query), headers: &headers };
         if let Err(error) = S3Request::parse(&head, &Addressing::default()) {
             prop_assert!(error.code.status().as_u16() >= 400);
         }

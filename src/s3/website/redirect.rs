@@ -1,0 +1,68 @@
+//! The redirects of a website.
+
+use http::StatusCode;
+use http::uri::Scheme;
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
+
+use super::PageRequest;
+use crate::address::{encode_key, without_port};
+use crate::response::Response;
+
+/// The owner's part of a location keeps `#`, `?` and `%`, because single-page applications redirect to `#!/`.
+const ESCAPED_IN_LOCATIONS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>');
+
+/// The target of a routing rule or of `RedirectAllRequestsTo`. Absent parts are taken from the request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Redirect {
+    pub(super) status: StatusCode,
+    pub(super) scheme: Option<Scheme>,
+    pub(super) host: Option<String>,
+    pub(super) key: NewKey,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum NewKey {
+    Same,
+    Prefix { old: String, new: String },
+    Whole(String),
+}
+
+impl Redirect {
+    /// Answers a request that has arrived with `used_scheme`.
+    pub fn response(&self, request: &PageRequest<'_>, used_scheme: &Scheme) -> Response {
+        let scheme = self.scheme.as_ref().unwrap_or(used_scheme);
+        // One port does not speak both protocols.
+        let same_host = if scheme == used_scheme { request.host } else { without_port(request.host) };
+        let host = self.host.as_deref().unwrap_or(same_host);
+        let (new, kept) = match &self.key {
+            NewKey::Same => ("", request.path()),
+            NewKey::Prefix { old, new } => (new.as_str(), request.path().strip_prefix(old).unwrap_or_default()),
+            NewKey::Whole(key) => (key.as_str(), ""),
+        };
+        request.redirect(self.status, format!("{scheme}://{host}/{new}{}", encode_key(kept)))
+    }
+}
+
+impl PageRequest<'_> {
+    /// Redirects from `/dir` to `/dir/`.
+    pub fn redirect_to_folder(&self) -> Response {
+        let path = encode_key(self.path());
+        // A browser would read `//dir/` as another host.
+        let location = path.strip_prefix('/').map_or_else(|| format!("/{path}/"), |rest| format!("/%2F{rest}/"));
+        self.redirect(StatusCode::FOUND, location)
+    }
+
+    /// Keeps the request's query, unless `location` has its own.
+    fn redirect(&self, status: StatusCode, mut location: String) -> Response {
+        if let Some(query) = self.query.filter(|_| !location.contains('?')) {
+            location.insert_str(location.find('#').unwrap_or(location.len()), &format!("?{query}"));
+        }
+        redirect_to(status, location.as_bytes())
+    }
+}
+
+pub fn redirect_to(status: StatusCode, location: &[u8]) -> Response {
+    let mut response = Response::empty(status);
+    response.head.text("location", &percent_encode(location, ESCAPED_IN_LOCATIONS).to_string());
+    response
+}
