@@ -96,3 +96,19 @@ def test_the_network_policy_opens_only_s3_to_strangers():
     closed = objects({"networkPolicy": {"adminFrom": [], "s3From": [shop]}})
     assert open_ports(closed, "monitoring", {}) == set()
     assert open_ports(closed, "cairn", {"app": "shop"}) == {9000}
+
+
+@pytest.mark.parametrize("mode, role", [("cluster", "gateway"), ("server", "server")])
+def test_the_website_port_gets_its_own_service_and_routes(mode, role):
+    routes = {"ingress": {"hosts": ["*.web.test"]}, "httpRoute": {"parentRefs": [{"name": "public"}]}}
+    rendered = objects({"mode": mode, "website": {"enabled": True, "service": {"port": 80}, **routes}})
+    pod = pod_of(rendered, role)
+    container = pod["spec"]["containers"][0]
+    assert {"name": "CAIRN_WEBSITE_LISTEN", "value": "0.0.0.0:9003"} in container["env"]
+    assert {"name": "website", "containerPort": 9003} in container["ports"]
+    service, ingress, route = (rendered[kind, "cairn-website"]["spec"] for kind in ("Service", "Ingress", "HTTPRoute"))
+    assert service["selector"].items() <= pod["metadata"]["labels"].items()
+    assert service["ports"] == [{"name": "website", "port": 80, "targetPort": "website"}]
+    assert ingress["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] == "cairn-website"
+    assert route["rules"][0]["backendRefs"] == [{"name": "cairn-website", "port": 80}]
+    assert open_ports(rendered, "other", {}) == {9000, 9003}

@@ -117,10 +117,18 @@ httpRoute:
   parentRefs: []  # such as [{name: public}]; without parents there is no HTTPRoute
   hostnames: []
 
+# The website port, behind the service RELEASE-website. With `service.tlsSecret` above, it speaks only TLS too.
+website:
+  enabled: false
+  service: {type: ClusterIP, port: 9003, annotations: {}}
+  ingress: {hosts: [], className: "", tlsSecret: "", annotations: {}}
+  httpRoute: {parentRefs: [], hostnames: []}
+
 # Pods of the installation reach each other. The lists name other peers, in the form of a NetworkPolicy's `from`.
 networkPolicy:
   enabled: true
   s3From: []  # an empty list admits everybody
+  websiteFrom: []  # an empty list admits everybody
   adminFrom:  # an empty list admits nobody
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 

@@ -9,6 +9,9 @@ config: /run/cairn/zone.toml
 {{- end }}
 {{- if .servesS3 }}
 listen: "{{ .Values.listenAddress }}:9000"
+{{- if (.Values.website).enabled }}
+website-listen: "{{ .Values.listenAddress }}:9003"
+{{- end }}
 cluster-key-file: /etc/cairn/key/cluster-key
 {{- if .Values.service.tlsSecret }}
 tls-certificate: /etc/cairn/s3/tls.crt

@@ -15,6 +15,12 @@ spec:
       {{- with .Values.networkPolicy.s3From }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- if (.Values.website).enabled }}
+    - ports: [{port: 9003}]
+      {{- with .Values.networkPolicy.websiteFrom }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
     {{- with .Values.networkPolicy.adminFrom }}
     - ports: [{port: 9002}]
       from: {{- toYaml . | nindent 8 }}
