@@ -37,6 +37,7 @@ pub mod provider;
 pub mod quota;
 mod redundancy;
 pub mod role;
+pub mod target;
 pub mod tier;
 pub mod usage;
 pub mod user;

@@ -3,7 +3,7 @@
 
 use cairn_admin::{
     account, class, disk, domain, explain, group, key, key_import, kms, kms_service, ldap, limit, metering, node,
-    policy, provider, quota, role, tier, user,
+    policy, provider, quota, role, target, tier, user,
 };
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
@@ -149,6 +149,18 @@ routes! {
         POST "/admin/v1/kms-service/check", Administrator, Perform(kms_service::CheckKmsService);
         /// Removes a key service that no key uses.
         POST "/admin/v1/kms-service/remove", Administrator, Perform(kms_service::RemoveKmsService);
+    }
+    "Targets of events" {
+        /// Adds a target, without connecting to it.
+        POST "/admin/v1/target/add", Administrator, Perform(target::AddTarget);
+        /// Changes a target. Answers when every process uses the new settings.
+        POST "/admin/v1/target/set", Administrator, Perform(target::SetTarget);
+        /// Lists the targets.
+        POST "/admin/v1/target/list", Administrator, Perform(target::ListTargets);
+        /// Sends a test event to a target.
+        POST "/admin/v1/target/test", Administrator, Perform(target::TestTarget);
+        /// Removes a target.
+        POST "/admin/v1/target/remove", Administrator, Perform(target::RemoveTarget);
     }
     "Disks" {
         /// Creates a disk in an empty directory of a running node.

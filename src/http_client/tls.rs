@@ -28,8 +28,12 @@ pub enum Trust {
     OnlyText(String),
     /// Certificates from the system's authorities, or from those in these files or in `SSL_CERT_FILE`.
     SystemAnd(Vec<PathBuf>),
+    /// Certificates from the system's authorities, or from those in this PEM text.
+    SystemAndText(String),
     /// Certificates from the system's authorities, or from an authority in the server's chain that has such a SHA-1.
     SystemAndThumbprints(Vec<Vec<u8>>),
+    /// The caller's own configuration, for example one with a client certificate.
+    Prepared(Arc<ClientConfig>),
     /// Any certificate (`--insecure`).
     Any,
 }
@@ -48,10 +52,15 @@ impl Trust {
                 Ok(ServerTrust::Listed(PemFile::of_text("the authority", text).certificates()?).into_client_config())
             }
             Self::SystemAnd(files) => Ok(ServerTrust::Listed(system_and(files)?).into_client_config()),
+            Self::SystemAndText(text) => {
+                let own = PemFile::of_text("the authority", text).certificates()?;
+                Ok(ServerTrust::Listed([own, system_and(&[])?].concat()).into_client_config())
+            }
             Self::SystemAndThumbprints(thumbprints) => {
                 Ok(ServerTrust::ListedAnd { listed: system_and(&[])?, thumbprints: thumbprints.clone() }
                     .into_client_config())
             }
+            Self::Prepared(config) => Ok(Arc::clone(config)),
             Self::Any => Ok(ServerTrust::Any.into_client_config()),
         }
     }

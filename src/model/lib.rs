@@ -41,6 +41,7 @@ pub mod quota;
 pub mod rates;
 mod replication_host;
 mod settings;
+pub mod targets;
 mod upgrade;
 pub mod usage;
 

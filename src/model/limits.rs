@@ -154,6 +154,17 @@ pub const KEY_DELETION_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 3_600);
 /// Maximum number of versions of a KMS key. Keeps the key's row far below the catalog's document size limit.
 pub const KEY_VERSIONS_MAX: usize = 1_000;
 
+/// Maximum number of targets of events. Each replicator may hold connections to all of them.
+pub const TARGETS_MAX: usize = 256;
+/// Longest name of a target, as for a queue of AWS.
+pub const TARGET_NAME_BYTES_MAX: usize = 80;
+/// Maximum number of accounts that a target names. A listing looks each of them up.
+pub const TARGET_ACCOUNTS_MAX: usize = 100;
+/// How long a process uses the settings of a target before it reads them again.
+pub const TARGET_CACHE_TIME: Duration = Duration::from_secs(1);
+/// Maximum number of `NS:` webhooks whose connections a process keeps. Each may hold the system's list of authorities.
+pub const DIRECT_TARGETS_KEPT_MAX: usize = 128;
+
 /// Maximum number of outside key services. One query reads them all.
 pub const TRANSIT_SERVICES_MAX: usize = 16;
 /// Longest name of a key service, or of a key in it.

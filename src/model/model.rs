@@ -23,6 +23,7 @@ use crate::kms::{BuiltInKeys, KeyCatalog, KeyDeletionJob, ServiceCheckJob};
 use crate::rates::Limiter;
 use crate::replication_host::{HostParts, ModelHost};
 use crate::settings::ModelSettings;
+use crate::targets::Targets;
 use crate::usage::Meter;
 
 pub struct Components {
@@ -53,6 +54,7 @@ struct Core {
     domains: Domains,
     replication: Replication,
     tier_store: TierStore,
+    targets: Targets,
     account_names: AccountNames,
     limiter: Limiter,
     meter: Meter,
@@ -73,6 +75,8 @@ impl Model {
             key: cluster_key.wrapping("tiers"),
         });
         cairn_tiers::read_through(&objects, &tier_store);
+        let targets =
+            Targets::new(context.clone(), objects.session().clone(), &cluster_key, settings.outbound_allow.clone());
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
@@ -96,6 +100,7 @@ impl Model {
             domains: Domains::new(objects.metadata().clone()),
             replication: Replication::new(parts),
             tier_store,
+            targets,
             account_names: AccountNames::default(),
             limiter: Limiter::new(objects.session().clone()),
             meter: Meter::new(objects.session()),
@@ -172,6 +177,12 @@ impl Model {
     #[inline]
     pub fn replication(&self) -> &Replication {
         &self.0.replication
+    }
+
+    /// The targets of events.
+    #[inline]
+    pub fn targets(&self) -> &Targets {
+        &self.0.targets
     }
 
     /// The tiers: buckets on other S3 servers that hold the bytes of cold versions.

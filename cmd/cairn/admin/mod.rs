@@ -33,6 +33,7 @@ mod role;
 mod root_key;
 mod signed_client;
 mod status;
+mod target;
 mod tier;
 mod usage;
 mod user;
@@ -88,6 +89,7 @@ pub(crate) fn command() -> Command {
         .subcommand(quota::command())
         .subcommand(domain::command())
         .subcommand(node::command())
+        .subcommand(target::command())
         .subcommand(tier::command())
         .subcommand(region::command())
         .subcommand(replication::command())
@@ -190,6 +192,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "kms" => kms::run(client, output, verb, matches),
                 "lifecycle" => lifecycle::preview(client, output, matches),
                 "limit" => limit::run(client, output, verb, matches),
+                "target" => target::run(client, output, verb, matches),
                 "tier" => tier::run(client, output, verb, matches),
                 "region" => region::run(client, output, verb, matches),
                 "replication" => replication::run(client, output, verb, matches),

@@ -37,6 +37,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-objects", 4),
     ("cairn-repair", 4),
     ("cairn-s3-client", 4),
+    ("cairn-targets", 4),
     ("cairn-replication", 5),
     ("cairn-tiers", 5),
     ("cairn-bench", 5),

@@ -1,0 +1,30 @@
+//! The limits of publishers.
+
+use std::time::Duration;
+
+use cairn_types::{KIB, MIB};
+
+/// Longest wait for the acknowledgement of one POST, or of one batch at a broker. It includes connecting.
+pub const ACKNOWLEDGEMENT_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Longest time to connect and log in at one of several servers, so that a dead one leaves time for the next.
+pub(crate) const SERVER_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Longest wait for the body of a webhook's answer. The body is read only to keep the connection.
+pub(crate) const ANSWER_BODY_WAIT_MAX: Duration = Duration::from_millis(250);
+/// Longest line, frame or body that is read from a target. It equals RabbitMQ's default size of frames.
+pub(crate) const ANSWER_BYTES_MAX: usize = 128 * KIB as usize;
+/// Longest answer of Kafka. The list of all topics takes about 50 bytes for each partition.
+pub const KAFKA_ANSWER_BYTES_MAX: usize = 32 * MIB as usize;
+/// How long the Kafka client looks for a partition's leader, for example after the topic was created.
+pub const KAFKA_LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
+/// Maximum number of connections from one process to one NATS, AMQP or Redis target. Each carries one batch at a time.
+pub(crate) const CONNECTIONS_MAX: usize = 8;
+/// How long such a connection may be idle and still be reused. NATS and many firewalls give up after 4 minutes.
+pub(crate) const IDLE_MAX: Duration = Duration::from_secs(180);
+/// Maximum number of servers in one endpoint.
+pub(crate) const SERVERS_MAX: usize = 16;
+/// Longest topic, subject, exchange, routing key or Redis key. AMQP stores their lengths in one byte.
+pub(crate) const NAME_BYTES_MAX: usize = 255;
+/// Maximum size of one target's settings. A system's whole list of certificate authorities fits.
+pub(crate) const SETTINGS_BYTES_MAX: usize = 256 * KIB as usize;
+/// Longest reason of a failure. Reasons are logged and stored.
+pub(crate) const REASON_CHARACTERS_MAX: usize = 400;

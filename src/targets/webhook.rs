@@ -1,0 +1,121 @@
+//! Posts each message to a URL.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use async_trait::async_trait;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use cairn_http_client::{
+    AnswerBody, Endpoint, HttpClient, HttpError, Origin, OutboundAllow, RequestBody, Reuse, Timeouts, Trust,
+};
+use cairn_runtime::Context;
+use hmac::{Hmac, KeyInit, Mac};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, Uri};
+use sha2::Sha256;
+
+use crate::limits::{ACKNOWLEDGEMENT_WAIT_MAX, ANSWER_BODY_WAIT_MAX, ANSWER_BYTES_MAX};
+use crate::{Message, PublishError, Publisher, Settings, no_acknowledgement};
+
+const TIMEOUTS: Timeouts =
+    Timeouts { connect: ACKNOWLEDGEMENT_WAIT_MAX, tcp_handshake: None, stall: ACKNOWLEDGEMENT_WAIT_MAX };
+
+pub(crate) struct Webhook {
+    client: HttpClient,
+    path: Uri,
+    headers: HeaderMap,
+    signer: Option<Hmac<Sha256>>,
+    /// Whether the last request was answered. Only then can the client have an idle connection.
+    has_answered: AtomicBool,
+}
+
+impl Webhook {
+    pub(crate) fn new(context: &Context, settings: &Settings, allowed: Option<OutboundAllow>) -> Result<Self, String> {
+        let parse = |text: String| text.parse::<Uri>().map_err(|error| format!("the URL is not valid: {error}"));
+        let mark = if settings.query.0.is_empty() { "" } else { "?" };
+        let path = parse(format!("/{}{mark}{}", settings.path, settings.query.0))?;
+        let origin = Origin::of(&parse(settings.endpoint())?).map_err(|error| error.to_string())?;
+        let trust = settings.tls_config()?.map_or_else(|| Trust::SystemAnd(Vec::new()), Trust::Prepared);
+        let mut endpoint = Endpoint::new(origin, &trust).map_err(|error| error.to_string())?;
+        if let Some(allowed) = allowed {
+            endpoint = endpoint.only_within(allowed);
+        }
+        let key = Some(settings.signing_key.0.as_bytes()).filter(|key| !key.is_empty());
+        Ok(Self {
+            client: HttpClient::new(context, endpoint, TIMEOUTS, Reuse::UntilShutdown),
+            path,
+            headers: headers(settings)?,
+            signer: key.map(|key| Hmac::new_from_slice(key).expect("HMAC takes keys of any length")),
+            has_answered: AtomicBool::new(false),
+        })
+    }
+
+    async fn post(&self, body: &Bytes) -> Result<(), String> {
+        let clock = self.client.clock();
+        let mut answer = match clock.within(ACKNOWLEDGEMENT_WAIT_MAX, self.send(body)).await {
+            Err(_) | Ok(Err(HttpError::Stalled(_))) => return Err(no_acknowledgement()),
+            Ok(Err(error)) => return Err(format!("the request to the webhook failed: {error}")),
+            Ok(Ok(answer)) => answer,
+        };
+        if answer.body().announced_bytes() != Some(0) {
+            let _ = clock.within(ANSWER_BODY_WAIT_MAX, answer.body_mut().read_to_end(ANSWER_BYTES_MAX)).await;
+        }
+        match answer.status() {
+            status if status.is_success() => Ok(()),
+            status if status.is_redirection() => {
+                Err(format!("the webhook answered {status}; Cairn follows no redirect"))
+            }
+            status => Err(format!("the webhook answered {status}")),
+        }
+    }
+
+    async fn send(&self, body: &Bytes) -> Result<Response<AnswerBody>, HttpError> {
+        let may_be_stale = self.has_answered.load(Ordering::Relaxed);
+        let mut answer = self.client.send(self.request(body)).await;
+        if may_be_stale && matches!(answer, Err(HttpError::Broken(_))) {
+            answer = self.client.send(self.request(body)).await;
+        }
+        self.has_answered.store(answer.is_ok(), Ordering::Relaxed);
+        answer
+    }
+
+    fn request(&self, body: &Bytes) -> Request<RequestBody> {
+        let mut request = Request::new(RequestBody::Whole(body.clone()));
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = self.path.clone();
+        *request.headers_mut() = self.headers.clone();
+        if let Some(signer) = self.signer.clone() {
+            let signature = format!("sha256={}", hex::encode(signer.chain_update(body).finalize().into_bytes()));
+            request.headers_mut().insert("x-cairn-signature", signature.try_into().expect("digits fit in a header"));
+        }
+        request
+    }
+}
+
+fn headers(settings: &Settings) -> Result<HeaderMap, String> {
+    let mut headers = HeaderMap::new();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers.insert(USER_AGENT, HeaderValue::from_static("cairn"));
+    let login = match (settings.user.as_str(), settings.secret.0.as_str()) {
+        ("", "") => return Ok(headers),
+        // A token such as `Splunk 1234` names its own scheme, as in MinIO.
+        ("", token) if token.contains(' ') => token.to_owned(),
+        ("", token) => format!("Bearer {token}"),
+        (user, password) => format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))),
+    };
+    let mut login = HeaderValue::try_from(login).map_err(|_| "the token has a control character")?;
+    login.set_sensitive(true);
+    headers.insert(AUTHORIZATION, login);
+    Ok(headers)
+}
+
+#[async_trait]
+impl Publisher for Webhook {
+    async fn publish(&self, messages: &[Message]) -> Result<(), PublishError> {
+        for (taken, message) in messages.iter().enumerate() {
+            self.post(&message.body).await.map_err(|reason| PublishError::new(taken, &reason))?;
+        }
+        Ok(())
+    }
+}
