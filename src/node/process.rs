@@ -24,7 +24,7 @@ pub struct Process {
     pub readiness: Readiness,
     /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
     pub metadata: RunningMembers,
-    pub before_serving: Option<Box<dyn BeforeServing>>,
+    pub before_serving: Vec<Box<dyn BeforeServing>>,
     /// `None` in `cairn server`, which has no connections to other processes.
     trust: Option<Trust>,
     /// The key `name` of an earlier release.
@@ -38,7 +38,7 @@ impl Process {
             platform,
             readiness: Readiness::default(),
             metadata: RunningMembers::default(),
-            before_serving: None,
+            before_serving: Vec::new(),
             trust: None,
             name,
         }

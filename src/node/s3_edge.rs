@@ -213,7 +213,7 @@ pub(super) async fn start_edge(
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
     AdminListener { readiness: process.readiness.clone(), status, operations }.start(context, listeners.admin);
-    if let Some(work) = &process.before_serving {
+    for work in &process.before_serving {
         work.run(context, &gateway, &edge.settings.certificates).await?;
     }
 

@@ -4,6 +4,7 @@
 mod admin;
 mod aliases;
 mod buckets;
+mod event;
 mod flags;
 mod ilm;
 mod location;
@@ -28,6 +29,7 @@ use serde_json::json;
 use self::admin::Admin;
 use self::aliases::{Alias, Aliases};
 use self::buckets::{Anonymous, Mb, Rb, Versioning};
+use self::event::Event;
 use self::flags::GlobalFlags;
 use self::ilm::Ilm;
 use self::objects::{Cp, Ls, Mirror, Rm, stat};
@@ -68,6 +70,9 @@ enum Command {
     /// Manages the lifecycle rules of a bucket
     #[command(subcommand)]
     Ilm(Ilm),
+    /// Manages the rules that send the events of a bucket to targets
+    #[command(subcommand)]
+    Event(Event),
     /// Bounds the bytes of a bucket
     #[command(subcommand)]
     Quota(admin::quota::Quota),
@@ -145,6 +150,7 @@ impl Command {
                 report::silent_success(json!({"url": target, "versioning": {"status": versioning.status()}}))
             }
             Self::Ilm(command) => command.run(&aliases).await,
+            Self::Event(command) => command.run(&aliases).await,
             Self::Quota(command) => command.run(&aliases).await,
             Self::Ls(command) => command.run(&aliases).await,
             Self::Stat { target } => stat(aliases.in_bucket(&target)?).await,

@@ -3,6 +3,7 @@
 
 mod console;
 mod default_buckets;
+mod notify;
 mod privileges;
 mod variables;
 
@@ -21,6 +22,7 @@ use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
 use self::console::ConsolePage;
 use self::default_buckets::DefaultBuckets;
+use self::notify::NotifyTargets;
 use self::variables::Variables;
 use super::go_flags::respell;
 
@@ -79,9 +81,12 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
     let command = Minio::command().args(ignored);
     let command_line = respell(&command, command_line);
     let matches = command.get_matches_from(command_line);
-    let minio = Minio::from_arg_matches(&matches)?;
+    let mut minio = Minio::from_arg_matches(&matches)?;
     let mut variables = Variables::read()?;
+    let of_bitnami = variables.take(&["MINIO_SCHEME"]).filter(|scheme| scheme == "https").map(|_| "/certs".into());
+    minio.certs_dir = minio.certs_dir.or(of_bitnami);
     let mut config = minio.server_config(&mut variables)?;
+    let targets = NotifyTargets::read(&mut variables, &minio.certificate_folder().join("CAs"))?;
     let console =
         minio.console_address.or_else(|| variables.take(&["MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"]));
     let console = console.as_deref().map(listen_address).transpose()?;
@@ -102,7 +107,7 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
         }
         let context = process.context.clone();
         let page = ConsolePage::bind(&context, console, &config.s3.certificates).await?;
-        process.before_serving = Some(Box::new(buckets));
+        process.before_serving = vec![Box::new(targets), Box::new(buckets)];
         let stop = Box::pin(cairn_node::start_server(process, config)).await?;
         page.start(&context);
         Ok(stop)
@@ -136,7 +141,7 @@ impl Minio {
         }
         let mut config = ServerConfig::from_resolved(&resolved)?;
         Addressing::new(config.s3.domains.iter().cloned(), AddressStyles::Both).context("MINIO_DOMAIN")?;
-        config.s3.certificates.extend(self.certificates(variables)?);
+        config.s3.certificates.extend(self.certificates()?);
         Ok(config)
     }
 
@@ -158,18 +163,20 @@ impl Minio {
         Ok(data)
     }
 
+    fn certificate_folder(&self) -> PathBuf {
+        let home = self.config_dir.clone().unwrap_or_else(|| std::env::home_dir().unwrap_or_default().join(".minio"));
+        self.certs_dir.clone().unwrap_or_else(|| home.join("certs"))
+    }
+
     /// Returns the TLS files in MinIO's certificate folder (by default `~/.minio/certs`), followed by those in its
     /// subfolders. Returns nothing if the top folder has neither `public.crt` nor `private.key`.
-    fn certificates(&self, variables: &mut Variables) -> Result<Vec<CertificateFiles>> {
-        let of_bitnami = variables.take(&["MINIO_SCHEME"]).filter(|scheme| scheme == "https").map(|_| "/certs".into());
-        let named = self.certs_dir.clone().or(of_bitnami);
-        let home = self.config_dir.clone().unwrap_or_else(|| std::env::home_dir().unwrap_or_default().join(".minio"));
-        let top = named.clone().unwrap_or_else(|| home.join("certs"));
+    fn certificates(&self) -> Result<Vec<CertificateFiles>> {
+        let top = self.certificate_folder();
         let files =
             |folder: &Path| CertificateFiles { chain: folder.join("public.crt"), key: folder.join("private.key") };
         let first = files(&top);
         if !first.chain.exists() && !first.key.exists() {
-            if named.is_some() {
+            if self.certs_dir.is_some() {
                 eprintln!("minio: TLS is off, because {} has no public.crt and private.key", top.display());
             }
             return Ok(Vec::new());

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use cairn_directories::credentials::RootPair;
+use cairn_targets::Kind;
 use cairn_text::text_file;
 
 /// The server refuses to start if the name of a variable begins with one of these prefixes. The text next to each
@@ -15,7 +16,7 @@ const REFUSED: [(&str, &str); 4] = [
         "objects would not be encrypted with your keys (`cairn admin kms service add` connects a Vault or OpenBao; \
          CAIRN_ENCRYPT_ALL=true uses Cairn's own keys)",
     ),
-    ("MINIO_NOTIFY_", "no event would be delivered"),
+    ("MINIO_NOTIFY_", "no event would be delivered (only the kinds WEBHOOK, KAFKA, NATS, AMQP and REDIS work)"),
     (
         "MINIO_IDENTITY_",
         "your identity provider would not decide who gets access (use `cairn admin ldap set` or `cairn admin \
@@ -75,15 +76,19 @@ impl Variables {
     fn refuse_unsupported(&mut self) -> Result<()> {
         for (prefix, harm) in REFUSED {
             let asked = self.0.iter().filter(|(name, value)| {
-                name.starts_with(prefix) && !turns_off(name, value) && !self.is_target_off(name)
+                let is_supported = Kind::ALL.into_iter().any(|kind| name.starts_with(&notify_prefix(kind)));
+                name.starts_with(prefix) && !is_supported && !turns_off(name, value) && !self.is_target_off(name)
             });
             let names: Vec<&str> = asked.map(|(name, _)| name.as_str()).collect();
             if !names.is_empty() {
-                bail!("Cairn does not support {prefix}*, so {harm}. To start anyway, remove {}", names.join(", "));
+                bail!(
+                    "Cairn does not support these {prefix}* variables, so {harm}. To start anyway, remove {}",
+                    names.join(", ")
+                );
             }
         }
         if let Some(switch) = self.take(&["MINIO_API_ROOT_ACCESS"])
-            && !matches!(switch.to_lowercase().as_str(), "on" | "true" | "enabled" | "1")
+            && switch_state(&switch) != Some(true)
         {
             bail!("Cairn would still accept the root key pair. To start anyway, remove MINIO_API_ROOT_ACCESS");
         }
@@ -103,6 +108,11 @@ impl Variables {
     /// Returns the value of the first of these variables that is set, and marks the variable as used.
     pub(super) fn take(&mut self, names: &[&str]) -> Option<String> {
         names.iter().find_map(|name| self.0.remove(*name))
+    }
+
+    /// Returns the rest of the name of each unused variable that begins with `prefix`.
+    pub(super) fn rests_after(&self, prefix: &str) -> Vec<String> {
+        self.0.keys().filter_map(|name| name.strip_prefix(prefix)).map(str::to_owned).collect()
     }
 
     /// Returns the root key pair, if one is set. `MINIO_ACCESS_KEY` and `MINIO_SECRET_KEY` count only if
@@ -158,7 +168,20 @@ fn is_preset(name: &str, value: &str) -> bool {
 /// Returns whether a variable only turns a feature off, as `MINIO_NOTIFY_WEBHOOK_ENABLE=off` does.
 fn turns_off(name: &str, value: &str) -> bool {
     let is_switch = name.split('_').any(|word| word == "ENABLE") || name == "MINIO_KMS_AUTO_ENCRYPTION";
-    is_switch && matches!(value.to_lowercase().as_str(), "off" | "false" | "disabled" | "0")
+    is_switch && switch_state(value) == Some(false)
+}
+
+/// Returns whether a value means "on", or `None` if it is no value of a switch.
+pub(super) fn switch_state(value: &str) -> Option<bool> {
+    match value.to_lowercase().as_str() {
+        "on" | "true" | "enabled" | "1" => Some(true),
+        "off" | "false" | "disabled" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+pub(super) fn notify_prefix(kind: Kind) -> String {
+    format!("MINIO_NOTIFY_{}_", kind.name().to_uppercase())
 }
 
 /// Finds the file that a variable names. A relative path is first looked up among Docker's secrets.

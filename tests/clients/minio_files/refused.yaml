@@ -13,7 +13,7 @@ services:
   notify:
     image: minio/minio
     command: server /data
-    environment: ["MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN=http://app/never-printed"]
+    environment: ["MINIO_NOTIFY_MQTT_BROKER_MAIN=tcp://app/never-printed"]
 
   identity:
     image: minio/minio

@@ -156,7 +156,7 @@ impl Remove {
 }
 
 /// Refuses a prefix, because the command would act on all rules and keys of the bucket.
-fn whole_bucket(aliases: &Aliases, target: &str) -> Result<Remote> {
+pub(super) fn whole_bucket(aliases: &Aliases, target: &str) -> Result<Remote> {
     let remote = aliases.in_bucket(target)?;
     if !remote.key().is_empty() {
         bail!("`{target}` is not a bucket");
