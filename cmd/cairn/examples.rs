@@ -169,6 +169,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench healing --dir /srv/bench",
     "cairn bench replication --dir /srv/bench",
     "cairn bench lifecycle --dir /srv/bench",
+    "cairn bench logs --dir /srv/bench",
     "cairn bench tenants --dir /srv/bench",
     "cairn bench delays --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",

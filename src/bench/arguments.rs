@@ -34,6 +34,8 @@ pub(crate) enum BenchCommand {
     Replication(ReplicationArguments),
     /// Measure the cost of lifecycle rules: the walk, an expiration, and a move to a tier.
     Lifecycle(LifecycleArguments),
+    /// Measure the cost of access logs.
+    Logs(IdentityArguments),
     /// Measure the cost and the precision of rate limits, and the latency beside a flooding account.
     Tenants(TenantsArguments),
     /// Measure how long a stop, a failover, a revocation and a renewal take.

@@ -26,6 +26,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Healing(arguments) => crate::healing::run(&arguments),
         BenchCommand::Replication(arguments) => crate::replication::run(&arguments),
         BenchCommand::Lifecycle(arguments) => crate::lifecycle::run(&arguments),
+        BenchCommand::Logs(arguments) => crate::logs::run(&arguments),
         BenchCommand::Tenants(arguments) => crate::tenants::run(&arguments),
         BenchCommand::Delays(arguments) => crate::delays::run(&arguments),
         BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),

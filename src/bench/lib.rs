@@ -32,6 +32,7 @@ mod keys;
 mod lifecycle;
 pub mod limits;
 mod load;
+mod logs;
 mod operation;
 mod outcome;
 mod payload;

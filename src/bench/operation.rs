@@ -229,7 +229,7 @@ impl Worker {
     }
 
     /// Stores one of the bucket's configurations. `query` says which, for example `policy=`.
-    async fn configure(&mut self, query: &str, body: String) -> Result<HttpAnswer> {
+    pub(crate) async fn configure(&mut self, query: &str, body: String) -> Result<HttpAnswer> {
         let path = format!("/{}", self.signer.bucket());
         let head = self.signer.sign(&UnsignedRequest {
             method: "PUT",

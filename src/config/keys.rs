@@ -231,6 +231,15 @@ const KEYS: &[Key] = &[
         ),
     ),
     with_default(
+        "5min",
+        one(
+            "bucket-log-interval",
+            DATA_PATH,
+            "duration, 1s to 24h",
+            "time from the first line of a bucket's log object to its delivery, unless the bucket sets its own",
+        ),
+    ),
+    with_default(
         "24h",
         one(
             "lifecycle-day",

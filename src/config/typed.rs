@@ -83,6 +83,7 @@ pub struct S3Settings {
 pub struct DataPathSettings {
     pub encrypt_all: EncryptAll,
     pub lifecycle_day: Duration,
+    pub bucket_log_interval: Duration,
     /// File of the cluster key. Mutually exclusive with `cluster_key`.
     pub cluster_key_file: Option<PathBuf>,
     pub cluster_key: Option<Secret>,
@@ -437,8 +438,10 @@ impl<'a> Reader<'a> {
         let encrypt_all = self.required("encrypt-all", value::boolean);
         let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
         let lifecycle_day = self.required("lifecycle-day", value::day);
+        let bucket_log_interval = self.required("bucket-log-interval", value::day);
         Some(DataPathSettings {
             lifecycle_day: lifecycle_day?,
+            bucket_log_interval: bucket_log_interval?,
             encrypt_all: if encrypt_all? { EncryptAll::On } else { EncryptAll::Off },
             cluster_key_file: self.path("cluster-key-file"),
             cluster_key: self.resolved.one("cluster-key").map(|key| Secret(key.to_owned())),

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cairn_bucket_logs::BucketLogs;
 use cairn_http_server::RefusalLog;
 use cairn_http_server::connections::{Connection, Connections};
 use cairn_http_server::entrance::{Accepted, Entered, Traffic};
@@ -46,6 +47,7 @@ struct Core {
     other_regions: Arc<dyn OtherRegions>,
     settings: GatewaySettings,
     iam: Iam,
+    bucket_logs: BucketLogs,
     renames: Renames,
     documents: DocumentMemory,
     answers: AnswerMemory,
@@ -71,6 +73,7 @@ impl Gateway {
         let context = model.context();
         Self(Arc::new(Core {
             iam: Iam::new(model.clone()),
+            bucket_logs: BucketLogs::new(model.clone(), Arc::clone(&other_regions)),
             renames: Renames::default(),
             answers: AnswerMemory::new(&context.clock, settings.limits.document_memory_bytes),
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
@@ -123,6 +126,10 @@ impl Gateway {
 
     pub fn model(&self) -> &Model {
         &self.0.model
+    }
+
+    pub fn bucket_logs(&self) -> &BucketLogs {
+        &self.0.bucket_logs
     }
 
     /// Returns the rules by which this gateway checks signatures. The admin port applies the same rules.

@@ -1,7 +1,7 @@
 //! The keys of a report's files, and the contents of the files that describe the report.
 
 use cairn_model::buckets::Bucket;
-use cairn_model::delivery::DeliveryRequest;
+use cairn_model::delivery::{DeliveryOptions, DeliveryRequest};
 use cairn_s3::checksum::Md5Digest;
 use cairn_s3::encryption::{EncryptionMethod, KmsLayers, RequestedEncryption};
 use cairn_s3::inventory::{InventoryConfiguration, ReportEncryption, ReportFormat};
@@ -97,6 +97,7 @@ impl<'a> Layout<'a> {
             key: ObjectKey::parse(key).expect("the parser of configurations accepts only prefixes and ids that fit"),
             content_type,
             encryption: RequestedEncryption { method, bucket_key: None },
+            options: DeliveryOptions::default(),
         }
     }
 }

@@ -28,7 +28,7 @@ pub use assignment::Assignment;
 pub use job::{Job, JobError, Plan, RunsOn};
 pub use overview::{JobState, JobStatus, Overview};
 pub use pass::{Pass, Place};
-pub use ruled_buckets::{any_bucket_has_rules, buckets_with_rules};
+pub use ruled_buckets::{any_bucket_has_rules, buckets_with_logs, buckets_with_rules};
 pub use runner::Runner;
 pub use seat::Seat;
 

@@ -1,5 +1,5 @@
-//! Finds the buckets that have lifecycle or inventory rules. The root shard keeps an index of them, so other buckets
-//! cost nothing.
+//! Finds the buckets that have lifecycle rules, inventories or logs. The root shard keeps an index of them, so other
+//! buckets cost nothing.
 
 use cairn_catalog::command::BucketScope;
 use cairn_catalog::query::ListRuledBuckets;
@@ -12,18 +12,33 @@ use crate::{deadline, has_job_rows};
 /// Returns the buckets with rules, sorted by id.
 #[boxed]
 pub async fn buckets_with_rules(client: &MetadataClient) -> Result<Vec<BucketScope>, MetadataError> {
-    let (mut buckets, mut more) = (Vec::<BucketScope>::new(), has_job_rows(client).await?);
-    while more {
-        let query = ListRuledBuckets { after: buckets.last().map_or(BucketId(0), |last| last.bucket), max: u32::MAX };
-        let page = client.query(Route::ROOT, query, deadline(client)).await?;
-        buckets.extend(page.buckets);
-        more = page.more;
-    }
-    Ok(buckets)
+    list(client, None, usize::MAX).await
 }
 
 #[boxed]
 pub async fn any_bucket_has_rules(client: &MetadataClient) -> Result<bool, MetadataError> {
-    let first = ListRuledBuckets { after: BucketId(0), max: 1 };
-    Ok(has_job_rows(client).await? && !client.query(Route::ROOT, first, deadline(client)).await?.buckets.is_empty())
+    Ok(!list(client, None, 1).await?.is_empty())
+}
+
+/// Returns the buckets with access logs or a journal, sorted by id.
+#[boxed]
+pub async fn buckets_with_logs(client: &MetadataClient) -> Result<Vec<BucketScope>, MetadataError> {
+    list(client, Some("logging"), usize::MAX).await
+}
+
+/// Reads pages until `enough` buckets are found.
+async fn list(
+    client: &MetadataClient,
+    document: Option<&str>,
+    enough: usize,
+) -> Result<Vec<BucketScope>, MetadataError> {
+    let (mut buckets, mut next) = (Vec::new(), has_job_rows(client).await?.then_some(BucketId(0)));
+    let mut max = u32::try_from(enough).unwrap_or(u32::MAX);
+    while let Some(after) = next.filter(|_| buckets.len() < enough) {
+        let query = ListRuledBuckets { after, max, document: document.map(str::to_owned) };
+        let page = client.query(Route::ROOT, query, deadline(client)).await?;
+        buckets.extend(page.buckets);
+        (next, max) = (page.next, u32::MAX);
+    }
+    Ok(buckets)
 }

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use cairn_bucket_logs::BucketLogs;
 use cairn_inventory::Inventory;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, any_bucket_has_rules};
 use cairn_model::Model;
@@ -32,6 +33,7 @@ const UNLISTED_BUCKETS: &str = "buckets with objects for tiers";
 pub struct WalkJob {
     model: Model,
     inventory: Inventory,
+    logs: BucketLogs,
     timing: Timing,
     schedule: Arc<Mutex<Schedule>>,
     /// Registers the gauge at the first pass, because gateways also create this job and never run it.
@@ -47,10 +49,11 @@ enum Event {
 type Running<'a> = FuturesUnordered<BoxFuture<'a, Event>>;
 
 impl WalkJob {
-    pub fn new(model: Model, regions: Arc<dyn OtherRegions>) -> Self {
+    pub fn new(model: Model, regions: Arc<dyn OtherRegions>, logs: BucketLogs) -> Self {
         let day = model.settings().lifecycle_day;
         Self {
             inventory: Inventory::new(model.clone(), regions, day),
+            logs,
             timing: Timing { day },
             schedule: Arc::default(),
             gauge: Once::new(),
@@ -141,6 +144,7 @@ impl Job for WalkJob {
         let turns = Turns {
             model: &self.model,
             inventory: &self.inventory,
+            logs: &self.logs,
             pass,
             schedule: &self.schedule,
             timing: self.timing,

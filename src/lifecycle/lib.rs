@@ -12,6 +12,7 @@
 //! # Crash
 //! Each turn of a walk ends with one write of its place and its inventory checkpoint. All else may be repeated.
 
+mod access_log;
 mod buckets;
 mod job;
 mod limits;

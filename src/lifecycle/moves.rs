@@ -74,9 +74,10 @@ impl Moves<'_> {
         if due.is_empty() {
             return Ok(0);
         }
-        let changes = due.into_iter().map(|due| due.change).collect();
+        let (versions, changes): (Vec<_>, Vec<_>) = due.into_iter().map(|due| (due.version, due.change)).unzip();
         let outcomes = self.turns.model.objects().change_classes(&self.ruled.view, changes).await?;
         self.turns.count(&outcomes);
+        self.turns.log_versions(self.ruled.bucket, &versions, &outcomes);
         Ok(outcomes.iter().filter(|outcome| outcome.is_done()).count())
     }
 
@@ -107,7 +108,10 @@ impl Moves<'_> {
         let began = clock.now();
         let result = self.move_bytes(due).await;
         match result {
-            Ok(outcome) => self.turns.count(&[outcome]),
+            Ok(outcome) => {
+                self.turns.count(&[outcome]);
+                self.turns.log_versions(self.ruled.bucket, &[due.version], &[outcome]);
+            }
             Err(_) => self.turns.count_as("failed", 1),
         }
         clock.sleep((clock.now() - began).min(RESTED_WORK_MAX)).await;

@@ -1,5 +1,7 @@
 //! A bucket under lifecycle rules: says what is due for each version. Walks, moves and previews share these verdicts.
 
+use std::sync::Arc;
+
 use cairn_catalog::apply::is_locked;
 use cairn_catalog::command::{BucketScope, Decision, HeadPosition};
 use cairn_catalog::query::{DeliveryState, ListedUpload, WalkedVersion};
@@ -16,7 +18,7 @@ use crate::pages::Pages;
 
 pub(crate) struct RuledBucket<'a> {
     model: &'a Model,
-    pub(crate) bucket: &'a Bucket,
+    pub(crate) bucket: &'a Arc<Bucket>,
     pub(crate) view: BucketView,
     pub(crate) map: &'a ClusterMap,
     rules: Option<&'a Lifecycle>,
@@ -40,7 +42,12 @@ pub(crate) struct DueMove {
 }
 
 impl<'a> RuledBucket<'a> {
-    pub(crate) fn new(model: &'a Model, bucket: &'a Bucket, rules: Option<&'a Lifecycle>, map: &'a ClusterMap) -> Self {
+    pub(crate) fn new(
+        model: &'a Model,
+        bucket: &'a Arc<Bucket>,
+        rules: Option<&'a Lifecycle>,
+        map: &'a ClusterMap,
+    ) -> Self {
         let smallest = map.classes.iter().filter_map(|mapping| Some((mapping.class, mapping.smallest_moved?)));
         let terms = Terms { day: Day::of(model.settings().lifecycle_day), smallest: smallest.collect() };
         Self { model, bucket, view: bucket.view(), map, rules, terms }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use cairn_bucket_logs::BucketLogs;
 use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::{ActionOutcome, Refusal};
 use cairn_inventory::Inventory;
@@ -26,6 +27,7 @@ use crate::timing::Timing;
 pub(crate) struct Turns<'a> {
     pub(crate) model: &'a Model,
     pub(crate) inventory: &'a Inventory,
+    pub(crate) logs: &'a BucketLogs,
     pub(crate) pass: &'a Pass,
     pub(crate) schedule: &'a Mutex<Schedule>,
     pub(crate) timing: Timing,

@@ -151,7 +151,9 @@ impl<'a> Walk<'a> {
         }
         if !due.is_empty() {
             self.progress.due_since.get_or_insert(self.progress.began);
+            let keys: Vec<_> = due.iter().map(|upload| upload.key.clone()).collect();
             let outcomes = self.turns.model.objects().expire_uploads(&self.ruled.view, due).await?;
+            self.turns.log_uploads(self.ruled.bucket, &keys, &outcomes);
             self.note_outcomes(&outcomes);
         }
         Ok(page.next.map_or(Stage::Versions(VersionCursor::start()), Stage::Uploads))
@@ -166,13 +168,15 @@ impl<'a> Walk<'a> {
             held += usize::from(verdict.held.is_some());
             match self.ruled.due_move(version, &verdict) {
                 Some(due_move) => self.note_move(version, &due_move),
-                None => due.extend(verdict.due.map(|step| self.ruled.decision(version, step.at))),
+                None => due.extend(verdict.due.map(|step| (version, self.ruled.decision(version, step.at)))),
             }
         }
         if !due.is_empty() {
             self.progress.due_since.get_or_insert(self.progress.began);
             let owner = &self.ruled.bucket.access.owner;
+            let (versions, due): (Vec<_>, Vec<_>) = due.into_iter().unzip();
             let outcomes = self.turns.model.objects().expire(&self.ruled.view, owner, due).await?;
+            self.turns.log_versions(self.ruled.bucket, &versions, &outcomes);
             self.note_outcomes(&outcomes);
         }
         self.reports.add(&page.entries);

@@ -12,18 +12,20 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::rows::{ObjectMeta, Requester};
 use cairn_encryption::PartSalt;
-use cairn_objects::{ObjectError, PutRequest, StageTarget};
+use cairn_objects::{ObjectError, PutRequest, ReadRequest, StageTarget};
 use cairn_policy::{
-    AccessedResource, Action, ConditionKey, Fact, ObjectState, Principal, Question, RequestContext, ServiceCaller,
+    AccessedResource, Acl, Action, ConditionKey, Fact, ObjectState, Principal, Question, RequestContext, ServiceCaller,
     Value, Values, decide,
 };
 use cairn_runtime::boxed;
 use cairn_s3::address::Namespace;
 use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::s3::{CannedAcl, Precondition};
+use cairn_types::record::Record;
+use cairn_types::s3::{CannedAcl, Grant, Permission, Precondition};
 use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UnixMillis};
 
 use crate::Model;
@@ -46,6 +48,17 @@ pub struct DeliveryRequest<'a> {
     pub key: ObjectKey,
     pub content_type: &'static str,
     pub encryption: RequestedEncryption,
+    pub options: DeliveryOptions<'a>,
+}
+
+#[derive(Default)]
+pub struct DeliveryOptions<'a> {
+    /// A prefix for which the service needs the right, in place of the key.
+    pub right_for: Option<&'a str>,
+    /// Grants on the object, besides the owner's.
+    pub grants: &'a [Grant],
+    /// Whether an existing object counts as delivered, and stays as it is.
+    pub keeps_existing: bool,
 }
 
 /// Delivers objects. The messages of its errors are meant for operators.
@@ -59,6 +72,7 @@ pub struct Deliverer {
 struct Accepted {
     bucket: Arc<Bucket>,
     encryption: Option<NewEncryption>,
+    acl: Option<Bytes>,
 }
 
 impl Deliverer {
@@ -90,6 +104,18 @@ impl Deliverer {
         }
     }
 
+    /// Returns whether the destination has an object with the request's key. Needs no right.
+    #[boxed]
+    pub async fn is_delivered(&self, request: &DeliveryRequest<'_>) -> Result<bool, S3Error> {
+        let Some(bucket) = self.find_bucket(request.source, request.destination).await? else { return Ok(false) };
+        let read = ReadRequest { key: request.key.clone(), target: LookupTarget::from(None), body: BodyRange::Nothing };
+        match self.model.objects().open(&bucket.view(), read).await {
+            Ok(_) => Ok(true),
+            Err(ObjectError::NoSuchKey) => Ok(false),
+            Err(error) => Err(unavailable(&error)),
+        }
+    }
+
     /// Returns the present state of the bucket `name` in the namespace of `source`.
     #[boxed]
     pub async fn find_bucket(&self, source: &Bucket, name: &BucketName) -> Result<Option<Arc<Bucket>>, S3Error> {
@@ -101,7 +127,7 @@ impl Deliverer {
     }
 
     async fn write(&self, request: &DeliveryRequest<'_>, body: Bytes) -> Result<BucketId, S3Error> {
-        let Accepted { bucket, encryption } = self.accept(request).await?;
+        let Accepted { bucket, encryption, acl } = self.accept(request).await?;
         let objects = self.model.objects();
         let class = bucket.settings.default_class;
         let target = StageTarget {
@@ -118,6 +144,7 @@ impl Deliverer {
 
         let owner = bucket.access.owner.clone();
         let mut meta = ObjectMeta { owner, class, encryption: encryption.map(|new| new.row), ..ObjectMeta::default() };
+        meta.acl = acl;
         meta.headers.content_type = Some(request.content_type.into());
         admit_version(&bucket, self.model.context().clock.wall(), &mut meta)?;
         let mut view = bucket.view();
@@ -127,10 +154,13 @@ impl Deliverer {
             ..Requester::default()
         };
         view.requester = Some(Box::new(requester));
-        let put =
-            PutRequest { key: request.key.clone(), precondition: Precondition::Unconditional, meta, checksum: None };
-        objects.put(&view, put, &staged).await.map_err(|error| not_published(&error))?;
-        Ok(bucket.id)
+        let precondition =
+            if request.options.keeps_existing { Precondition::Absent } else { Precondition::Unconditional };
+        let put = PutRequest { key: request.key.clone(), precondition, meta, checksum: None };
+        match objects.put(&view, put, &staged).await {
+            Ok(_) | Err(ObjectError::PreconditionFailed) => Ok(bucket.id),
+            Err(error) => Err(not_published(&error)),
+        }
     }
 
     async fn accept(&self, request: &DeliveryRequest<'_>) -> Result<Accepted, S3Error> {
@@ -154,14 +184,32 @@ impl Deliverer {
             Some(chosen) => Some(self.model.vault().encrypt(chosen, Some(writer)).await?),
             None => None,
         };
-        Ok(Accepted { bucket, encryption })
+        Ok(Accepted { acl: acl_of(&bucket, request.options.grants)?, bucket, encryption })
     }
 
-    async fn owner_of(&self, bucket: &Bucket) -> Result<AccountId, S3Error> {
+    #[boxed]
+    pub async fn owner_of(&self, bucket: &Bucket) -> Result<AccountId, S3Error> {
         let found = self.model.replication().host.account_number(&bucket.access.owner).await;
         let gone = || denied(format!("The owner of the bucket {} does not exist.", bucket.access.name.as_str()));
         found.map_err(|error| unavailable(&error))?.ok_or_else(gone)
     }
+}
+
+/// Returns the stored ACL of an object with these further grants.
+fn acl_of(destination: &Bucket, grants: &[Grant]) -> Result<Option<Bytes>, S3Error> {
+    if grants.is_empty() {
+        return Ok(None);
+    }
+    let access = &destination.access;
+    if !access.ownership.has_acls() {
+        return Err(S3ErrorCode::AccessControlListNotSupported.into());
+    }
+    let all = [&[Grant::to_account(&access.owner, Permission::FullControl)], grants].concat();
+    let acl = Acl::new(all).map_err(|error| denied(error.to_string()))?;
+    if acl.is_public() && access.public_access_block.block_public_acls {
+        return Err(denied("The destination blocks public ACLs.".to_owned()));
+    }
+    Ok(Some(acl.encode()))
 }
 
 fn require_right(
@@ -179,6 +227,7 @@ fn require_right(
         source_account,
         source_owner: request.source.access.owner.clone(),
     };
+    let prefix = request.options.right_for.map(|prefix| ObjectKey::parse(prefix.to_owned()).unwrap_or_default());
     let question = Question {
         principal: &Principal::Service(Box::new(caller)),
         identity_policies: &[],
@@ -186,7 +235,7 @@ fn require_right(
         action: Action::PutObject,
         resource: AccessedResource::Object {
             bucket: &destination.access,
-            key: &request.key,
+            key: prefix.as_ref().unwrap_or(&request.key),
             state: ObjectState::Absent,
         },
         context: values,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_bucket_logs::BucketLogs;
 use cairn_jobs::Job;
 use cairn_lifecycle::WalkJob;
 use cairn_model::Model;
@@ -15,11 +16,17 @@ use cairn_tiers::TierJob;
 use super::process::Process;
 
 /// Returns the jobs that run in the oldest gateway.
-pub(super) fn gateway_jobs(process: &Process, model: &Model, collector: &Collector) -> Vec<Arc<dyn Job>> {
+pub(super) fn gateway_jobs(
+    process: &Process,
+    model: &Model,
+    collector: &Collector,
+    logs: &BucketLogs,
+) -> Vec<Arc<dyn Job>> {
     let mut jobs = vec![
         collector.garbage_job(),
         model.key_deletion_job(),
         model.key_service_job(),
+        logs.target_check_job(),
         Arc::new(QuotaJob(model.clone())),
         Arc::new(UsageJob::new(model.clone())),
     ];
@@ -28,10 +35,11 @@ pub(super) fn gateway_jobs(process: &Process, model: &Model, collector: &Collect
 }
 
 /// Returns the jobs that run in replicators. Gateways create them too, but only to list them.
-pub(super) fn replicator_jobs(model: &Model) -> Vec<Arc<dyn Job>> {
+pub(super) fn replicator_jobs(model: &Model, logs: &BucketLogs) -> Vec<Arc<dyn Job>> {
     vec![
         Arc::new(JanitorJob(model.replication().clone())),
+        logs.journal_job(),
         Arc::new(TierJob::new(model.tier_mover())),
-        Arc::new(WalkJob::new(model.clone(), Arc::new(LinkedRegions::new(model.clone())))),
+        Arc::new(WalkJob::new(model.clone(), Arc::new(LinkedRegions::new(model.clone())), logs.clone())),
     ]
 }

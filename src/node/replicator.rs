@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use cairn_admin_listener::AdminListener;
+use cairn_bucket_logs::BucketLogs;
 use cairn_config::ReplicatorConfig;
 use cairn_directories::release;
 use cairn_jobs::Runner;
@@ -48,11 +49,15 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let settings = ModelSettings {
         encrypt_all: config.data_path.encrypt_all,
         lifecycle_day: config.data_path.lifecycle_day,
+        bucket_log_interval: config.data_path.bucket_log_interval,
         ..ModelSettings::new(&region)
     };
     let model = Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, http_link);
-    let jobs = ReplicatorJobs { runner: Runner::new(client.clone()), jobs: replicator_jobs(&model) };
-    let stop_replicator = start_replicator(&context, LinkedRegions::new(model), jobs);
+    let regions = LinkedRegions::new(model.clone());
+    let logs = BucketLogs::new(model.clone(), Arc::new(regions.clone()));
+    logs.start();
+    let jobs = ReplicatorJobs { runner: Runner::new(client.clone()), jobs: replicator_jobs(&model, &logs) };
+    let stop_replicator = start_replicator(&context, regions, jobs);
 
     process.readiness.set_node(node);
     process.readiness.depend_on(client.clone());
@@ -60,6 +65,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     AdminListener { readiness: process.readiness, status, operations: None }.start(&context, admin_port);
     Ok(Box::pin(async move {
         stop_replicator.await;
+        logs.finish().await;
         close_session(&context, &session).await;
     }) as Stop)
 }

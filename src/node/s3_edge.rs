@@ -175,6 +175,7 @@ pub(super) async fn start_edge(
         region: edge.region.clone(),
         encrypt_all: edge.settings.data_path.encrypt_all,
         lifecycle_day: edge.settings.data_path.lifecycle_day,
+        bucket_log_interval: edge.settings.data_path.bucket_log_interval,
         outbound_allow: edge.settings.outbound_allow.clone(),
         own_addresses: own_addresses(listeners.s3.local_address()?),
         finish_upgrade_after: edge.finish_upgrade_after,
@@ -185,8 +186,10 @@ pub(super) async fn start_edge(
     gateway.show_minio_pages(pages);
     start_metering(&model).await?;
     follow_domains(&model).await?;
+    let logs = gateway.bucket_logs();
+    logs.start();
     let runner = Runner::new(edge.client.clone());
-    let (own_jobs, jobs) = (gateway_jobs(process, &model, &collector), replicator_jobs(&model));
+    let (own_jobs, jobs) = (gateway_jobs(process, &model, &collector, logs), replicator_jobs(&model, logs));
     let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(edge.node)], &jobs].concat();
     all_jobs.sort_by_key(|job| job.plan().name);
     own_jobs.into_iter().for_each(|job| runner.start(&context.tasks, Seat::Gateway(session.clone()), job));
@@ -233,6 +236,7 @@ pub(super) async fn start_edge(
         if let Some(stop) = stop_replicator {
             stop.await;
         }
+        gateway.bucket_logs().finish().await;
         futures::future::join(store_last_usage(gateway.model()), close_session(&context, &session)).await;
     }))
 }

@@ -5,11 +5,11 @@ use cairn_types::CanonicalId;
 use cairn_types::record::record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, Permission};
 
-use crate::Principal;
 use crate::action::Action;
 use crate::document::PrincipalMatch;
 use crate::limits::ACL_GRANTS_MAX;
 use crate::public_access::PublicAcls;
+use crate::{LOGGING_SERVICE, Principal};
 
 record! {
     /// An access control list. It does not name the owner: that is stored in the row of the bucket or object.
@@ -160,16 +160,17 @@ impl Acl {
     ) -> Option<PrincipalMatch> {
         let permission = scope.permission_for(action)?;
         let account = principal.account().map(|(account, _)| account);
+        let delivers_logs = matches!(principal, Principal::Service(service) if service.name == LOGGING_SERVICE);
         let reached = self.grants.iter().filter_map(|grant| {
             let is_covered = grant.permission == permission || grant.permission == Permission::FullControl;
             match &grant.grantee {
-                _ if !is_covered || matches!(principal, Principal::Service(_)) => None,
+                _ if !is_covered => None,
+                Grantee::Group(Group::LogDelivery) => delivers_logs.then_some(PrincipalMatch::Directly),
+                _ if matches!(principal, Principal::Service(_)) => None,
                 Grantee::Account(named) => (Some(named) == account).then_some(PrincipalMatch::Account),
                 Grantee::Group(group) if group.is_public() && public == PublicAcls::Ignored => None,
                 Grantee::Group(Group::AllUsers) => Some(PrincipalMatch::Directly),
                 Grantee::Group(Group::AuthenticatedUsers) => account.map(|_| PrincipalMatch::Directly),
-                // No caller belongs to this group.
-                Grantee::Group(Group::LogDelivery) => None,
             }
         });
         reached.max()

@@ -77,13 +77,13 @@ impl AcceptedArns<'_> {
 }
 
 fn arn(bucket: BucketRef<'_>, key: Option<&ObjectKey>) -> String {
-    let key = key.map_or("", ObjectKey::as_str);
+    let key = key.map(ObjectKey::as_str);
     let (namespace, name) = (bucket.namespace, bucket.name.as_str());
-    let mut arn = String::with_capacity(S3_ARN.len() + namespace.len() + name.len() + key.len() + 3);
+    let mut arn = String::with_capacity(S3_ARN.len() + namespace.len() + name.len() + key.map_or(0, str::len) + 3);
     for part in [S3_ARN, ":", namespace, ":", name] {
         arn.push_str(part);
     }
-    if !key.is_empty() {
+    if let Some(key) = key {
         arn.push('/');
         arn.push_str(key);
     }

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use cairn_types::UnixMillis;
 
 use crate::condition_key::{ConditionKey, Fact};
-use crate::{Principal, ServiceCaller};
+use crate::{LOGGING_SERVICE, Principal, ServiceCaller};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Value<'a> {
@@ -161,6 +161,10 @@ impl<'a> Keys<'a> {
         if let Principal::Service(service) = self.principal
             && let Some(value) = value_of_service(service, key)
         {
+            if service.name == LOGGING_SERVICE && key.name() == "aws:sourceaccount" {
+                // The lines of a log name the account by its canonical id, and so do policies written for Ceph.
+                return Values::Many(vec![value, service.source_owner.digits.as_str().into()]);
+            }
             return Values::One(value);
         }
         let known = match key.fact() {

@@ -40,4 +40,4 @@ pub use document::{
     dialect_warnings, policy_characters, require_format_1,
 };
 pub use ownership::NewAcl;
-pub use principal::{Issuer, Principal, ServiceCaller, SessionCaller};
+pub use principal::{Issuer, LOGGING_SERVICE, Principal, ServiceCaller, SessionCaller};

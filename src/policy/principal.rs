@@ -71,6 +71,9 @@ impl SessionCaller {
     }
 }
 
+/// The service that delivers access logs and journals.
+pub const LOGGING_SERVICE: &str = "logging.s3.amazonaws.com";
+
 /// A service, and the bucket for which it acts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ServiceCaller {

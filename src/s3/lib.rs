@@ -33,6 +33,7 @@ pub mod inventory;
 pub mod lifecycle;
 pub mod limits;
 pub mod lock;
+pub mod logging;
 mod names;
 pub mod operation;
 pub mod payload;

@@ -115,6 +115,12 @@ pub const CONFIGURATION_PAGE_ENTRIES: usize = 100;
 pub const INVENTORY_ID_BYTES_MAX: usize = 64;
 /// Length of the prefix of an inventory's files. It leaves room in the key for the bucket, the id and the file's name.
 pub const INVENTORY_PREFIX_BYTES_MAX: usize = 800;
+
+/// Longest prefix of log objects, in bytes. The rest of a partitioned key takes up to 200.
+pub const LOG_PREFIX_BYTES_MAX: usize = 800;
+
+/// Longest `ObjectRollTime`, in seconds. Lines wait this long in a gateway's memory or in the feed.
+pub const LOG_ROLL_SECONDS_MAX: u32 = 24 * 60 * 60;
 /// Size of a KMS encryption context after base64 decoding. It comes in a header, so it cannot be long.
 pub const KEY_CONTEXT_BYTES_MAX: usize = 4_096;
 

@@ -25,7 +25,6 @@ pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "GetObjectTorrent",
     "ListDirectoryBuckets",
     "ListObjectAnnotations",
-    "PutBucketLogging",
     "PutBucketNotification",
     "PutBucketNotificationConfiguration",
     "PutObjectAnnotation",

@@ -50,6 +50,8 @@ pub struct HttpsConnection {
     pub stream: BoxStream,
     /// The number of the protocol version: 0x0304 is TLS 1.3.
     pub version: u16,
+    /// The number that IANA gives the cipher suite. `None` for the link between regions.
+    pub cipher_suite: Option<u16>,
     pub client_certificate: Option<ClientCertificate>,
 }
 
@@ -116,9 +118,10 @@ impl HttpsAcceptor {
         let stream = greeted.into_handshake().into_stream(Arc::clone(&self.config)).await?;
         let (_, session) = stream.get_ref();
         let version = session.protocol_version().expect("a finished handshake has a version").into();
+        let cipher_suite = session.negotiated_cipher_suite().map(|suite| suite.suite().into());
         let shown = session.peer_certificates().zip(self.certificates.credentials.clone());
         let client_certificate = shown.map(|(chain, verifier)| ClientCertificate { chain: chain.to_vec(), verifier });
-        Ok(HttpsConnection { stream: Box::new(stream), version, client_certificate })
+        Ok(HttpsConnection { stream: Box::new(stream), version, cipher_suite, client_certificate })
     }
 }
 

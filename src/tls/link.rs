@@ -77,7 +77,7 @@ impl LinkAcceptor {
     pub async fn accept(&self, greeted: Greeted) -> io::Result<HttpsConnection> {
         let stream = greeted.0.into_stream(Arc::clone(&self.0)).await?;
         let version = stream.get_ref().1.protocol_version().expect("a finished handshake has a version").into();
-        Ok(HttpsConnection { stream: Box::new(stream), version, client_certificate: None })
+        Ok(HttpsConnection { stream: Box::new(stream), version, cipher_suite: None, client_certificate: None })
     }
 }
 

@@ -36,6 +36,7 @@ MINIO_RELEASE = "2025.01.20.14.49.07"
 
 # Each of these tables maps a command to its Debian package.
 CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "curl": "curl", "openssl": "openssl"}
+CLIENTS |= {"goaccess": "goaccess"}
 CONTAINER_RUNTIME = {
     "/usr/sbin/runc": "runc",
     "/usr/lib/cni/bridge": "containernetworking-plugins",

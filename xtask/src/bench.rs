@@ -32,6 +32,7 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "healing", &directory, &[])?;
     measure(&binary, "replication", &directory, &[])?;
     measure(&binary, "lifecycle", &directory, &[])?;
+    measure(&binary, "logs", &directory, &[])?;
     measure(&binary, "tenants", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
     measure(&binary, "identity", &directory, &[])?;

@@ -55,6 +55,9 @@ fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
     // This is no problem of the cluster: the mistake of a bucket's owner must not make `--check` fail.
     for job in page.jobs.iter().filter(|job| !job.failed_buckets.is_empty()) {
         writeln!(to, "the job {} fails for some buckets: see `cairn admin job list`", job.name)?;
+        for (bucket, reason) in &job.failed_buckets {
+            writeln!(to, "  {bucket}: {reason}")?;
+        }
     }
     if let Some(groups) = &page.groups {
         writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;

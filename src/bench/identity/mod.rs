@@ -21,12 +21,12 @@ use crate::table::{Plan, row};
 use crate::target::BenchTarget;
 
 /// The two sides take turns, so that the machine's changing speed favours neither.
-const ROUNDS: u32 = 8;
+pub(crate) const ROUNDS: u32 = 8;
 
 /// One side of a comparison: a bucket, and the credentials for it.
-struct Side {
-    target: BenchTarget,
-    puts: Load,
+pub(crate) struct Side {
+    pub(crate) target: BenchTarget,
+    pub(crate) puts: Load,
 }
 
 /// Runs `cairn bench identity` and prints its table.
@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &IdentityArguments) -> Result<()> {
 }
 
 impl Side {
-    fn new(server: &ServerProcess, plan: &Plan, bucket: &str) -> Result<Self> {
+    pub(crate) fn new(server: &ServerProcess, plan: &Plan, bucket: &str) -> Result<Self> {
         let target = BenchTarget { bucket: bucket.to_owned(), ..server.target() };
         let puts = row(plan, bucket, Workload::Put, ByteSize(4 * KIB), KeySet::new("keys"));
         make_bucket(&puts, &target)?;
@@ -50,13 +50,13 @@ impl Side {
     }
 
     /// Runs one round of PUTs that does not count.
-    fn fill(&self) -> Result<()> {
+    pub(crate) fn fill(&self) -> Result<()> {
         checked(&self.puts, &self.target).map(drop)
     }
 }
 
 /// Returns the server's CPU microseconds for one request of each side.
-fn compare(server: &ServerProcess, sides: [&Side; 2], workload: Workload) -> Result<[f64; 2]> {
+pub(crate) fn compare(server: &ServerProcess, sides: [&Side; 2], workload: Workload) -> Result<[f64; 2]> {
     let cpu = || server.probe()?.snapshot()?.cpu_seconds.context("the server's CPU time is unknown");
     let (mut seconds, mut operations) = ([0.0; 2], [0; 2]);
     for index in (0..ROUNDS).flat_map(|round| if round % 2 == 0 { [0, 1] } else { [1, 0] }) {

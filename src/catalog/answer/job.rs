@@ -36,12 +36,20 @@ pub(super) fn place<S: CatalogRead>(state: &S, query: &FindJobPlace) -> Result<J
     Ok(read_row(state, &job_place_key(query.bucket, &query.job))?.unwrap_or_default())
 }
 
-pub(super) fn ruled_buckets<S: CatalogRead>(state: &S, query: ListRuledBuckets) -> Result<RuledBuckets, Halt> {
+pub(super) fn ruled_buckets<S: CatalogRead>(state: &S, query: &ListRuledBuckets) -> Result<RuledBuckets, Halt> {
     let range = rest_of(prefix_range(root_prefix(Table::RuledBucket)), &ruled_bucket_key(query.after));
     let (rows, more) = page::<RuledBucketRow, _>(state, &range, (query.max as usize).min(ENTRIES_PER_QUERY_MAX))?;
-    let mut found = RuledBuckets { more, ..RuledBuckets::default() };
-    for (key, _) in rows {
+    let mut found = RuledBuckets::default();
+    let is_wanted = |name: &String| match &query.document {
+        Some(wanted) => name == wanted,
+        None => RuledBucketRow::is_walked(name),
+    };
+    for (key, ruled) in rows {
         let bucket = BucketId(trailing_id(&key)?);
+        found.next = more.then_some(bucket);
+        if !ruled.documents.iter().any(is_wanted) {
+            continue;
+        }
         let row: BucketRow = required_row(state, &bucket_key(bucket))?;
         found.buckets.push(BucketScope { bucket, config_version: row.config_version });
     }

@@ -113,7 +113,7 @@ fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
         Query::JobOrders => job::orders(state).map(Answer::JobOrders),
         Query::ListJobReports(query) => job::reports(state, query).map(Answer::JobReports),
         Query::FindJobPlace(query) => job::place(state, query).map(Answer::JobPlace),
-        Query::ListRuledBuckets(query) => job::ruled_buckets(state, *query).map(Answer::RuledBuckets),
+        Query::ListRuledBuckets(query) => job::ruled_buckets(state, query).map(Answer::RuledBuckets),
         Query::RateLimits(query) => metering::limits(state, *query).map(Answer::RateLimits),
         Query::UsagePeriods => metering::periods(state).map(Answer::UsagePeriods),
         Query::ListUsageLines(query) => metering::lines(state, query).map(Answer::UsageLines),

@@ -127,7 +127,7 @@ pub(super) fn index_rules<'a, S: CatalogRead>(
     bucket: BucketId,
     changes: impl IntoIterator<Item = (&'a str, bool)>,
 ) -> Result<(), Halt> {
-    let holds_rules = |name: &str| name.starts_with("lifecycle") || name.starts_with("inventory");
+    let holds_rules = |name: &str| RuledBucketRow::is_walked(name) || name == "logging";
     let changes: Vec<_> = changes.into_iter().filter(|(name, _)| holds_rules(name)).collect();
     if changes.is_empty() || !draft.has_reached(LIFECYCLE_FORMAT)? {
         return Ok(());
@@ -141,7 +141,11 @@ pub(super) fn index_rules<'a, S: CatalogRead>(
     match row.documents.is_empty() {
         // With the old place, the same rules would count as applied when they are set again.
         true => forget_bucket(draft, bucket)?,
-        false => draft.put(key, &row),
+        false if row.documents.iter().any(|name| RuledBucketRow::is_walked(name)) => draft.put(key, &row),
+        false => {
+            draft.delete(job_place_key(bucket, "walk"));
+            draft.put(key, &row);
+        }
     }
     Ok(())
 }

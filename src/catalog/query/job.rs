@@ -54,11 +54,14 @@ record! {
 
 record! {
     /// Asks for the buckets that have lifecycle or inventory rules.
-    #[derive(Copy, Eq)]
+    #[derive(Eq)]
     pub struct ListRuledBuckets without unknown {
         /// Returns buckets with higher ids.
         1 => pub after: BucketId,
+        /// Number of indexed buckets to examine.
         2 => pub max: u32,
+        /// If set, asks for the buckets with a document of this name instead.
+        3 => pub document: Option<String>,
     }
 }
 
@@ -67,6 +70,7 @@ record! {
     pub struct RuledBuckets {
         /// Buckets with their configuration versions, sorted by id.
         1 => pub buckets: Vec<BucketScope>,
-        2 => pub more: bool,
+        /// The value of `after` for the next page. A page before the last may be empty.
+        3 => pub next: Option<BucketId>,
     }
 }

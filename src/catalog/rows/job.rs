@@ -66,10 +66,17 @@ record! {
 }
 
 record! {
-    /// Says that a bucket has lifecycle or inventory rules. Jobs find such buckets without reading any document.
+    /// Says that a bucket has lifecycle rules, inventories or logs. Jobs find such buckets without reading a document.
     #[derive(Eq)]
     pub struct RuledBucketRow {
         /// Names of the bucket's documents that hold rules.
         1 => pub documents: Vec<String>,
+    }
+}
+
+impl RuledBucketRow {
+    /// Returns whether a document of this name needs walks over its bucket.
+    pub(crate) fn is_walked(name: &str) -> bool {
+        name.starts_with("lifecycle") || name.starts_with("inventory")
     }
 }

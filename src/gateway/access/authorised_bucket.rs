@@ -256,5 +256,6 @@ pub(crate) async fn look_up(exchange: &Exchange, name: &QualifiedName, since: Mo
     let hosted = exchange.facts.head().hosted_bucket();
     let hosted = hosted.filter(|hosted| hosted.name == name.name && hosted.namespace == name.namespace);
     let found = found.filter(|bucket| hosted.is_none_or(|hosted| hosted.accepts(&bucket.access.owner)));
+    let found = found.inspect(|bucket| exchange.note_bucket(bucket));
     found.ok_or_else(|| S3Error::new(S3ErrorCode::NoSuchBucket).element("BucketName", name.name.as_str()))
 }

@@ -108,6 +108,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         | Operation::DeleteBucket(_)
         | Operation::GetBucketLocation(_)
         | Operation::GetBucketAcl(_)
+        | Operation::PostBucketLogging(_)
         | Operation::GetBucketConfiguration(_)
         | Operation::PutBucketConfiguration(_)
         | Operation::DeleteBucketConfiguration(_)

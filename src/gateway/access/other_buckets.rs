@@ -47,5 +47,10 @@ pub(crate) async fn authorise_copy_source(
         expected_owner,
         freshness: DecidedWhenFound::FRESHNESS,
     };
-    AuthorisedBucket::find(exchange, requirements).await
+    let name = requirements.name.clone();
+    AuthorisedBucket::find(exchange, requirements).await.inspect_err(|error| {
+        if let Some(bucket) = exchange.gateway.buckets().cached(&name) {
+            exchange.log_copy_source(&bucket, source, Err(error));
+        }
+    })
 }

@@ -115,7 +115,12 @@ pub(super) fn decide_right(
     right: &Right,
     target_state: &TargetState,
 ) -> Decision {
-    decide_with_values(exchange, bucket, right, target_state, &values_for_right(exchange, bucket, right, target_state))
+    let values = values_for_right(exchange, bucket, right, target_state);
+    let decision = decide_with_values(exchange, bucket, right, target_state, &values);
+    if matches!(decision, Decision::Allow(Allowed::ObjectAcl | Allowed::BucketAcl)) {
+        exchange.note_acl();
+    }
+    decision
 }
 
 /// Returns the attributes of an object on which the decision about `right` rests. The caller fills in the key.

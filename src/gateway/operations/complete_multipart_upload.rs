@@ -72,6 +72,7 @@ async fn complete_upload(
     let completed = retry_on_change!(bucket, complete_with_current_parts(&exchange, &bucket, &request, &command));
     let Outcome { completed, encryption, expiration } =
         completed.map_err(|error| with_mismatch_details(error, &request, &command.parts))?;
+    exchange.note_object_size(completed.facts.size);
     let shows_checksum = match &encryption {
         UploadEncryption::Plain => true,
         // A few bytes can be recovered from their CRC, and somebody else might have uploaded the parts. So show the

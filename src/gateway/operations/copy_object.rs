@@ -93,7 +93,7 @@ async fn try_copy(
     copy: &CopyObject,
     protection: &Protection,
 ) -> Result<CopyObjectOutput, S3Error> {
-    let found = find_source(source, &copy.source, &copy.source_conditions).await?;
+    let found = find_source(exchange, source, &copy.source, &copy.source_conditions).await?;
     refuse_too_large(found.size())?;
     adopt_source_tags(bucket, source, copy, &found).await?;
     let found = unlocked(exchange, found, copy.source_customer_key.as_ref()).await?;

@@ -1,5 +1,6 @@
 //! `DELETE /bucket`: deletes an empty bucket.
 
+use cairn_bucket_logs::WhenEmpty;
 use cairn_metadata::delete_bucket;
 use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
@@ -10,6 +11,7 @@ use cairn_s3::response::NoContent;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
+use crate::steps::bucket_configuration::logging::delivery_failed;
 
 impl Serve for DeleteBucket {
     type Access = DecidedBeforeServing;
@@ -30,6 +32,8 @@ impl Serve for DeleteBucket {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
+        let logs = exchange.gateway.bucket_logs();
+        logs.flush_before_change(bucket.configuration(), WhenEmpty::Skip).await.map_err(delivery_failed)?;
         let session = exchange.gateway.objects().session();
         let deleted = delete_bucket(session, bucket.id(), exchange.deadline).await;
         exchange.gateway.buckets().forget(bucket.qualified_name());

@@ -1,5 +1,6 @@
 //! `POST /bucket?delete`: deletes up to 1,000 keys and returns one result for each.
 
+use cairn_bucket_logs::{AccessRecord, OperationLabel};
 use cairn_catalog::reply::Deleted;
 use cairn_model::buckets::Freshness;
 use cairn_objects::{BucketView, DeleteRequest, ObjectError};
@@ -9,10 +10,11 @@ use cairn_s3::operation::{
     DeleteEntry, DeleteObjects, DeleteObjectsOutput, DeleteOutcome, DeleteResult, DeleteTarget, DeleteTargets,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::VersionId;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, ServedIn};
-use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, LoggedHead, Reply};
 use crate::steps::delete::Deletion;
 
 impl Serve for DeleteObjects {
@@ -39,7 +41,30 @@ impl Serve for DeleteObjects {
         let DeleteTargets { quiet, entries } = DeleteTargets::parse(body.document())?;
         let batch = check_all(exchange, bucket, self.bypass, entries).await;
         let results = batch.delete(bucket).await;
+        log_keys(exchange, bucket, &results);
         Ok(DeleteObjectsOutput { quiet, results }.into())
+    }
+}
+
+/// Gives each key a line in the bucket's access log.
+fn log_keys(exchange: &Exchange, bucket: &AuthorisedBucket, results: &[DeleteResult]) {
+    // The bucket may have been reloaded for a single key.
+    let bucket = exchange.noted_bucket().unwrap_or_else(|| bucket.configuration().clone());
+    if bucket.access_logging().is_none() {
+        return;
+    }
+    let head = LoggedHead::of(exchange);
+    for DeleteResult { key, version_id, outcome } in results {
+        let error = if let DeleteOutcome::Failed(error) = outcome { Some(error.code) } else { None };
+        let record = AccessRecord {
+            operation: OperationLabel::BatchDelete,
+            key,
+            version_id: version_id.as_deref().and_then(|text| VersionId::parse(text).ok()),
+            status: Some(error.map_or(204, |code| code.status().as_u16())),
+            error,
+            ..head.step_record(exchange)
+        };
+        exchange.gateway.bucket_logs().record(&bucket, &record);
     }
 }
 

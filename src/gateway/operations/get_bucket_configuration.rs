@@ -10,7 +10,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    actions, default_class, inventory, lifecycle, object_lock, ownership, policy, replication, stored_only, versioning,
+    actions, default_class, inventory, lifecycle, logging, object_lock, ownership, policy, replication, stored_only,
+    versioning,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -28,11 +29,11 @@ impl Serve for GetBucketConfiguration {
 
     async fn serve(
         self,
-        _: &Exchange,
+        exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        if let Some(response) = response(bucket.configuration(), &self)? {
+        if let Some(response) = response(exchange, bucket.configuration(), &self)? {
             return Ok(response.into());
         }
         match self.answer_when_unset() {
@@ -43,7 +44,7 @@ impl Serve for GetBucketConfiguration {
 }
 
 /// Returns the configuration for the client, or `None` if it is not set. Most kinds are shown as they are stored.
-fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
+fn response(exchange: &Exchange, bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
     Ok(match get.kind {
         BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
             stored_only::response(bucket, get)?
@@ -51,6 +52,7 @@ fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Resp
         BucketConfiguration::DefaultStorageClass => Some(default_class::response(bucket)),
         BucketConfiguration::Inventory => inventory::response(bucket, get)?,
         BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,
+        BucketConfiguration::Logging => logging::response(exchange, bucket)?,
         BucketConfiguration::ObjectLock => object_lock::response(bucket),
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
         BucketConfiguration::Policy => policy::response(bucket),

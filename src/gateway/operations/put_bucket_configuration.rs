@@ -16,8 +16,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    Change, actions, default_class, inventory, lifecycle, object_lock, ownership, policy, replication, stored_only,
-    versioning,
+    Change, actions, default_class, inventory, lifecycle, logging, object_lock, ownership, policy, replication,
+    stored_only, versioning,
 };
 use crate::steps::format::require_format;
 
@@ -43,10 +43,16 @@ impl Serve for PutBucketConfiguration {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let document = body.document();
         self.checksums.verify(document)?;
+        if self.kind == BucketConfiguration::Logging {
+            let flushed_log = retry_on_change!(bucket, Box::pin(logging::set(exchange, bucket, document)))?;
+            return Ok(
+                PutBucketConfigurationOutput { kind: self.kind, minimum_size: self.minimum_size, flushed_log }.into()
+            );
+        }
         retry_on_change!(bucket, async {
             change_of(exchange, bucket, &self, document).await?.apply(exchange, bucket).await
         })?;
-        Ok(PutBucketConfigurationOutput { kind: self.kind, minimum_size: self.minimum_size }.into())
+        Ok(PutBucketConfigurationOutput { kind: self.kind, minimum_size: self.minimum_size, flushed_log: None }.into())
     }
 }
 

@@ -50,7 +50,7 @@ async fn copy_part(
     let upload = retry_on_change!(bucket, |view| objects.upload(&view, &copy.key, copy.upload_id))?;
 
     let mut source_bucket = authorise_copy_source(&exchange, &copy.source, copy.expected_source_owner).await?;
-    let source = find_source(&mut source_bucket, &copy.source, &copy.source_conditions).await?;
+    let source = find_source(&exchange, &mut source_bucket, &copy.source, &copy.source_conditions).await?;
     let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
 
     let encryption = upload.meta.encryption.as_ref();

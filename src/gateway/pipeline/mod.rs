@@ -21,6 +21,7 @@
 //! X5: neither signatures nor secrets are logged.
 
 mod authenticate;
+mod bucket_log;
 mod cross_origin;
 mod dispatch;
 mod form;

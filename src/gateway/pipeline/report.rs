@@ -1,5 +1,5 @@
-//! Tracks a request until the last byte of its answer. Then reports the request to the metrics, the access log and the
-//! trace.
+//! Tracks a request until the last byte of its answer. Then reports the request to the metrics, the access logs of the
+//! process and of the bucket, and the trace.
 //!
 //! This happens when the `Report` is dropped. So every request is reported exactly once, even if its client
 //! disconnects.
@@ -10,6 +10,7 @@ use std::task::{Context as PollContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_bucket_logs::{AccessRecord, OperationLabel};
 use cairn_catalog::rows::UsageCount;
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{BodyCut, Pacer, ResponseBody};
@@ -27,7 +28,10 @@ use http_body::{Body, Frame, SizeHint};
 use crate::access_log::AccessLine;
 use crate::gateway::Gateway;
 use crate::metrics::InFlight;
-use crate::request::{Caller, Notes, RequestId, named_bucket_and_key};
+use crate::request::{BucketNotes, Caller, Notes, RequestId, named_bucket_and_key};
+
+/// The status in a bucket's access log for a request without an answer. Log analysers know this number from nginx.
+const CLIENT_HAS_LEFT: u16 = 499;
 
 /// Receives the caller as soon as authentication succeeds, so that the logs can name the caller of a request that
 /// fails later.
@@ -46,6 +50,8 @@ pub(super) struct Report {
     in_flight: InFlight,
     progress: Progress,
     caller: CallerSlot,
+    operation: &'static str,
+    notes: Arc<Notes>,
     /// The data for the access log and the trace. `None` if the request is neither logged nor traced.
     details: Option<Box<Details>>,
 }
@@ -80,17 +86,22 @@ impl Report {
     ) -> Self {
         let clock = gateway.context().clock.clone();
         let span = Span::request(operation, || parts.headers.get(TRACEPARENT)?.to_str().ok());
+        // Every request gets notes, because its bucket may turn out to have access logs.
+        let notes = Arc::<Notes>::default();
+        parts.extensions.insert(Arc::clone(&notes));
         let details = (span.id().is_some() || gateway.settings().access_log.is_some()).then(|| {
             let head = RequestHead::of(parts);
             let (bucket, key) = named_bucket_and_key(gateway, Some(&head));
-            let notes = Arc::new(Notes { key: key.map(OnceLock::from).unwrap_or_default(), ..Notes::default() });
-            parts.extensions.insert(Arc::clone(&notes));
-            let gateway = gateway.clone();
+            if let Some(key) = key {
+                notes.key.get_or_init(|| key);
+            }
+            let (gateway, notes) = (gateway.clone(), Arc::clone(&notes));
             let time = clock.wall();
             Box::new(Details { gateway, span, time, request_id, client, operation, bucket, notes })
         });
         let in_flight = gateway.metrics().begin(operation);
-        Self { began: clock.now(), clock, in_flight, progress: Progress::default(), caller: CallerSlot::new(), details }
+        let (progress, caller) = (Progress::default(), CallerSlot::new());
+        Self { began: clock.now(), clock, in_flight, progress, caller, operation, notes, details }
     }
 
     pub(super) fn caller_slot(&self) -> &CallerSlot {
@@ -110,6 +121,29 @@ impl Report {
             Progress { status: Some(status), first_byte: Some(took), received_bytes, sent_bytes: 0, is_complete };
         ReportedBody { body, report: self, tally: None, pacer: None }
     }
+
+    fn log_in_bucket(&self, took: Duration) {
+        let noted = std::mem::take(&mut *self.notes.bucket_log.lock());
+        let BucketNotes { bucket: Some(bucket), head: Some(head), object_size, needed_acl } = noted else { return };
+        let (of_head, progress) = (head.record(), &self.progress);
+        let error = self.notes.error.get().copied().filter(|code| !code.status().is_redirection());
+        let is_upload =
+            matches!(self.operation, "PutObject" | "UploadPart") && error.is_none() && progress.status.is_some();
+        let record = AccessRecord {
+            requester: self.caller.get().map(|known| known.caller.principal()),
+            operation: OperationLabel::Request { name: self.operation, method: of_head.http.method },
+            key: head.key.as_ref().or_else(|| self.notes.key.get()).map_or("", ObjectKey::as_str),
+            status: Some(progress.status.map_or(CLIENT_HAS_LEFT, u16::from)),
+            error,
+            sent_bytes: progress.sent_bytes,
+            object_size: is_upload.then_some(head.decoded_bytes.unwrap_or(progress.received_bytes)).or(object_size),
+            total_time: Some(took),
+            turn_around_time: progress.first_byte,
+            needed_acl: needed_acl && error.is_none(),
+            ..of_head
+        };
+        head.gateway.bucket_logs().record(&bucket, &record);
+    }
 }
 
 impl Drop for Report {
@@ -120,6 +154,7 @@ impl Drop for Report {
         } else {
             self.in_flight.broke_off();
         }
+        self.log_in_bucket(took);
         if let Some(details) = self.details.take() {
             details.log(self.caller.get(), &self.progress, took);
             details.end_span(&self.progress);

@@ -20,6 +20,7 @@ use http::{HeaderName, HeaderValue, Method, Request, Response};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
+use super::bucket_log::note_named_bucket;
 use super::cross_origin::{CorsLookup, add_default_headers};
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
@@ -103,6 +104,7 @@ pub(crate) async fn answer(
         other => other,
     };
 
+    note_named_bucket(arrival, served.as_ref().err());
     if let Some(counter) = arrival.count(metering.outcome(served.as_ref().err())) {
         body.count_in(counter);
     }

@@ -189,7 +189,7 @@ fn acl_error(error: AclError) -> S3Error {
     }
 }
 
-async fn resolve_grants(exchange: &Exchange, grants: &[RequestedGrant]) -> Result<Acl, S3Error> {
+pub(crate) async fn resolve_grants(exchange: &Exchange, grants: &[RequestedGrant]) -> Result<Acl, S3Error> {
     let mut resolved = Vec::with_capacity(grants.len());
     for RequestedGrant { grantee, permission } in grants {
         let grantee = match grantee {

@@ -9,6 +9,8 @@ use http::uri::Scheme;
 pub struct Client {
     pub address: IpAddr,
     pub(super) transport: Transport,
+    /// Set if the client has made its TLS handshake with this process.
+    pub(super) cipher_suite: Option<u16>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,7 +33,7 @@ impl Client {
     /// Returns a client without TLS. A listener on `[::]` sees 192.0.2.1 as `::ffff:192.0.2.1`; such an address is
     /// converted back to IPv4.
     pub fn plain(address: IpAddr) -> Self {
-        Self { address: address.to_canonical(), transport: Transport::Plain }
+        Self { address: address.to_canonical(), transport: Transport::Plain, cipher_suite: None }
     }
 
     #[inline]
@@ -44,6 +46,22 @@ impl Client {
             Transport::Plain => None,
             Transport::Tls(version) => version,
         }
+    }
+
+    /// Returns the name that OpenSSL gives the cipher suite.
+    pub fn cipher_suite(self) -> Option<&'static str> {
+        Some(match self.cipher_suite? {
+            0x1301 => "TLS_AES_128_GCM_SHA256",
+            0x1302 => "TLS_AES_256_GCM_SHA384",
+            0x1303 => "TLS_CHACHA20_POLY1305_SHA256",
+            0xc02b => "ECDHE-ECDSA-AES128-GCM-SHA256",
+            0xc02c => "ECDHE-ECDSA-AES256-GCM-SHA384",
+            0xc02f => "ECDHE-RSA-AES128-GCM-SHA256",
+            0xc030 => "ECDHE-RSA-AES256-GCM-SHA384",
+            0xcca8 => "ECDHE-RSA-CHACHA20-POLY1305",
+            0xcca9 => "ECDHE-ECDSA-CHACHA20-POLY1305",
+            _ => return None,
+        })
     }
 
     #[inline]

@@ -118,6 +118,7 @@ impl Entrance {
         // the proxy, not with the client.
         if !client.uses_tls() {
             client.transport = Transport::Tls(TlsVersion::from_number(accepted.version));
+            client.cipher_suite = accepted.cipher_suite;
         }
         Ok(Entered { stream: accepted.stream, client, traffic })
     }

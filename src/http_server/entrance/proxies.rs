@@ -48,7 +48,7 @@ impl TrustedProxies {
             // TLS between the proxy and the gateway says nothing about the client's connection.
             Some(_) | None => Transport::Plain,
         };
-        Client { address: address.unwrap_or(peer.address), transport }
+        Client { address: address.unwrap_or(peer.address), transport, cipher_suite: None }
     }
 
     /// Returns the last address in `X-Forwarded-For` that is not a trusted proxy. If all are trusted proxies, returns

@@ -84,7 +84,9 @@ impl Cluster {
         let cluster_key = ClusterKey::parse(&ClusterKey::generate(&context.entropy), context.entropy.clone()).unwrap();
         let components = Components { context, cluster: cluster_id(1), objects, cluster_key };
         let model = Model::new(components, ModelSettings::new("test"), http_link);
-        Self { base, shard_clock, job_clock, job: WalkJob::new(model.clone(), Arc::new(LinkedRegions::new(model))) }
+        let regions = Arc::new(LinkedRegions::new(model.clone()));
+        let logs = super::BucketLogs::new(model.clone(), regions.clone());
+        Self { base, shard_clock, job_clock, job: WalkJob::new(model, regions, logs) }
     }
 
     /// Creates a bucket with the keys `0000`, `0001` and so on.
@@ -191,9 +193,9 @@ fn moves_go_on_from_their_cursor_after_a_crash() {
             .replace("Expiration", "Transition")
             .replace("<Prefix></Prefix>", "<Filter><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan></Filter>");
         let bucket = cluster.bucket("bucket", 3, rules).await;
-        let WalkJob { model, inventory, schedule, timing, .. } = &cluster.job;
+        let WalkJob { model, inventory, logs, schedule, timing, .. } = &cluster.job;
         let pass = &Pass::alone(cluster.job.plan(), cluster.base.session.clone());
-        let turns = Turns { model, inventory, pass, schedule, timing: *timing, walking: 0.into() };
+        let turns = Turns { model, inventory, logs, pass, schedule, timing: *timing, walking: 0.into() };
         let now = turns.clock().wall();
         let walk = async || {
             schedule.lock().look(&[(bucket, Reasons::default())].into(), None, now);

@@ -14,12 +14,14 @@ use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::BucketEncryption;
 use cairn_s3::lifecycle::{self, Content, Lifecycle, LifecycleConfiguration, RemovalNotice, Standing, Subject};
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
+use cairn_s3::logging::{self, LoggingConfiguration};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::website::Website;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion, UnixMillis, VersionId};
 
 use super::access::{Compiled, Unreadable};
+use super::logging::Logging;
 
 /// Name of the bucket document that says that a client has watched the bucket's events.
 pub const WATCHED_DOCUMENT: &str = "watched";
@@ -44,6 +46,8 @@ pub struct Bucket {
     pub writer: Result<WriterDocument, Unreadable>,
     /// The object keys that are excluded from versioning. If the stored list cannot be read, no key is excluded.
     exclusions: Option<Arc<VersioningExclusions>>,
+    /// If the stored document cannot be read, nothing is logged, and the job `log-targets` names the bucket.
+    logging: Option<Box<Logging>>,
     /// The stored configuration documents, each with the name of its sub-resource, such as `cors`.
     pub documents: Vec<(String, Bytes)>,
     /// Whether the bucket is being deleted.
@@ -84,6 +88,7 @@ impl Bucket {
             retention,
             writer: writer_of(&documents),
             exclusions: exclusions_of(&documents),
+            logging: logging_of(&documents),
             documents,
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
@@ -163,8 +168,8 @@ impl Bucket {
     /// Returns whether a change must name its request, because the bucket's feed may have a reader.
     #[inline]
     pub fn records_requesters(&self) -> bool {
-        let names = [rules::DOCUMENT, "notification", "logging", WATCHED_DOCUMENT];
-        self.documents.iter().any(|(name, _)| names.contains(&name.as_str()))
+        let names = [rules::DOCUMENT, "notification", WATCHED_DOCUMENT];
+        self.has_journal() || self.documents.iter().any(|(name, _)| names.contains(&name.as_str()))
     }
 
     /// Returns the enabled replication rules by destination. Unreadable rules count as absent, so that objects stay
@@ -189,6 +194,22 @@ impl Bucket {
     /// Returns the lifecycle rules, if there are any. Requests treat unreadable rules as absent; the walk reports them.
     pub fn lifecycle(&self) -> Result<Option<&Lifecycle>, &Unreadable> {
         self.lifecycle.get_or_init(|| lifecycle_of(&self.documents)).as_ref().map(Option::as_ref)
+    }
+
+    #[inline]
+    pub fn logging(&self) -> Option<&Logging> {
+        self.logging.as_deref()
+    }
+
+    /// Returns the logging configuration if it asks for access logs.
+    #[inline]
+    pub fn access_logging(&self) -> Option<&LoggingConfiguration> {
+        self.logging().filter(|logging| logging.journal.is_none()).map(|logging| &logging.configuration)
+    }
+
+    #[inline]
+    pub fn has_journal(&self) -> bool {
+        self.logging().is_some_and(|logging| logging.journal.is_some())
     }
 
     /// Returns when the current version of `key` expires, as `x-amz-expiration` shows it.
@@ -227,6 +248,10 @@ fn lifecycle_of(documents: &[(String, Bytes)]) -> Result<Option<Lifecycle>, Unre
         Ok(configuration) => Ok(Some(Lifecycle::new(&configuration))),
         Err(error) => Err(Unreadable::new("lifecycle configuration", &error.message)),
     }
+}
+
+fn logging_of(documents: &[(String, Bytes)]) -> Option<Box<Logging>> {
+    Logging::decode(document_of(documents, logging::DOCUMENT)?.clone()).ok().map(Box::new)
 }
 
 fn writer_of(documents: &[(String, Bytes)]) -> Result<WriterDocument, Unreadable> {

@@ -9,11 +9,13 @@
 mod access;
 mod bucket;
 mod directory;
+mod logging;
 mod subject;
 mod write_rules;
 
 pub use access::Unreadable;
 pub use bucket::{Bucket, WATCHED_DOCUMENT};
 pub use directory::{Buckets, Freshness, Moment, QualifiedName};
+pub use logging::{JournalStart, Logging};
 pub use subject::subject_of;
 pub use write_rules::{admit_version, require_writable, retry_later, unreadable_default};

@@ -44,7 +44,8 @@
 //!
 //! # Services
 //! A service, such as `s3.amazonaws.com`, belongs to no account. Only the bucket's policy can allow it an action. For
-//! the public access block, it counts as a caller of the account for which it acts.
+//! the public access block, it counts as a caller of the account for which it acts. The service that delivers logs
+//! also has the grants of the group `LogDelivery`.
 //!
 //! # KMS keys
 //! The use of a KMS key is decided after step 2: it needs no `Allow`. The key service itself checks that the caller's

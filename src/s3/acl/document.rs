@@ -62,7 +62,7 @@ fn parse_owner(document: &mut Document<'_>) -> Result<String, S3Error> {
     id.filter(|id| !id.is_empty()).ok_or_else(|| missing("ID"))
 }
 
-fn parse_grants(document: &mut Document<'_>) -> Result<Vec<RequestedGrant>, S3Error> {
+pub(crate) fn parse_grants(document: &mut Document<'_>) -> Result<Vec<RequestedGrant>, S3Error> {
     let mut grants = Vec::new();
     while let Some(name) = document.next_child()? {
         if name != "Grant" {

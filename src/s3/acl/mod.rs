@@ -11,6 +11,7 @@ mod document;
 mod requested;
 
 pub use document::AccessControlPolicy;
+pub(crate) use document::parse_grants;
 pub use requested::{ReplacementAcl, RequestedAcl, RequestedGrant, RequestedGrantee};
 
 #[cfg(test)]

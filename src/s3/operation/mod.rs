@@ -54,6 +54,7 @@ mod list_objects;
 mod list_objects_v2;
 mod list_parts;
 mod list_tags_for_resource;
+mod post_bucket_logging;
 mod post_object;
 mod preflight;
 mod put_bucket_acl;
@@ -141,6 +142,7 @@ macro_rules! with_operations {
             get_bucket_location::{GetBucketLocation, GetBucketLocationOutput},
             get_bucket_acl::{GetBucketAcl},
             put_bucket_acl::{PutBucketAcl},
+            post_bucket_logging::{PostBucketLogging},
             get_bucket_configuration::{GetBucketConfiguration, UnsetAnswer, GetBucketOwnershipControlsOutput},
             put_bucket_configuration::{PutBucketConfiguration, PutBucketConfigurationOutput},
             delete_bucket_configuration::{DeleteBucketConfiguration},

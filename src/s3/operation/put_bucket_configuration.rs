@@ -10,6 +10,7 @@ use crate::lifecycle::{MINIMUM_SIZE_HEADER, MinimumSize};
 use crate::limits::{
     CONFIGURATION_BODY_BYTES_MAX, LIFECYCLE_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX, WEBSITE_BODY_BYTES_MAX,
 };
+use crate::logging::flushed_response;
 use crate::response::{EmptyOk, IntoResponse, NoContent, Response};
 
 /// Sets one configuration. The body holds the document, and `kind` determines how it is parsed.
@@ -77,10 +78,15 @@ pub struct PutBucketConfigurationOutput {
     pub kind: BucketConfiguration,
     /// Shown only for lifecycle rules.
     pub minimum_size: MinimumSize,
+    /// The log object that a change of logging has closed.
+    pub flushed_log: Option<ObjectKey>,
 }
 
 impl IntoResponse for PutBucketConfigurationOutput {
     fn into_response(self) -> Response {
+        if let Some(key) = &self.flushed_log {
+            return flushed_response("PutBucketLoggingOutput", key);
+        }
         match self.kind {
             BucketConfiguration::Policy | BucketConfiguration::Tagging => NoContent.into_response(),
             BucketConfiguration::Lifecycle => {

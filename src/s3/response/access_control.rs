@@ -48,7 +48,7 @@ impl IntoResponse for AccessControlOutput {
 }
 
 impl ShownGrantee {
-    fn write(&self, xml: &mut XmlWriter) {
+    pub(crate) fn write(&self, xml: &mut XmlWriter) {
         const ACCOUNT: &str = "xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\"";
         const GROUP: &str = "xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"Group\"";
         match self {

@@ -158,6 +158,23 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Bucket logs",
+        note: "Each gateway and replicator counts its own deliveries.",
+        metrics: &[
+            counter(
+                "cairn_bucket_log_objects_total",
+                &["kind", "outcome"],
+                "Objects of `access` logs or of a `journal` that were `written` or `failed`.",
+            ),
+            counter(
+                "cairn_bucket_log_dropped_lines_total",
+                &["reason"],
+                "Lines of access logs that found no `memory`, or that the target `refused`.",
+            ),
+            counter("cairn_journal_missing_changes_total", &[], "Changes that journals lack because a feed was cut."),
+        ],
+    },
+    Section {
         title: "Inventory",
         note: "Each replicator counts its own reports.",
         metrics: &[counter("cairn_inventory_reports_total", &["outcome"], "Reports that were `written` or `failed`.")],

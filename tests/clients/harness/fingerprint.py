@@ -34,6 +34,7 @@ def bucket_fingerprint(s3, bucket):
 def whole_fingerprint(s3, bucket):
     """Returns `bucket_fingerprint`, the bucket's configurations, and the tags, ACLs and locks of its objects."""
     settings = {name: setting(s3, name, Bucket=bucket) for name in BUCKET_SETTINGS}
+    settings["logging"] = s3.get_bucket_logging(Bucket=bucket).get("LoggingEnabled")
     settings["inventories"] = s3.list_bucket_inventory_configurations(Bucket=bucket).get("InventoryConfigurationList")
     objects = [
         setting(s3, name, Bucket=bucket, Key=version[0], VersionId=version[1])

@@ -4,6 +4,7 @@
 mod bucket_deleted;
 mod complete_elsewhere;
 mod fenced_session;
+mod journal;
 mod leader_killed;
 mod locked;
 mod lost_fragments;

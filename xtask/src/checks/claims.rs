@@ -57,6 +57,7 @@ const OPERATIONS: &[&str] = &[
     "PutBucketNotificationConfiguration",
     "GetBucketLogging",
     "PutBucketLogging",
+    "PostBucketLogging",
     "GetBucketTagging",
     "PutBucketTagging",
     "DeleteBucketTagging",

@@ -42,6 +42,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-tiers", 5),
     ("cairn-bench", 5),
     ("cairn-model", 6),
+    ("cairn-bucket-logs", 7),
     ("cairn-iam", 7),
     ("cairn-gateway", 7),
     ("cairn-admin", 7),
@@ -69,6 +70,7 @@ const LAYERS: &[(&str, u8)] = &[
 const SIDEWAYS: &[(&str, &str)] = &[
     ("cairn-admin", "cairn-iam"),
     ("cairn-fragments", "cairn-journal"),
+    ("cairn-gateway", "cairn-bucket-logs"),
     ("cairn-gateway", "cairn-iam"),
     ("cairn-jobs", "cairn-metadata"),
     ("cairn-jobs", "cairn-test-cluster"),

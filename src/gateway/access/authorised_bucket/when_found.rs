@@ -105,6 +105,7 @@ impl AuthorisedBucket<WhenFound> {
         match self.open_version(key, version_id, body).await {
             Ok(found) => {
                 self.check_version(found.version())?;
+                self.exchange.note_object_size(found.version().facts.size);
                 self.exchange.note_granted();
                 Ok(Admitted(found))
             }

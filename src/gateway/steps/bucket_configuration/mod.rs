@@ -8,6 +8,7 @@ pub(crate) mod by_id;
 pub(crate) mod default_class;
 pub(crate) mod inventory;
 pub(crate) mod lifecycle;
+pub(crate) mod logging;
 pub(crate) mod object_lock;
 pub(crate) mod ownership;
 pub(crate) mod policy;

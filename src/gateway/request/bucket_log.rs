@@ -1,0 +1,174 @@
+//! Collects the facts for a request's line in the access log of its bucket.
+//!
+//! A request is logged under the configuration with which it was authorised. So logging begins at every gateway as soon
+//! as PutBucketLogging has answered.
+
+use std::sync::Arc;
+
+use cairn_bucket_logs::{AccessRecord, HttpFields, OperationLabel};
+use cairn_http_server::entrance::Client;
+use cairn_model::buckets::Bucket;
+use cairn_s3::address::{CopySource, percent_decode};
+use cairn_s3::auth::AuthScheme;
+use cairn_s3::{RequestHead, S3Error};
+use cairn_types::{ObjectKey, UnixMillis, VersionId};
+use http::header::{HOST, REFERER, USER_AGENT};
+use http::request::Parts;
+use http::{HeaderValue, Method, Uri, Version};
+
+use super::{Exchange, Notes, RequestId, named_bucket_and_key};
+use crate::gateway::Gateway;
+
+/// The part of a request's [`Notes`] for the bucket's access log.
+#[derive(Default)]
+pub(crate) struct BucketNotes {
+    /// The bucket that the request names, as it was last looked up.
+    pub(crate) bucket: Option<Arc<Bucket>>,
+    /// Set if that bucket has access logs.
+    pub(crate) head: Option<Box<LoggedHead>>,
+    pub(crate) object_size: Option<u64>,
+    pub(crate) needed_acl: bool,
+}
+
+/// The parts of a request's head that its line shows.
+pub(crate) struct LoggedHead {
+    pub(crate) gateway: Gateway,
+    /// The key in the URL.
+    pub(crate) key: Option<ObjectKey>,
+    /// The size of a body in the encoding `aws-chunked`.
+    pub(crate) decoded_bytes: Option<u64>,
+    version_id: Option<VersionId>,
+    request_id: RequestId,
+    time: UnixMillis,
+    client: Client,
+    scheme: Option<AuthScheme>,
+    method: Method,
+    uri: Uri,
+    version: Version,
+    referer: Option<HeaderValue>,
+    user_agent: Option<HeaderValue>,
+    host: Option<HeaderValue>,
+}
+
+impl LoggedHead {
+    pub(crate) fn new(gateway: &Gateway, parts: &Parts, client: Client, request_id: RequestId) -> Self {
+        let head = RequestHead::of(parts);
+        let decoded_bytes = parts.headers.get("x-amz-decoded-content-length");
+        Self {
+            gateway: gateway.clone(),
+            key: named_bucket_and_key(gateway, Some(&head)).1,
+            decoded_bytes: decoded_bytes.and_then(|value| value.to_str().ok()?.parse().ok()),
+            version_id: head.parameter("versionId").and_then(|text| VersionId::parse(&text).ok()),
+            request_id,
+            time: gateway.context().clock.wall(),
+            client,
+            scheme: None,
+            method: parts.method.clone(),
+            uri: parts.uri.clone(),
+            version: parts.version,
+            referer: parts.headers.get(REFERER).cloned(),
+            user_agent: parts.headers.get(USER_AGENT).cloned(),
+            host: parts.headers.get(HOST).cloned(),
+        }
+    }
+
+    pub(crate) fn of(exchange: &Exchange) -> Self {
+        let facts = &exchange.facts;
+        let mut head = Self::new(&exchange.gateway, &facts.parts, facts.client, exchange.request_id);
+        head.scheme = facts.signature.as_ref().map(|signature| signature.scheme);
+        if exchange.operation.starts_with("Website") {
+            let path = head.uri.path().strip_prefix('/').and_then(|path| percent_decode(path).ok());
+            head.key = path.and_then(|path| ObjectKey::parse(path.into_owned()).ok());
+        }
+        head
+    }
+
+    /// Returns a record with the fields that the head decides.
+    pub(crate) fn record(&self) -> AccessRecord<'_> {
+        let [referer, user_agent, host] = [&self.referer, &self.user_agent, &self.host]
+            .map(|value| value.as_ref().map(HeaderValue::as_bytes).unwrap_or_default());
+        let http = HttpFields {
+            method: self.method.as_str(),
+            url: self.uri.path_and_query().map_or("/", |url| url.as_str()).as_bytes(),
+            protocol: if self.version == Version::HTTP_10 { "HTTP/1.0" } else { "HTTP/1.1" },
+            referer,
+            user_agent,
+            host,
+            host_id: self.gateway.request_ids().ids(&self.request_id).host_id,
+            scheme: self.scheme,
+            cipher_suite: self.client.cipher_suite().unwrap_or_default(),
+            tls_version: self.client.tls_version().map(|version| version.as_str()),
+        };
+        AccessRecord {
+            time: self.time,
+            address: Some(self.client.address),
+            request_id: self.request_id.as_str(),
+            version_id: self.version_id,
+            http,
+            ..AccessRecord::default()
+        }
+    }
+
+    /// Returns a record for a step of the request, such as one key of DeleteObjects. As on AWS, its line does not
+    /// repeat the URL and the long headers.
+    pub(crate) fn step_record<'a>(&'a self, exchange: &'a Exchange) -> AccessRecord<'a> {
+        let record = self.record();
+        let http = HttpFields { method: "", referer: b"", user_agent: b"", ..record.http };
+        AccessRecord { requester: Some(exchange.caller.principal()), http, ..record }
+    }
+}
+
+impl Exchange {
+    /// Notes a lookup. The first bucket of a request is its own, and another one is the source of a copy.
+    pub(crate) fn note_bucket(&self, found: &Arc<Bucket>) {
+        self.note(|notes| {
+            let is_same = |own: &Arc<Bucket>| {
+                own.access.name == found.access.name && own.access.namespace == found.access.namespace
+            };
+            if notes.bucket.as_ref().is_none_or(is_same) {
+                notes.bucket = Some(Arc::clone(found));
+                if found.access_logging().is_some() {
+                    notes.head.get_or_insert_with(|| Box::new(LoggedHead::of(self)));
+                }
+            }
+        });
+    }
+
+    /// Returns the request's own bucket, as it was last looked up.
+    pub(crate) fn noted_bucket(&self) -> Option<Arc<Bucket>> {
+        Notes::of(&self.facts.parts)?.bucket_log.lock().bucket.clone()
+    }
+
+    /// Writes the line for the source of a copy. `found` has the size of the source.
+    pub(crate) fn log_copy_source(&self, bucket: &Arc<Bucket>, source: &CopySource, found: Result<u64, &S3Error>) {
+        if bucket.access_logging().is_none() {
+            return;
+        }
+        let (head, is_part) = (LoggedHead::of(self), self.operation == "UploadPartCopy");
+        let record = AccessRecord {
+            operation: if is_part { OperationLabel::PartCopySource } else { OperationLabel::CopySource },
+            key: source.key.as_str(),
+            version_id: source.version_id,
+            status: Some(found.err().map_or(200, |error| error.code.status().as_u16())),
+            error: found.err().map(|error| error.code),
+            object_size: found.ok(),
+            ..head.step_record(self)
+        };
+        self.gateway.bucket_logs().record(bucket, &record);
+    }
+
+    pub(crate) fn note_object_size(&self, bytes: u64) {
+        self.note(|notes| notes.object_size = Some(bytes));
+    }
+
+    /// Notes that an ACL has allowed a right.
+    pub(crate) fn note_acl(&self) {
+        self.note(|notes| notes.needed_acl = true);
+    }
+
+    fn note(&self, change: impl FnOnce(&mut BucketNotes)) {
+        if let Some(notes) = Notes::of(&self.facts.parts) {
+            change(&mut notes.bucket_log.lock());
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! `?logging`: the configuration that says where a bucket's access logs or journal go.
+
+mod read;
+mod write;
+
+use cairn_types::BucketName;
+use cairn_types::record::{record, record_enum};
+use cairn_types::s3::Grant;
+
+pub use read::RequestedLogging;
+pub use write::flushed_response;
+
+/// The name of the bucket's stored document.
+pub const DOCUMENT: &str = "logging";
+
+const ROOT: &str = "BucketLoggingStatus";
+
+record! {
+    #[derive(Eq)]
+    pub struct LoggingConfiguration {
+        1 => pub target: BucketName,
+        2 => pub prefix: String,
+        /// Absent if the client named none. Keys are then simple.
+        3 => pub key_format: Option<KeyFormat>,
+        /// Grants on each log object, besides the owner's.
+        4 => pub grants: Vec<Grant>,
+        /// Whether the client used one of the elements below, which AWS lacks.
+        5 => pub is_extended: bool,
+        6 => pub kind: LoggingKind,
+        /// Seconds from the first line of a log object to its delivery. If absent, `bucket-log-interval` applies.
+        7 => pub roll_seconds: Option<u32>,
+        /// `RecordsBatchSize`, which has no effect.
+        8 => pub batch_size: u32,
+        /// A journal lists only keys with this beginning.
+        9 => pub key_prefix: Option<String>,
+        /// A journal lists only keys with this end.
+        10 => pub key_suffix: Option<String>,
+    }
+}
+
+record_enum! {
+    pub enum LoggingKind {
+        /// Access logs.
+        1 => Standard,
+        2 => Journal,
+    }
+}
+
+record_enum! {
+    pub enum KeyFormat {
+        1 => Simple,
+        /// Partitioned by the day of the events.
+        2 => EventDay,
+        /// Partitioned by the day of the delivery.
+        3 => DeliveryDay,
+    }
+}
+
+impl LoggingConfiguration {
+    /// Returns whether `key` passes the filter.
+    pub fn selects(&self, key: &str) -> bool {
+        self.key_prefix.as_ref().is_none_or(|prefix| key.starts_with(prefix))
+            && self.key_suffix.as_ref().is_none_or(|suffix| key.ends_with(suffix))
+    }
+}
