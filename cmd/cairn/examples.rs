@@ -54,6 +54,8 @@ const EXAMPLES: &[&str] = &[
     "cairn admin target set uploads --secret-file token.txt",
     "cairn admin target list",
     "cairn admin target test uploads",
+    "cairn admin target status",
+    "cairn admin target skip uploads 5f0c1d2e3a4b6978.1.42",
     "cairn admin target remove uploads",
     "cairn admin tier add cold --url https://s3.example.com --bucket cairn-cold",
     "cairn admin tier set cold --bandwidth 50MiB",

@@ -186,6 +186,22 @@ groups:
           summary: "A change has not reached the region {{ $labels.region }} within 60 s."
           runbook_url: docs/operate/runbooks.md#cairnreplicationlate
 
+      - alert: CairnEventsLate
+        expr: max by (job, target) (cairn_events_lag_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "An event has waited for the target {{ $labels.target }} for over 5 minutes."
+          runbook_url: docs/operate/runbooks.md#cairneventslate
+
+      - alert: CairnEventsLost
+        expr: max by (job, target) (cairn_events_lost_changes) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Events for the target {{ $labels.target }} are lost, because a feed outgrew its space."
+          runbook_url: docs/operate/runbooks.md#cairneventslost
+
       - alert: CairnTierLostObject
         expr: increase(cairn_tier_lost_objects_total[1h]) > 0
         for: 1m

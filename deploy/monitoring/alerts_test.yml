@@ -330,6 +330,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cairn_events_lost_changes{job="cairn-good",target="a"}', values: '0x9'}
+      - {series: 'cairn_events_lost_changes{job="cairn-bad",target="a"}', values: '7x9'}
+    alert_rule_test:
+      - {alertname: CairnEventsLost, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnEventsLost
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical, target: a}
+            exp_annotations:
+              summary: Events for the target a are lost, because a feed outgrew its space.
+              runbook_url: docs/operate/runbooks.md#cairneventslost
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_events_lag_seconds{job="cairn-good",target="a"}', values: '0x9'}
+      - {series: 'cairn_events_lag_seconds{job="cairn-bad",target="a"}', values: '400x9'}
+    alert_rule_test:
+      - {alertname: CairnEventsLate, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnEventsLate
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, target: a}
+            exp_annotations:
+              summary: An event has waited for the target a for over 5 minutes.
+              runbook_url: docs/operate/runbooks.md#cairneventslate
+
+  - interval: 1m
+    input_series:
       - {series: 'cairn_job_overdue{job="cairn-good",name="walk"}', values: '0x17'}
       - {series: 'cairn_job_overdue{job="cairn-bad",name="walk"}', values: '1x17'}
     alert_rule_test:

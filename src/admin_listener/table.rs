@@ -5,6 +5,7 @@ use cairn_admin::{
     account, class, disk, domain, explain, group, key, key_import, kms, kms_service, ldap, limit, metering, node,
     policy, provider, quota, role, target, tier, user,
 };
+use cairn_events::backlog;
 use cairn_lifecycle::preview;
 use cairn_regions::admin::{failover, region, replication};
 
@@ -159,6 +160,10 @@ routes! {
         POST "/admin/v1/target/list", Administrator, Perform(target::ListTargets);
         /// Sends a test event to a target.
         POST "/admin/v1/target/test", Administrator, Perform(target::TestTarget);
+        /// Shows the events that wait, are refused or are lost.
+        POST "/admin/v1/target/status", Administrator, Perform(backlog::ShowBacklogs);
+        /// Drops an event that its target refuses.
+        POST "/admin/v1/target/skip", Administrator, Perform(backlog::SkipEvent);
         /// Removes a target.
         POST "/admin/v1/target/remove", Administrator, Perform(target::RemoveTarget);
     }

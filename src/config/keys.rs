@@ -148,9 +148,9 @@ const KEYS: &[Key] = &[
         "public",
         many(
             "outbound-allow",
-            S3,
+            DATA_PATH,
             "`public`, addresses or networks",
-            "what a URL may reach if an account has chosen it, such as the URL of an OIDC provider",
+            "what a URL may reach if an account has chosen it, such as that of an OIDC provider or an `NS:` webhook",
         ),
     ),
     many(

@@ -215,6 +215,7 @@ pub struct GatewayConfig {
 /// Settings of `cairn replicator`.
 #[derive(Clone, Debug)]
 pub struct ReplicatorConfig {
+    pub outbound_allow: OutboundAllow,
     pub common: Common,
     pub certificates: PathBuf,
     pub data_path: DataPathSettings,
@@ -683,9 +684,17 @@ impl ReplicatorConfig {
         reader.require_cluster_key();
         let certificates = reader.certificates();
         let disk_calls_max = reader.disk_calls_max();
+        let outbound_allow = reader.outbound_allow();
         let config = || {
             let (data_path, disk_calls_max) = (data_path?, disk_calls_max?);
-            Some(Self { common: common?, certificates: certificates?, data_path, metadata: metadata?, disk_calls_max })
+            Some(Self {
+                common: common?,
+                certificates: certificates?,
+                data_path,
+                metadata: metadata?,
+                disk_calls_max,
+                outbound_allow,
+            })
         };
         let config = config();
         reader.finish(config)

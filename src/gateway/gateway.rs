@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cairn_bucket_logs::BucketLogs;
+use cairn_events::{ReadQueues, Watches};
 use cairn_http_server::RefusalLog;
 use cairn_http_server::connections::{Connection, Connections};
 use cairn_http_server::entrance::{Accepted, Entered, Traffic};
@@ -55,6 +56,8 @@ struct Core {
     minio_pages: OnceLock<Box<dyn MinioPages>>,
     request_ids: RequestIdSource,
     date: HttpDate,
+    watches: Watches,
+    read_queues: ReadQueues,
     metrics: Metrics,
     refusal_log: RefusalLog,
     connections: Connections,
@@ -81,6 +84,8 @@ impl Gateway {
             minio_pages: OnceLock::new(),
             request_ids: RequestIdSource::new(&context.entropy),
             date: HttpDate::default(),
+            watches: Watches::new(model.clone()),
+            read_queues: ReadQueues::new(model.clone()),
             metrics: Metrics::default(),
             refusal_log: RefusalLog::default(),
             connections: Connections::new(context.clock.clone(), settings.connections_max).shown_as("s3_connections"),
@@ -283,6 +288,18 @@ impl Gateway {
 
     pub(crate) fn request_ids(&self) -> &RequestIdSource {
         &self.0.request_ids
+    }
+
+    pub(crate) fn watches(&self) -> &Watches {
+        &self.0.watches
+    }
+
+    pub(crate) fn read_queues(&self) -> &ReadQueues {
+        &self.0.read_queues
+    }
+
+    pub(crate) async fn until_stopping(&self) {
+        self.0.leaving.until_delay_is_over().await;
     }
 
     pub(crate) fn date(&self) -> &HttpDate {

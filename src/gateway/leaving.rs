@@ -60,6 +60,11 @@ impl Leaving {
         }
     }
 
+    /// Waits until a client that asks again will reach another gateway.
+    pub(crate) async fn until_delay_is_over(&self) {
+        self.clock.sleep(self.until_begun().await.unwrap_or_default()).await;
+    }
+
     /// Waits until the stop begins. Returns the delay, or `None` for a stop without a delay.
     async fn until_begun(&self) -> Option<Duration> {
         // The wait cannot fail: `self` holds the sender.

@@ -35,6 +35,9 @@ pub const NAMES_WAIT_MAX: Duration = Duration::from_secs(1);
 pub const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(5);
 /// Interval at which a slow operation sends a space character to keep its connection alive.
 pub const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(5);
+
+/// Pause between two checks of a watcher's right. Each check also sends a line that keeps the connection open.
+pub(crate) const WATCH_CHECK_PAUSE: Duration = Duration::from_secs(5);
 /// Maximum number of attempts for a request that reads a version and then modifies it, such as `PutObjectAcl`. The
 /// request is retried if the version is overwritten between the two steps.
 pub const VERSION_TRIES_MAX: u32 = 4;

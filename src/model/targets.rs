@@ -17,7 +17,7 @@ use cairn_metadata::{MetadataError, Route, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_targets::{Kind, Message, PublishError, Publisher, Settings};
 use cairn_types::record::{Record, record};
-use cairn_types::{CanonicalId, ShardId};
+use cairn_types::{CanonicalId, Digest128, ShardId};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
@@ -56,6 +56,11 @@ pub struct Target {
 }
 
 impl Target {
+    /// Returns a number that changes whenever the target is set.
+    pub fn fingerprint(&self) -> u64 {
+        Digest128::of(0, &self.row.encode()).0 as u64
+    }
+
     pub fn allows(&self, owner: &CanonicalId) -> bool {
         self.row.allows_all_accounts || self.row.accounts.contains(owner)
     }

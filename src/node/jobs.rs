@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cairn_bucket_logs::BucketLogs;
+use cairn_events::UpkeepJob;
 use cairn_jobs::Job;
 use cairn_lifecycle::WalkJob;
 use cairn_model::Model;
@@ -37,6 +38,7 @@ pub(super) fn gateway_jobs(
 /// Returns the jobs that run in replicators. Gateways create them too, but only to list them.
 pub(super) fn replicator_jobs(model: &Model, logs: &BucketLogs) -> Vec<Arc<dyn Job>> {
     vec![
+        UpkeepJob::new(model.clone()),
         Arc::new(JanitorJob(model.replication().clone())),
         logs.journal_job(),
         Arc::new(TierJob::new(model.tier_mover())),

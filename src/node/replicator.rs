@@ -10,6 +10,7 @@ use cairn_admin_listener::AdminListener;
 use cairn_bucket_logs::BucketLogs;
 use cairn_config::ReplicatorConfig;
 use cairn_directories::release;
+use cairn_events::TargetOutlets;
 use cairn_jobs::Runner;
 use cairn_metadata::SessionOwner;
 use cairn_model::{Components, Model, ModelSettings};
@@ -49,6 +50,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let settings = ModelSettings {
         encrypt_all: config.data_path.encrypt_all,
         lifecycle_day: config.data_path.lifecycle_day,
+        outbound_allow: config.outbound_allow,
         bucket_log_interval: config.data_path.bucket_log_interval,
         ..ModelSettings::new(&region)
     };
@@ -56,7 +58,11 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let regions = LinkedRegions::new(model.clone());
     let logs = BucketLogs::new(model.clone(), Arc::new(regions.clone()));
     logs.start();
-    let jobs = ReplicatorJobs { runner: Runner::new(client.clone()), jobs: replicator_jobs(&model, &logs) };
+    let jobs = ReplicatorJobs {
+        runner: Runner::new(client.clone()),
+        jobs: replicator_jobs(&model, &logs),
+        outlets: Some(Arc::new(TargetOutlets(model.clone()))),
+    };
     let stop_replicator = start_replicator(&context, regions, jobs);
 
     process.readiness.set_node(node);

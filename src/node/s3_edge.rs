@@ -10,6 +10,7 @@ use cairn_admin_listener::backup_file::BackupEncoder;
 use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, MetadataPlace, Operations, ProcessParts};
 use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
+use cairn_events::TargetOutlets;
 use cairn_gateway::{Gateway, GatewaySettings};
 use cairn_http_server::entrance::Entrance;
 use cairn_jobs::{Job, Overview, Runner, Seat};
@@ -195,7 +196,7 @@ pub(super) async fn start_edge(
     own_jobs.into_iter().for_each(|job| runner.start(&context.tasks, Seat::Gateway(session.clone()), job));
     // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
     // processes, the replicator is a separate process.
-    let jobs = ReplicatorJobs { runner: runner.clone(), jobs };
+    let jobs = ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets(model.clone()))) };
     let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions, jobs));
     let replicator_purpose = if edge.local.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
     let overview = Arc::new(Overview::new(edge.client.clone(), all_jobs, replicator_purpose));

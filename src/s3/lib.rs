@@ -35,6 +35,7 @@ pub mod limits;
 pub mod lock;
 pub mod logging;
 mod names;
+pub mod notification;
 pub mod operation;
 pub mod payload;
 mod query;

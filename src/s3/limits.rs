@@ -171,3 +171,10 @@ pub const TRAILER_BYTES_MAX: usize = 4_096;
 const _: () = assert!(DELETE_OBJECTS_BODY_BYTES_MAX > DELETE_OBJECTS_MAX * (cairn_types::KEY_BYTES_MAX + 64));
 const _: () = assert!(USER_METADATA_BYTES_MAX < HEADER_SECTION_BYTES_MAX);
 const _: () = assert!(POLICY_BYTES_MAX < CONFIGURATION_BODY_BYTES_MAX);
+
+/// Notification rules of one bucket, as on AWS.
+pub const NOTIFICATION_RULES_MAX: usize = 100;
+/// Longest id, destination, prefix or suffix of a notification rule, in bytes.
+pub const NOTIFICATION_TEXT_BYTES_MAX: usize = 1_024;
+/// URLs in one topic that begins with `NS:`.
+pub const DIRECT_WEBHOOKS_MAX: usize = 5;

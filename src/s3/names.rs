@@ -25,8 +25,6 @@ pub(crate) const OPERATIONS_NOT_BUILT: &[&str] = &[
     "GetObjectTorrent",
     "ListDirectoryBuckets",
     "ListObjectAnnotations",
-    "PutBucketNotification",
-    "PutBucketNotificationConfiguration",
     "PutObjectAnnotation",
     "SelectObjectContent",
     "UpdateBucketMetadataAnnotationTableConfiguration",
@@ -116,6 +114,7 @@ pub(crate) const HEADERS_READ: &[&str] = &[
     "x-amz-server-side-encryption-customer-algorithm",
     "x-amz-server-side-encryption-customer-key",
     "x-amz-server-side-encryption-customer-key-md5",
+    "x-amz-skip-destination-validation",
     "x-amz-source-expected-bucket-owner",
     "x-amz-storage-class",
     "x-amz-tagging",
@@ -210,7 +209,6 @@ pub(crate) const HEADERS_NOT_BUILT: &[&str] = &[
     "x-amz-object-lock-event-hold-duration-years",
     "x-amz-request-route",
     "x-amz-request-token",
-    "x-amz-skip-destination-validation",
 ];
 
 /// Prefixes of headers that ask for something that is not implemented. `x-amz-fwd-` is for functions that rewrite
@@ -226,6 +224,7 @@ pub(crate) const PARAMETERS_READ: &[&str] = &[
     "delimiter",
     "encoding-type",
     "etag",
+    "events",
     "fetch-owner",
     "id",
     "key",
@@ -246,6 +245,7 @@ pub(crate) const PARAMETERS_READ: &[&str] = &[
     "response-content-type",
     "response-expires",
     "start-after",
+    "suffix",
     "tagKeys",
     "upload-id-marker",
     "version-id-marker",

@@ -76,11 +76,12 @@ fn is_signature(name: &str) -> bool {
 }
 
 /// Returns whether a parameter may appear only once. This holds for known parameters, and for headers that are sent in
-/// the query ("hoisted"). The exception is `tagKeys`, which `UntagResource` repeats to list several tag keys.
+/// the query ("hoisted"). The exceptions are the lists `tagKeys` and `events`, and `suffix`, which downloads ignore.
 /// Headers such as `Content-Type` are left to `RequestHeaders`, because a read ignores them.
 fn must_be_single(name: &str) -> bool {
     let is_binding = HeaderInQuery::of(name) == Some(HeaderInQuery::Binding);
-    name != "tagKeys" && (is_binding || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
+    !matches!(name, "tagKeys" | "events" | "suffix")
+        && (is_binding || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
 }
 
 fn decoded(text: &str) -> Result<String, S3Error> {

@@ -18,6 +18,7 @@ from harness.manual import CHECKOUT
 from harness.processes import Daemon, cairn_binary, free_port, run
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 from harness.waiting import DEADLINE_SECONDS, wait_until
+from harness.webhook import Webhook, notify, queue
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
@@ -149,9 +150,10 @@ def test_every_query_finds_data_and_a_lost_majority_raises_alerts(own_cluster, t
     own_cluster.storage_count = 3
     cluster = own_cluster.start()
     queries = [*dashboard_queries(), *alert_queries()]
-    with scraping(cluster, tmp_path) as prometheus:
+    with scraping(cluster, tmp_path) as prometheus, Webhook() as hook:
         turn_on_optional_metrics(cluster)
         cluster.s3().create_bucket(Bucket=BUCKET)
+        notify(cluster.s3(), BUCKET, queue(hook.add_to(cluster).arn))
         with refused(404, "NoSuchKey"):
             cluster.s3().get_object(Bucket=BUCKET, Key="absent")
         with SteadyLoad(cluster, BUCKET, "monitoring") as load:

@@ -34,6 +34,7 @@ mod root_key;
 mod signed_client;
 mod status;
 mod target;
+mod target_backlog;
 mod tier;
 mod usage;
 mod user;

@@ -9,6 +9,7 @@ use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, file_text, name_argument, option, required};
 use super::signed_client::SignedClient;
+use super::target_backlog;
 
 /// The flag of each kind, with its help.
 const KINDS: [(&str, &str); 5] = [
@@ -33,6 +34,7 @@ pub(super) fn command() -> Command {
         .subcommands([add, set].map(with_settings))
         .subcommand(api_command("list", "Lists the targets with their ARNs"))
         .subcommand(named("test", "Sends a test event to a target"))
+        .subcommands(target_backlog::commands())
         .subcommand(
             named("remove", "Removes a target that no bucket uses")
                 .arg(force.help("remove the target although buckets use it, and drop their events")),
@@ -75,6 +77,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             let done = client.call(&TestTarget { name: name() })?;
             output.print(&done, |_| format!("target '{}' took the test event\n", name()))
         }
+        "status" => target_backlog::status(client, output, matches),
+        "skip" => target_backlog::skip(client, output, matches),
         "remove" => {
             let done = client.call(&RemoveTarget { name: name(), force: matches.get_flag("force") })?;
             output.print(&done, |_| format!("target '{}' is removed\n", name()))

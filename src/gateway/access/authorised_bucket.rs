@@ -176,7 +176,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     pub(crate) fn view(&self) -> BucketView {
         let mut view = BucketView { checked: self.checked.clone(), ..self.bucket.view() };
         if !self.exchange.facts.parts.method.is_safe() && self.bucket.records_requesters() {
-            view.requester = Some(Box::new(self.exchange.requester()));
+            view.requester = Some(Box::new(self.exchange.requester(&self.bucket)));
         }
         view
     }

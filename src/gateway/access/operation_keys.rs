@@ -113,6 +113,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         | Operation::PutBucketConfiguration(_)
         | Operation::DeleteBucketConfiguration(_)
         | Operation::ListTagsForResource(_)
+        | Operation::ListenBucketNotification(_)
         | Operation::TagResource(_)
         | Operation::UntagResource(_)
         | Operation::Sts(_)

@@ -35,6 +35,8 @@ impl Serve for DeleteBucket {
         let logs = exchange.gateway.bucket_logs();
         logs.flush_before_change(bucket.configuration(), WhenEmpty::Skip).await.map_err(delivery_failed)?;
         let session = exchange.gateway.objects().session();
+        let prepared = cairn_events::rules::prepare_deletion(exchange.gateway.model(), bucket.configuration()).await;
+        prepared.map_err(|error| catalog_failed(&error))?;
         let deleted = delete_bucket(session, bucket.id(), exchange.deadline).await;
         exchange.gateway.buckets().forget(bucket.qualified_name());
         deleted.map_err(|error| catalog_failed(&error).element("BucketName", self.bucket.as_str()))?;

@@ -10,8 +10,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    actions, default_class, inventory, lifecycle, logging, object_lock, ownership, policy, replication, stored_only,
-    versioning,
+    actions, default_class, inventory, lifecycle, logging, notification, object_lock, ownership, policy, replication,
+    stored_only, versioning,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -54,6 +54,7 @@ fn response(exchange: &Exchange, bucket: &Bucket, get: &GetBucketConfiguration) 
         BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,
         BucketConfiguration::Logging => logging::response(exchange, bucket)?,
         BucketConfiguration::ObjectLock => object_lock::response(bucket),
+        BucketConfiguration::Notification => notification::response(bucket)?,
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
         BucketConfiguration::Policy => policy::response(bucket),
         BucketConfiguration::PolicyStatus => policy::status_response(bucket),

@@ -2,6 +2,7 @@
 
 use cairn_catalog::query::BodyRange;
 use cairn_s3::S3Error;
+use cairn_s3::notification::Event;
 use cairn_s3::operation::{GetObject, RequestedBytes};
 
 use super::Serve;
@@ -9,6 +10,7 @@ use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::download::{bytes_of, describe, start_of};
 use crate::steps::encryption::unlocked;
+use crate::steps::read_event::report_read;
 
 impl Serve for GetObject {
     type Access = OnDownload;
@@ -29,6 +31,7 @@ impl Serve for GetObject {
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
         let output = describe(bucket, read, &found).await?;
         let bytes = bytes_of(&found, output.bytes).await?;
+        report_read(exchange, bucket.configuration(), Event::Get, &read.key, found.version());
         Ok(found.reply(Reply::from(output).with_body(bytes)))
     }
 }

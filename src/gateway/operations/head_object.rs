@@ -3,6 +3,7 @@
 use cairn_catalog::query::BodyRange;
 use cairn_model::encryption::check_customer_key;
 use cairn_s3::S3Error;
+use cairn_s3::notification::Event;
 use cairn_s3::operation::{ChecksumMode, HeadObject, HeadObjectOutput};
 
 use super::Serve;
@@ -10,6 +11,7 @@ use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::download::describe;
 use crate::steps::encryption::unlocked;
+use crate::steps::read_event::report_read;
 
 impl Serve for HeadObject {
     type Access = OnDownload;
@@ -35,6 +37,7 @@ impl Serve for HeadObject {
             }
         }
         let output = describe(bucket, read, &found).await?;
+        report_read(exchange, bucket.configuration(), Event::Head, &read.key, found.version());
         Ok(found.reply(HeadObjectOutput { head: output.head }))
     }
 }

@@ -34,6 +34,7 @@ mod list_objects;
 mod list_objects_v2;
 mod list_parts;
 mod list_tags_for_resource;
+mod listen_bucket_notification;
 mod post_bucket_logging;
 mod post_object;
 mod preflight;

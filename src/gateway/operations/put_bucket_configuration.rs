@@ -16,8 +16,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    Change, actions, default_class, inventory, lifecycle, logging, object_lock, ownership, policy, replication,
-    stored_only, versioning,
+    Change, actions, default_class, inventory, lifecycle, logging, notification, object_lock, ownership, policy,
+    replication, stored_only, versioning,
 };
 use crate::steps::format::require_format;
 
@@ -87,6 +87,9 @@ async fn change_of(
         BucketConfiguration::Inventory => inventory::change(exchange, bucket, put.id.as_deref(), document).await?,
         BucketConfiguration::Lifecycle => lifecycle::change(exchange, document, put.minimum_size).await?,
         BucketConfiguration::ObjectLock => object_lock::change(bucket.configuration(), document)?,
+        BucketConfiguration::Notification => {
+            notification::change(exchange, bucket.configuration(), put, document).await?
+        }
         BucketConfiguration::OwnershipControls => ownership::change(bucket.configuration(), document)?,
         BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,
         BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,

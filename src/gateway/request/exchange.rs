@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::rows::Requester;
-use cairn_model::buckets::Moment;
+use cairn_model::buckets::{Bucket, Moment};
 use cairn_model::identity::{Identity, Permissions};
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_policy::Principal;
@@ -122,12 +122,15 @@ impl Exchange {
 
     /// Returns who sent this request, and which operation it is. These facts are recorded with each change in the
     /// bucket's feed (its log of changes).
-    pub(crate) fn requester(&self) -> Requester {
+    pub(crate) fn requester(&self, bucket: &Bucket) -> Requester {
+        let host_id =
+            if bucket.may_send_events() { self.gateway.request_ids().ids(&self.request_id).host_id } else { "" };
         Requester {
             operation: self.operation.to_owned(),
             principal: self.caller.principal().arn().unwrap_or_default(),
             address: self.facts.client.address.to_string(),
             request_id: self.request_id.as_str().to_owned(),
+            host_id: host_id.to_owned(),
             ..Requester::default()
         }
     }

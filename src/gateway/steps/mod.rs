@@ -14,4 +14,5 @@ pub(crate) mod listing;
 pub(crate) mod new_object;
 pub(crate) mod preconditions;
 pub(crate) mod quota;
+pub(crate) mod read_event;
 pub(crate) mod update_version;

@@ -15,6 +15,7 @@ use cairn_s3::encryption::BucketEncryption;
 use cairn_s3::lifecycle::{self, Content, Lifecycle, LifecycleConfiguration, RemovalNotice, Standing, Subject};
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::logging::{self, LoggingConfiguration};
+use cairn_s3::notification::{self, DatedRule, EventFilter, NotificationRules};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::website::Website;
 use cairn_types::record::Record;
@@ -36,6 +37,7 @@ pub struct Bucket {
     /// The part of the configuration that cannot be read. If there is one, all access is refused.
     pub fault: Option<Unreadable>,
     pub region: String,
+    pub created: UnixMillis,
     pub config_version: ConfigVersion,
     pub settings: BucketSettings,
     /// The default encryption of new objects. If it cannot be read, all writes are refused.
@@ -56,6 +58,8 @@ pub struct Bucket {
     cors: OnceLock<Option<CorsConfiguration>>,
     /// The website, parsed on first use.
     website: OnceLock<Result<Option<Website>, Unreadable>>,
+    /// The present notification rules, decoded on first use.
+    notification_rules: OnceLock<Vec<(EventFilter, DatedRule)>>,
     /// The replication rules by destination, decoded on first use.
     routes: OnceLock<Vec<ReplicationRoute>>,
     /// The lifecycle rules, compiled on first use.
@@ -82,6 +86,7 @@ impl Bucket {
             payer,
             fault,
             region: row.region,
+            created: row.created,
             config_version: row.config_version,
             settings: row.settings,
             encryption,
@@ -93,6 +98,7 @@ impl Bucket {
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
             website: OnceLock::new(),
+            notification_rules: OnceLock::new(),
             routes: OnceLock::new(),
             lifecycle: OnceLock::new(),
         }
@@ -168,8 +174,21 @@ impl Bucket {
     /// Returns whether a change must name its request, because the bucket's feed may have a reader.
     #[inline]
     pub fn records_requesters(&self) -> bool {
-        let names = [rules::DOCUMENT, "notification", WATCHED_DOCUMENT];
+        let names = [rules::DOCUMENT, notification::DOCUMENT, WATCHED_DOCUMENT];
         self.has_journal() || self.documents.iter().any(|(name, _)| names.contains(&name.as_str()))
+    }
+
+    /// Returns whether a rule or a watcher may get the bucket's events.
+    pub fn may_send_events(&self) -> bool {
+        self.document(notification::DOCUMENT).is_some() || self.document(WATCHED_DOCUMENT).is_some()
+    }
+
+    /// Returns the present notification rules. Unreadable rules count as absent, so that objects stay readable.
+    pub fn notification_rules(&self) -> &[(EventFilter, DatedRule)] {
+        self.notification_rules.get_or_init(|| {
+            let rules = NotificationRules::decode(self.document(notification::DOCUMENT).cloned().unwrap_or_default());
+            rules.unwrap_or_default().present().map(|dated| (dated.rule.filter(), dated.clone())).collect()
+        })
     }
 
     /// Returns the enabled replication rules by destination. Unreadable rules count as absent, so that objects stay

@@ -11,19 +11,28 @@ use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, ConfigVersion};
 
+use super::Outlets;
 use crate::Replication;
 use crate::limits::{NAMES_PER_QUERY, REPLICATOR_WAIT_MAX};
 use crate::site::SiteError;
 
 /// Makes sure that every rule of every bucket has its reader in all shards of the bucket.
-pub(crate) async fn add_lost_readers(replication: &Replication) -> Result<(), SiteError> {
+pub(crate) async fn add_lost_readers(
+    replication: &Replication,
+    outlets: Option<&dyn Outlets>,
+) -> Result<(), SiteError> {
     for namespace in namespaces(replication).await? {
         let mut next = Some(String::new());
         while let Some(after) = next {
             let list = ListBuckets { namespace: namespace.clone(), after, max: NAMES_PER_QUERY, ..Default::default() };
             let page = ask(replication, list).await?;
-            for listed in page.entries.iter().filter(|listed| listed.row.settings.versioning != VersioningMode::Off) {
-                add_to_bucket(replication, listed.bucket).await?;
+            for listed in &page.entries {
+                if listed.row.settings.versioning != VersioningMode::Off {
+                    add_to_bucket(replication, listed.bucket).await?;
+                }
+                if let Some(outlets) = outlets {
+                    outlets.add_lost_readers(listed.bucket).await?;
+                }
             }
             next = page.next;
         }
@@ -79,10 +88,14 @@ fn deadline(replication: &Replication) -> Instant {
 
 /// Returns this cluster's recovery mark, a number that changes with each recovery. If the mark differs from `checked`,
 /// the metadata was recovered after the last check. In that case, first adds the lost readers again.
-pub(super) async fn after_recovery(replication: &Replication, checked: u64) -> Result<u64, SiteError> {
+pub(super) async fn after_recovery(
+    replication: &Replication,
+    outlets: Option<&dyn Outlets>,
+    checked: u64,
+) -> Result<u64, SiteError> {
     let mark = replication.metadata().recovery_mark(replication.context.clock.now() + REPLICATOR_WAIT_MAX).await?;
     if mark != checked {
-        add_lost_readers(replication).await?;
+        add_lost_readers(replication, outlets).await?;
     }
     Ok(mark)
 }

@@ -5,9 +5,11 @@
 //! Whenever the roster changes, every member drops its work and begins again. A member (`member`) asks the shards which
 //! readers have work to do, and wakes up to three jobs for each of them:
 //!
-//! - `follow` ships the changes in the feed, as `schedule` decides.
+//! - `versions` ships the changes in the feed, as `schedule` decides.
 //! - `aside` ships the changes that were set aside.
 //! - `upkeep` starts a comparison of the two buckets when one is due, for example because the feed lacks changes.
+//!
+//! A reader that sends events to a target has only the job `events`. It shares `follow` with `versions`.
 //!
 //! The roster also divides the background jobs that run in replicators, such as the walk of lifecycle.
 //!
@@ -16,10 +18,12 @@
 //! every future here is safe to cancel. If one member still has an old roster, two members can work on the same lane
 //! for a moment. The only harm is that some changes are delivered twice.
 
+mod event_lane;
 mod jobs;
 mod lost_readers;
 mod member;
 mod meter;
+mod outlet;
 mod peers;
 mod schedule;
 
@@ -40,6 +44,7 @@ use cairn_types::LogIndex;
 pub(crate) use self::lost_readers::add_lost_readers;
 use self::member::Member;
 use self::meter::Backlogs;
+pub use self::outlet::{NotTaken, Outlet, Outlets};
 use crate::Replication;
 use crate::homes::FollowHomes;
 use crate::limits::{BUSY_LOOK_PAUSE, IDLE_LOOK_PAUSE, REPLICATOR_WAIT_MAX, ROSTER_REPORT_PAUSE};
@@ -61,6 +66,8 @@ pub struct Replicator {
 pub struct ReplicatorJobs {
     pub runner: Runner,
     pub jobs: Vec<Arc<dyn Job>>,
+    /// Without outlets, the replicator sends no events.
+    pub outlets: Option<Arc<dyn Outlets>>,
 }
 
 /// The work of one epoch, with the tasks that do it.
@@ -108,7 +115,13 @@ impl Replicator {
                 match self.has_work().await {
                     Ok(true) => return,
                     // A recovery may have lost the only reader. If so, add it again, and the next check finds it.
-                    Ok(false) => match lost_readers::after_recovery(&self.replication, checked_mark).await {
+                    Ok(false) => match lost_readers::after_recovery(
+                        &self.replication,
+                        self.jobs.outlets.as_deref(),
+                        checked_mark,
+                    )
+                    .await
+                    {
                         Ok(mark) if mark == checked_mark => idle_at = Some(index),
                         Ok(mark) => checked_mark = mark,
                         Err(_) => {}
@@ -174,7 +187,7 @@ impl Replicator {
             assignment.place + 1,
             assignment.members
         );
-        Member::new(self.replication.clone(), assignment, tasks.clone())
+        Member::new(self.replication.clone(), self.jobs.outlets.clone(), assignment, tasks.clone())
             .start(self.homes.clone(), Arc::clone(&self.backlogs));
         for job in &self.jobs.jobs {
             let seat = Seat::Replicator(self.replication.session().clone(), assignment);

@@ -1,5 +1,5 @@
 //! Decides in which batches the changes of one feed are sent, and how far the cursor may move. The schedule does no I/O
-//! and reads no clock: `follow` gives it the events, and carries out its decisions.
+//! and reads no clock: `versions` gives it the events, and carries out its decisions.
 //!
 //! # Invariants
 //! - The cursor passes a change only after the destination has acknowledged the change, or the shard has stored a

@@ -320,7 +320,7 @@ fn a_rule_that_has_lost_its_reader_gets_it_back() {
         let remove = RemoveReader { bucket, reader, unused_in: ConfigVersion(u64::MAX) };
         world.east.replication.metadata().remove_reader(remove, world.east.deadline()).await.unwrap();
         assert_eq!(status(&east).await.state, RouteState::Failing);
-        add_lost_readers(&world.east.replication).await.unwrap();
+        add_lost_readers(&world.east.replication, None).await.unwrap();
         let _replicator = start_replicator(&world.east);
         let names = put_many(&east, 2, 100).await;
         assert!(world.wait_for(&east, RouteState::InStep).await < 5 * SECOND);

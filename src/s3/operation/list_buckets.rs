@@ -33,6 +33,10 @@ impl S3Operation for ListBuckets {
     type Output = ListBucketsOutput;
 
     fn parse(request: RequestParameters<'_>, _: ServiceRoot) -> Result<Self, S3Error> {
+        // `mc watch` without a bucket wants events, so a listing would be a wrong response.
+        if request.query.has("events") {
+            return Err(S3Error::not_implemented_parameter("events"));
+        }
         // `GET /?Action=…` is a call to another AWS service (STS or IAM). Do not answer it with a list of buckets.
         if request.query.has("Action") {
             return Err(S3Error::not_implemented_parameter("Action"));

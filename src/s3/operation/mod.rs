@@ -54,6 +54,7 @@ mod list_objects;
 mod list_objects_v2;
 mod list_parts;
 mod list_tags_for_resource;
+mod listen_bucket_notification;
 mod post_bucket_logging;
 mod post_object;
 mod preflight;
@@ -118,6 +119,8 @@ macro_rules! with_operations {
             get_part::{GetPart, GetPartOutput, UploadStatus},
             list_parts::{ListParts, ListPartsOutput, PartEntry},
             list_multipart_uploads::{ListMultipartUploads, ListMultipartUploadsOutput, UploadListEntry, UploadEntry},
+            // Events
+            listen_bucket_notification::{ListenBucketNotification, ListenBucketNotificationOutput},
             // Listings
             list_objects_v2::{ListObjectsV2, ListObjectsV2Output},
             list_objects::{ListObjects, ListObjectsOutput},

@@ -24,6 +24,8 @@ pub struct PutBucketConfiguration {
     /// `x-amz-confirm-remove-self-bucket-access`: the caller wants the new policy, even if that policy denies the
     /// caller any further change of the policy.
     pub may_lock_out_self: bool,
+    /// `x-amz-skip-destination-validation`, for notification rules.
+    pub skips_test_event: bool,
     /// `x-amz-transition-default-minimum-object-size`, for lifecycle rules.
     pub minimum_size: MinimumSize,
 }
@@ -40,12 +42,14 @@ impl S3Operation for PutBucketConfiguration {
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let kind = request.configuration()?;
         let confirmed = request.headers.nonempty("x-amz-confirm-remove-self-bucket-access")?;
+        let skips = request.headers.nonempty("x-amz-skip-destination-validation")?;
         Ok(Self {
             bucket,
             kind,
             id: request.query.nonempty("id").map(str::to_owned),
             checksums: DocumentChecksums::parse(request)?,
             may_lock_out_self: confirmed.is_some_and(|text| text.eq_ignore_ascii_case("true")),
+            skips_test_event: skips.is_some_and(|text| text.eq_ignore_ascii_case("true")),
             minimum_size: MinimumSize::read(request.headers)?,
         })
     }

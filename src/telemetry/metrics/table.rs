@@ -277,6 +277,21 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        title: "Events",
+        note: "These appear with a target's first rule or event. Only the first replicator shows the gauges. The \
+               target `NS:` stands for all webhooks that rules name by URL.",
+        metrics: &[
+            counter(
+                "cairn_events_total",
+                &["target", "outcome"],
+                "Events that were `delivered` or `dropped`, and attempts that `failed`.",
+            ),
+            gauge("cairn_events_waiting_changes", &["target"], "Changes whose events are not delivered yet."),
+            gauge("cairn_events_lag_seconds", &["target"], "Age of the oldest such change."),
+            gauge("cairn_events_lost_changes", &["target"], "Changes that cuts of feeds have taken. Shown for 3 days."),
+        ],
+    },
+    Section {
         title: "Processes",
         note: "Every process reports these.",
         metrics: &[

@@ -165,7 +165,7 @@ def unknown_method(arena, method):
 
 
 CONFIGURATIONS = [
-    "notification",
+    "metadataInventoryTable", "metadataJournalTable",
 ]  # fmt: skip
 
 

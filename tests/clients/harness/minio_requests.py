@@ -160,7 +160,7 @@ def policies(ask: Asker) -> None:
     put("for another bucket", Resource="arn:aws:s3:::other/*")
     put("for every bucket", Resource="arn:aws:s3:::*")
     put("with an unknown action", Action="s3:Fly")
-    put("with an action that only MinIO has", Action=["s3:ListenBucketNotification"], Resource=arn)
+    put("with an action that only MinIO has", Action=["s3:ForceDeleteBucket"], Resource=arn)
     put("with `s3:ListBucket` on objects", Action="s3:ListBucket")
     put("with `s3:GetObject` on the bucket", Resource=arn)
     put("with a condition", Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}})

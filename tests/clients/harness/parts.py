@@ -53,6 +53,7 @@ CORE_ON_A_CLUSTER = {
     "test_multipart.py",
     "test_reads.py",
     "test_versions.py",
+    "test_watch.py::test_mc_watch_sees_the_writes_of_every_gateway_and_the_reads_of_its_own",
 }
 
 NEED_IMAGES_OR_EMULATION = {

@@ -3,6 +3,7 @@
 
 mod bucket_deleted;
 mod complete_elsewhere;
+mod events;
 mod fenced_session;
 mod journal;
 mod leader_killed;

@@ -9,6 +9,7 @@ pub(crate) mod default_class;
 pub(crate) mod inventory;
 pub(crate) mod lifecycle;
 pub(crate) mod logging;
+pub(crate) mod notification;
 pub(crate) mod object_lock;
 pub(crate) mod ownership;
 pub(crate) mod policy;
@@ -25,6 +26,7 @@ use cairn_metadata::{MetadataError, set_bucket_document};
 use cairn_model::buckets::Bucket;
 use cairn_objects::BucketRefusal;
 use cairn_replication::rules::{self, Rules};
+use cairn_s3::notification::NotificationRules;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::{S3Error, S3ErrorCode};
 
@@ -45,6 +47,7 @@ enum DocumentChange {
     Remove(BucketConfiguration),
     /// New replication rules. Empty rules remove the document.
     Rules(Rules),
+    Notifications(NotificationRules),
 }
 
 impl Change {
@@ -101,7 +104,7 @@ impl Change {
                 kind,
                 BucketConfiguration::Versioning | BucketConfiguration::Lifecycle | BucketConfiguration::Inventory
             ),
-            DocumentChange::Rules(_) => true,
+            DocumentChange::Rules(_) | DocumentChange::Notifications(_) => true,
         }
     }
 
@@ -112,6 +115,9 @@ impl Change {
             DocumentChange::SettingsOnly => ("", None),
             DocumentChange::Set(kind, document) => (kind.parameter(), Some(document)),
             DocumentChange::Remove(kind) => (kind.parameter(), None),
+            DocumentChange::Notifications(rules) => {
+                return cairn_events::rules::store(exchange.gateway.model(), bucket, &rules).await;
+            }
             DocumentChange::Rules(new) => {
                 return Box::pin(rules::store(session, replication::base_of(bucket), new, exchange.deadline)).await;
             }

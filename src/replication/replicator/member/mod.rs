@@ -4,16 +4,18 @@
 //! from one bucket to one destination.
 
 mod aside;
+mod events;
 mod follow;
 mod rounds;
 mod upkeep;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cairn_catalog::command::{AdvanceReader, RemoveReader, SetBucketDocument};
 use cairn_catalog::query::{BucketNews, ListedReader};
-use cairn_catalog::rows::VersionName;
+use cairn_catalog::rows::{ReaderKind, VersionName};
 use cairn_jobs::Assignment;
 use cairn_metadata::{MetadataClient, MetadataError, set_bucket_document};
 use cairn_runtime::{Clock, Context, Instant, Tasks};
@@ -22,6 +24,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
+use super::Outlets;
 use super::jobs::{Jobs, Next};
 use super::meter::{Backlogs, Meter, RouteName};
 use super::peers::{PeerCluster, THIS_CLUSTER};
@@ -47,6 +50,8 @@ pub(super) struct Member {
     checked_mark: Mutex<u64>,
     peers: Mutex<BTreeMap<ClusterId, Arc<PeerCluster>>>,
     loads: Semaphore,
+    outlets: Option<Arc<dyn Outlets>>,
+    event_places: events::Places,
 }
 
 /// Names a reader of a bucket's feed in one shard.
@@ -62,6 +67,8 @@ enum Job {
     News(ShardId),
     /// Ships the changes in the feed.
     Follow(ShareReader),
+    /// Sends the events in the feed to a target.
+    Notify(ShareReader),
     /// Ships the changes that were set aside.
     Aside(ShareReader),
     /// Compares the two buckets and repairs the destination, if that is due.
@@ -81,7 +88,12 @@ struct Work {
 }
 
 impl Member {
-    pub(super) fn new(replication: Replication, assignment: Assignment, tasks: Tasks) -> Arc<Self> {
+    pub(super) fn new(
+        replication: Replication,
+        outlets: Option<Arc<dyn Outlets>>,
+        assignment: Assignment,
+        tasks: Tasks,
+    ) -> Arc<Self> {
         Arc::new(Self {
             jobs: Jobs::new(Context { tasks, ..replication.context.clone() }),
             meter: Meter::new(replication.context.clock.clone()),
@@ -89,6 +101,8 @@ impl Member {
             checked_mark: Mutex::default(),
             peers: Mutex::default(),
             loads: Semaphore::new(JOB_LOADS_MAX),
+            event_places: events::Places::default(),
+            outlets,
             replication,
             assignment,
         })
@@ -152,9 +166,10 @@ impl Member {
         Ok(Some(Work { shipper: Shipper { replication, source, route, epoch, throttle }, peer }))
     }
 
-    async fn reader(&self, name: ShareReader) -> Result<Option<ListedReader>, MetadataError> {
+    async fn reader(&self, kind: ReaderKind, name: ShareReader) -> Result<Option<ListedReader>, MetadataError> {
         let _permit = self.loads.acquire().await;
-        let readers = self.metadata().readers_in(name.shard, Some(name.route.bucket), self.deadline()).await?;
+        let readers =
+            self.metadata().readers_of_kind_in(kind, name.shard, Some(name.route.bucket), self.deadline()).await?;
         Ok(readers.into_iter().find(|reader| reader.id == name.route.reader))
     }
 
@@ -174,7 +189,8 @@ impl Member {
         Box::pin(async move {
             let result = match job {
                 Job::News(shard) => Ok(self.watch_news(shard).await),
-                Job::Follow(name) => Box::pin(follow::take_turn(&self, name, &woken)).await,
+                Job::Follow(name) => Box::pin(versions::take_turn(&self, name, &woken)).await,
+                Job::Notify(name) => Box::pin(events::take_turn(&self, name, &woken)).await.map_err(SiteError::from),
                 Job::Aside(name) => Box::pin(aside::scan(&self, name)).await,
                 Job::Mend(name) => Box::pin(upkeep::mend(&self, name)).await,
                 Job::Unused(name) => Box::pin(self.remove_unused(name)).await,
@@ -208,9 +224,7 @@ impl Member {
                 forget_at = began + NEWS_MEMORY_MAX;
             }
             // Ignore errors: other tasks already log that a shard does not answer.
-            if let Ok(mut news) = self.metadata().news(shard, self.deadline()).await {
-                // A sealed bucket is being deleted, and its feed cannot be read.
-                news.retain(|news| !news.sealed);
+            if let Ok(news) = self.metadata().news(shard, self.deadline()).await {
                 news.iter().for_each(|news| self.wake_jobs_of(shard, news, known.get(&news.bucket)));
                 known = news.into_iter().map(|news| (news.bucket, news)).collect();
             }
@@ -222,6 +236,15 @@ impl Member {
         let (bucket, feed) = (news.bucket, &news.feed);
         let before = before.filter(|before| before.config_version == news.config_version).map(|before| &before.feed);
         if before == Some(feed) || self.assignment.lanes(bucket).is_empty() {
+            return;
+        }
+        if feed.rows() > 0 && before.is_none_or(|before| before.head != feed.head) {
+            for route in feed.notifiers().map(|reader| RouteName { bucket, reader }) {
+                self.wake(Job::Notify(ShareReader { shard, route }));
+            }
+        }
+        // A sealed bucket is being deleted, and is not replicated any more.
+        if news.sealed {
             return;
         }
         for route in feed.readers.iter().map(|reader| RouteName { bucket, reader: *reader }) {

@@ -210,9 +210,9 @@ bucket_configurations! {
     }
 }
 
-/// Operations on a configuration that are not in the table above: three old names, and four that list all
+/// Operations on a configuration that are not in the table above: four old names, and four that list all
 /// configurations of one kind.
-const OTHER_NAMES: [&str; 7] = [
+const OTHER_NAMES: [&str; 8] = [
     "GetBucketLifecycle",
     "GetBucketNotification",
     "ListBucketAnalyticsConfigurations",
@@ -220,6 +220,7 @@ const OTHER_NAMES: [&str; 7] = [
     "ListBucketInventoryConfigurations",
     "ListBucketMetricsConfigurations",
     "PutBucketLifecycle",
+    "PutBucketNotification",
 ];
 
 impl BucketConfiguration {

@@ -65,6 +65,7 @@ fn each_operation_is_found() {
         ("DELETE", "/bkt", NONE, "DeleteBucket"),
         ("GET", "/bkt?location", NONE, "GetBucketLocation"),
         ("GET", "/bkt?acl", NONE, "GetBucketAcl"),
+        ("GET", "/bkt?events=s3:ObjectAcl:*&events=s3:BucketRemoved:*&suffix=", NONE, "ListenBucketNotification"),
         ("GET", "/bkt", NONE, "ListObjects"),
         ("GET", "/bkt/?prefix=a&delimiter=/&marker=b&max-keys=2&encoding-type=url", NONE, "ListObjects"),
         ("GET", "/bkt?list-type=2&start-after=a&fetch-owner=true&continuation-token=", NONE, "ListObjectsV2"),

@@ -1,0 +1,33 @@
+//! Says which event a row of the feed stands for.
+
+use cairn_catalog::rows::{FeedEvent, FeedRow, LifecycleCause};
+use cairn_s3::notification::Event;
+
+/// Returns `None` for a change that has no event, such as a legal hold, or a part that a gateway stores for itself.
+pub(crate) fn event_of(row: &FeedRow) -> Option<Event> {
+    let operation = row.requester.as_ref().map_or("", |requester| &requester.operation);
+    let is_expiration = row.cause == Some(LifecycleCause::Expiration);
+    Some(match (row.event, operation) {
+        (FeedEvent::Published, _) if is_expiration => Event::ExpiredByMarker,
+        (FeedEvent::Published, _) if row.marker => Event::MarkerCreated,
+        // A copy of an object onto itself is a change of its metadata.
+        (FeedEvent::Published | FeedEvent::Changed, "CopyObject" | "RenameObject") => Event::Copy,
+        (FeedEvent::Published, "PostObject") => Event::Post,
+        (FeedEvent::Published, "CompleteMultipartUpload") => Event::UploadCompleted,
+        (FeedEvent::Published, _) => Event::Put,
+        (FeedEvent::Removed, _) if is_expiration => Event::Expired,
+        (FeedEvent::Removed, _) => Event::Delete,
+        (FeedEvent::Changed, _) if row.cause == Some(LifecycleCause::Transition) => Event::Transition,
+        (FeedEvent::Changed, "PutObjectTagging") => Event::TagsPut,
+        (FeedEvent::Changed, "DeleteObjectTagging") => Event::TagsDeleted,
+        (FeedEvent::Changed, "PutObjectAcl") => Event::AclPut,
+        (FeedEvent::Changed, "PutObjectRetention") => Event::RetentionPut,
+        (FeedEvent::PartUploaded, "UploadPart") => Event::PartUploaded,
+        (FeedEvent::PartUploaded, "UploadPartCopy") => Event::PartCopied,
+        (FeedEvent::UploadAborted, _) if is_expiration || operation == "AbortMultipartUpload" => Event::UploadAborted,
+        (FeedEvent::Changed | FeedEvent::PartUploaded | FeedEvent::UploadAborted, _) => return None,
+        (FeedEvent::RestoreRequested, _) => Event::RestoreRequested,
+        (FeedEvent::RestoreCompleted, _) => Event::RestoreCompleted,
+        (FeedEvent::RestoreEnded, _) => Event::RestoreEnded,
+    })
+}

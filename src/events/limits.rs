@@ -1,0 +1,38 @@
+//! Limits of events. Those of following a feed are in `cairn_replication::limits`.
+
+use std::time::Duration;
+
+/// Longest wait for one answer of the metadata. It covers an election.
+pub(crate) const METADATA_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Present and ended rules of one bucket. A rule has at most 6 KiB, and their document at most 4 MiB.
+pub(crate) const STORED_RULES_MAX: usize = 400;
+
+/// Pause between two passes of the job `events`. Its metrics are this old at most.
+pub(crate) const UPKEEP_PAUSE: Duration = Duration::from_secs(5);
+/// A replicator stops showing the metrics of its last pass after this time, because the job may have moved.
+pub(crate) const GAUGES_FRESH_MAX: Duration = Duration::from_secs(60);
+/// An event that is still refused at this age needs an operator. A broker restarts in less time.
+pub(crate) const HOLD_REPORTED_AFTER: Duration = Duration::from_secs(300);
+/// Time for which lost events are reported. It spans a weekend.
+pub(crate) const LOSS_REPORTED_FOR: Duration = Duration::from_secs(3 * 24 * 3_600);
+/// Lines of `cairn admin target status`. Those with a problem come first.
+pub(crate) const STATUS_LINES_MAX: usize = 1_000;
+
+/// Events of reads that wait in one gateway for one target. Each has about 1 KiB.
+pub(crate) const READS_PER_TARGET_MAX: usize = 1_024;
+/// Targets for which events of reads wait in one gateway.
+pub(crate) const READ_QUEUES_MAX: usize = 64;
+
+/// Watchers of one gateway.
+pub(crate) const WATCHERS_MAX: usize = 512;
+/// Watchers of one account's buckets in one gateway, so that other accounts find room.
+pub(crate) const WATCHERS_PER_OWNER_MAX: usize = 256;
+/// Lines that wait for one watcher, and changes that a gateway reads with one query. Watchers share their lines.
+pub(crate) const WATCH_LINES_MAX: usize = 128;
+/// Time for which a watcher may delay the others until the gateway has caught up with the feed.
+pub(crate) const WATCHER_PATIENCE: Duration = Duration::from_secs(10);
+/// Time for which the reader of a watched bucket outlives its last watcher or its gateway.
+pub(crate) const WATCH_LIFETIME: Duration = Duration::from_secs(60);
+/// Pause between two renewals of such a reader. Each is a write to the Raft log.
+pub(crate) const WATCH_RENEWAL_PAUSE: Duration = Duration::from_secs(10);

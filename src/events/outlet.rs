@@ -1,0 +1,101 @@
+//! Judges the changes that the replicator reads, and sends their events.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use cairn_catalog::query::{FollowedChange, ListedReader};
+use cairn_catalog::rows::FeedRow;
+use cairn_metadata::MetadataError;
+use cairn_model::Model;
+use cairn_model::targets::Target;
+use cairn_replication::replicator::{NotTaken, Outlet, Outlets};
+use cairn_s3::notification::{DatedRule, Event, EventFilter};
+use cairn_targets::Message;
+use cairn_types::{BucketId, ConfigVersion};
+use futures::future::try_join_all;
+
+use crate::change::event_of;
+use crate::message::Notice;
+use crate::rules::{add_readers, readers_for};
+use crate::source::Source;
+use crate::target::{self, DIRECT};
+
+pub struct TargetOutlets(pub Model);
+
+#[async_trait]
+impl Outlets for TargetOutlets {
+    async fn open(&self, reader: &ListedReader) -> Result<Option<Arc<dyn Outlet>>, MetadataError> {
+        let (model, name) = (self.0.clone(), reader.row.name.clone());
+        let source = Source::of_reader(&model, reader).await?;
+        let Some(rules) = source.rules() else { return Ok(None) };
+        let rules = rules.rules.into_iter().filter(|rule| rule.sends_to(&name)).map(|rule| (rule.rule.filter(), rule));
+        let rules = rules.collect();
+        let settings = target::find(&model, &name, &source.owner).await?.map_or(0, |target| target.fingerprint());
+        Ok(Some(Arc::new(TargetOutlet { model, source, name, rules, settings })))
+    }
+
+    async fn add_lost_readers(&self, bucket: BucketId) -> Result<(), MetadataError> {
+        let Some(source) = Source::find(&self.0, bucket).await? else { return Ok(()) };
+        let rules = source.rules().unwrap_or_default();
+        add_readers(&self.0, readers_for(&source, &rules, rules.present_targets())).await
+    }
+}
+
+struct TargetOutlet {
+    model: Model,
+    source: Source,
+    name: String,
+    rules: Vec<(EventFilter, DatedRule)>,
+    settings: u64,
+}
+
+impl TargetOutlet {
+    fn judge(&self, row: &FeedRow) -> Option<(Event, &DatedRule)> {
+        let event = event_of(row)?;
+        let mut rules = self.rules.iter().filter(|(_, rule)| rule.applies_under(row.config_version));
+        rules.find(|(filter, _)| filter.selects(event, row.key.as_str())).map(|(_, rule)| (event, rule))
+    }
+
+    async fn message(&self, target: &Target, change: &FollowedChange) -> Result<Message, MetadataError> {
+        let (source, row) = (&self.source, &change.row);
+        let (event, rule) = self.judge(row).expect("only wanted changes are sent");
+        let meta = if target.minio_envelope { Box::pin(source.meta_of(&self.model, row)).await? } else { None };
+        Ok(Notice { source, event, row, position: Some(change.position), meta: meta.as_ref() }
+            .message(target, &rule.rule.id))
+    }
+}
+
+#[async_trait]
+impl Outlet for TargetOutlet {
+    /// An account can name any number of URLs, so they form one group.
+    fn group(&self) -> String {
+        if self.name.starts_with(DIRECT) { format!("{DIRECT}{}", self.source.owner.digits) } else { self.name.clone() }
+    }
+
+    fn config_version(&self) -> ConfigVersion {
+        self.source.config_version
+    }
+
+    fn settings(&self) -> u64 {
+        self.settings
+    }
+
+    fn wants(&self, row: &FeedRow) -> bool {
+        self.judge(row).is_some()
+    }
+
+    async fn send(&self, changes: &[FollowedChange]) -> Result<(), NotTaken> {
+        let unread = |error| NotTaken { index: 0, reason: format!("the metadata cannot be read: {error}") };
+        let Some(target) = &target::find(&self.model, &self.name, &self.source.owner).await.map_err(unread)? else {
+            target::count(&self.name, "dropped", changes.len());
+            return Ok(());
+        };
+        let messages = try_join_all(changes.iter().map(|change| self.message(target, change))).await.map_err(unread)?;
+        let result = target.publisher.publish(&messages).await;
+        target::count(&self.name, "delivered", result.as_ref().map_or_else(|error| error.taken, |()| messages.len()));
+        result.map_err(|error| {
+            target::count(&self.name, "failed", 1);
+            NotTaken { index: error.taken, reason: error.reason }
+        })
+    }
+}

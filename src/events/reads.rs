@@ -1,0 +1,121 @@
+//! Sends the events of reads. Reads are in no feed, so the gateway tries once, from a bounded queue for each target.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use cairn_catalog::rows::{FeedRow, ObjectMeta, Requester, VersionRow};
+use cairn_model::Model;
+use cairn_model::buckets::Bucket;
+use cairn_replication::limits::EVENT_BATCH_MAX;
+use cairn_runtime::OnExit;
+use cairn_runtime::select::select;
+use cairn_s3::notification::{DatedRule, Event};
+use cairn_types::{ObjectKey, UnixMillis};
+use parking_lot::Mutex;
+
+use crate::limits::{READ_QUEUES_MAX, READS_PER_TARGET_MAX};
+use crate::message::Notice;
+use crate::source::Source;
+use crate::target;
+
+/// A GET or HEAD of an object.
+pub struct Read {
+    source: Source,
+    event: Event,
+    row: FeedRow,
+    meta: ObjectMeta,
+}
+
+impl Read {
+    pub fn new(
+        bucket: &Bucket,
+        event: Event,
+        key: &ObjectKey,
+        version: &VersionRow,
+        requester: Requester,
+        time: UnixMillis,
+    ) -> Self {
+        let row = FeedRow {
+            key: key.clone(),
+            order: version.order,
+            null: version.null,
+            reserved_id: version.reserved_id,
+            size: version.facts.size,
+            etag: version.facts.etag.clone(),
+            requester: Some(Box::new(requester)),
+            time,
+            ..FeedRow::default()
+        };
+        Self { source: Source::of(bucket), event, row, meta: version.meta.clone() }
+    }
+
+    pub(crate) fn notice(&self) -> Notice<'_> {
+        Notice { source: &self.source, event: self.event, row: &self.row, position: None, meta: Some(&self.meta) }
+    }
+}
+
+struct Queued {
+    read: Arc<Read>,
+    rule_id: String,
+}
+
+/// The reads that wait in one gateway. Clones share the queues.
+#[derive(Clone)]
+pub struct ReadQueues {
+    model: Model,
+    /// A target has an entry as long as a task sends to it.
+    queues: Arc<Mutex<BTreeMap<String, VecDeque<Queued>>>>,
+}
+
+impl ReadQueues {
+    pub fn new(model: Model) -> Self {
+        Self { model, queues: Arc::default() }
+    }
+
+    /// Queues the event for the targets of a rule that selects it. Never waits.
+    pub fn push(&self, read: &Arc<Read>, rule: &DatedRule) {
+        let mut queues = self.queues.lock();
+        for name in &rule.targets {
+            if !queues.contains_key(name) && queues.len() < READ_QUEUES_MAX {
+                queues.insert(name.clone(), VecDeque::new());
+                let (this, name) = (self.clone(), name.clone());
+                self.model.context().tasks.spawn("read events", OnExit::Ignore, async move {
+                    select(this.model.context().tasks.shutdown_requested(), Box::pin(this.drain(&name))).await;
+                });
+            }
+            match queues.get_mut(name).filter(|queue| queue.len() < READS_PER_TARGET_MAX) {
+                Some(queue) => queue.push_back(Queued { read: Arc::clone(read), rule_id: rule.rule.id.clone() }),
+                None => target::count(name, "dropped", 1),
+            }
+        }
+    }
+
+    async fn drain(&self, name: &str) {
+        while let Some(batch) = self.next_batch(name) {
+            let mut taken = 0;
+            if let Ok(Some(target)) = target::find(&self.model, name, &batch[0].read.source.owner).await {
+                let messages: Vec<_> =
+                    batch.iter().map(|queued| queued.read.notice().message(&target, &queued.rule_id)).collect();
+                taken = target.publisher.publish(&messages).await.map_or_else(|error| error.taken, |()| batch.len());
+            }
+            target::count(name, "delivered", taken);
+            target::count(name, "dropped", batch.len() - taken);
+        }
+    }
+
+    /// Takes the next reads of one account's buckets, or removes the empty queue.
+    fn next_batch(&self, name: &str) -> Option<Vec<Queued>> {
+        let mut queues = self.queues.lock();
+        let queue = queues.get_mut(name)?;
+        let Some(first) = queue.front() else {
+            queues.remove(name);
+            return None;
+        };
+        let count = queue
+            .iter()
+            .take(EVENT_BATCH_MAX)
+            .take_while(|queued| queued.read.source.owner == first.read.source.owner)
+            .count();
+        Some(queue.drain(..count).collect())
+    }
+}

@@ -1,0 +1,109 @@
+//! The bucket from which events come.
+
+use bytes::Bytes;
+use cairn_catalog::command::KeyScope;
+use cairn_catalog::query::{FindBucket, ListedReader, LookupTarget, LookupVersion};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{FeedEvent, FeedPosition, FeedRow, ObjectMeta};
+use cairn_metadata::{MetadataError, Route};
+use cairn_model::Model;
+use cairn_model::buckets::Bucket;
+use cairn_s3::notification::{DOCUMENT, NotificationRules};
+use cairn_types::record::{Record, record};
+use cairn_types::{BucketId, CanonicalId, ConfigVersion, UnixMillis};
+
+use crate::deadline;
+
+/// A configuration version that no shard refuses as outdated. A deleted bucket has it, because its rules are final.
+const ANY_CONFIGURATION: ConfigVersion = ConfigVersion(u64::MAX);
+
+record! {
+    /// All that events need to know of a bucket. Before a bucket is deleted, its readers get a copy (`last_rules`).
+    pub struct Source {
+        1 => pub id: BucketId,
+        2 => pub name: String,
+        3 => pub owner: CanonicalId,
+        4 => pub region: String,
+        5 => pub created: UnixMillis,
+        6 => pub config_version: ConfigVersion,
+        /// The encoded `NotificationRules`.
+        7 => pub document: Bytes,
+    }
+}
+
+impl Source {
+    pub(crate) fn of(bucket: &Bucket) -> Self {
+        Self {
+            id: bucket.id,
+            name: bucket.access.name.to_string(),
+            owner: bucket.access.owner.clone(),
+            region: bucket.region.clone(),
+            created: bucket.created,
+            config_version: bucket.config_version,
+            document: bucket.document(DOCUMENT).cloned().unwrap_or_default(),
+            ..Self::default()
+        }
+    }
+
+    /// Looks a bucket up. Unlike `Bucket`, this compiles no policy, so it is cheap enough for each turn of a feed.
+    pub(crate) async fn find(model: &Model, id: BucketId) -> Result<Option<Self>, MetadataError> {
+        let query = FindBucket { bucket: id, ..FindBucket::default() };
+        let found = match model.metadata().query(Route::ROOT, query, deadline(model)).await {
+            Err(MetadataError::Refused(Refusal::NoSuchBucket)) => return Ok(None),
+            found => found?,
+        };
+        let document = found.documents.iter().find(|(name, _)| name == DOCUMENT);
+        Ok(Some(Self {
+            id,
+            name: found.row.name.to_string(),
+            owner: found.row.owner.clone(),
+            region: found.row.region.clone(),
+            created: found.row.created,
+            config_version: found.row.config_version,
+            document: document.map(|(_, bytes)| bytes.clone()).unwrap_or_default(),
+            ..Self::default()
+        }))
+    }
+
+    /// Returns the bucket of a reader, also if the bucket is deleted.
+    pub(crate) async fn of_reader(model: &Model, reader: &ListedReader) -> Result<Self, MetadataError> {
+        if let Some(source) = Self::find(model, reader.bucket).await? {
+            return Ok(source);
+        }
+        // `reader` may have been read before the deletion stored its copy.
+        let readers = model.metadata().readers_of_kind(reader.row.kind, Some(reader.bucket), deadline(model)).await?;
+        let own = readers.into_iter().filter(|(_, other)| other.id == reader.id);
+        let copies = own.filter_map(|(_, reader)| Self::decode(reader.row.last_rules).ok());
+        let last = copies.max_by_key(|copy| copy.config_version).unwrap_or_default();
+        Ok(Self { id: reader.bucket, config_version: ANY_CONFIGURATION, ..last })
+    }
+
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.config_version == ANY_CONFIGURATION
+    }
+
+    /// Returns `None` if this release cannot read the rules.
+    pub(crate) fn rules(&self) -> Option<NotificationRules> {
+        NotificationRules::decode(self.document.clone()).ok()
+    }
+
+    /// Returns the `sequencer` of an event. It also grows when the bucket is deleted and created again.
+    pub(crate) fn sequencer(&self, position: FeedPosition) -> String {
+        format!("{:012X}{:016X}", self.created.0, position.sequence)
+    }
+
+    /// Returns the metadata of the version that a change names, while the version exists.
+    pub(crate) async fn meta_of(&self, model: &Model, row: &FeedRow) -> Result<Option<ObjectMeta>, MetadataError> {
+        if row.marker || row.upload.is_some() || row.event == FeedEvent::Removed {
+            return Ok(None);
+        }
+        let scope =
+            KeyScope { bucket: self.id, key: row.key.clone(), config_version: ANY_CONFIGURATION, requester: None };
+        let query = LookupVersion { scope, target: LookupTarget::Exact(row.order), ..LookupVersion::default() };
+        match model.metadata().query(Route::Key(self.id, row.key.as_bytes()), query, deadline(model)).await {
+            Ok(found) => Ok(Some(found.version.meta)),
+            Err(MetadataError::Refused(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Tells rules and watchers that an object was read.
+
+use std::sync::Arc;
+
+use cairn_catalog::rows::VersionRow;
+use cairn_events::Read;
+use cairn_model::buckets::Bucket;
+use cairn_s3::notification::Event;
+use cairn_types::ObjectKey;
+
+use crate::request::Exchange;
+
+pub(crate) fn report_read(exchange: &Exchange, bucket: &Bucket, event: Event, key: &ObjectKey, version: &VersionRow) {
+    let gateway = &exchange.gateway;
+    let mut rules =
+        bucket.notification_rules().iter().filter(|(filter, _)| filter.selects(event, key.as_str())).peekable();
+    if rules.peek().is_some() || gateway.watches().is_watched(bucket) {
+        let read = Arc::new(Read::new(
+            bucket,
+            event,
+            key,
+            version,
+            exchange.requester(bucket),
+            gateway.context().clock.wall(),
+        ));
+        gateway.watches().show(&read);
+        rules.for_each(|(_, rule)| gateway.read_queues().push(&read, rule));
+    }
+}

@@ -1,0 +1,166 @@
+//! Decides which events of one lane are sent together, and how far the lane's cursor may move. Does no I/O.
+//!
+//! # Invariants
+//! - The cursor passes an event only after the target has acknowledged the event.
+//! - A lane has one batch on its way, with at most one event of each object key. So no event overtakes an earlier event
+//!   of its key, even if the target takes only a part of the batch.
+//! - A lane whose event was refused is *held*. It keeps nothing in memory, and reads the event again for each attempt.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use cairn_catalog::query::FollowedChange;
+use cairn_catalog::rows::{FeedPosition, FeedRow, Hold};
+use cairn_types::UnixMillis;
+use cairn_types::planted::Bug;
+
+use super::outlet::NotTaken;
+use crate::limits::{EVENT_BATCH_MAX, EVENT_BATCH_QUICK, EVENTS_PER_LANE_MAX};
+
+pub(super) struct EventLane {
+    /// The lane was read up to this position.
+    read: FeedPosition,
+    /// The events that are not in a batch yet.
+    waiting: VecDeque<FollowedChange>,
+    /// For each event of the batch and of `waiting`, the position that the cursor may take while this event is open.
+    cursors: VecDeque<FeedPosition>,
+    /// Grows while the target is quick. The progress with a slow target is thus stored after each event.
+    batch_max: usize,
+    hold: Option<Hold>,
+}
+
+impl EventLane {
+    pub(super) fn new(cursor: FeedPosition, hold: Option<Hold>) -> Self {
+        Self { read: cursor, waiting: VecDeque::new(), cursors: VecDeque::new(), batch_max: 1, hold }
+    }
+
+    pub(super) fn read_position(&self) -> FeedPosition {
+        self.read
+    }
+
+    pub(super) fn may_read(&self, now: UnixMillis) -> bool {
+        self.waiting.len() < EVENTS_PER_LANE_MAX && self.hold.as_ref().is_none_or(|hold| hold.next_try <= now)
+    }
+
+    /// Returns the position up to which all events are acknowledged.
+    pub(super) fn cursor(&self) -> FeedPosition {
+        self.cursors.front().copied().filter(|_| !Bug::CursorBeforeEvent.is_planted()).unwrap_or(self.read)
+    }
+
+    pub(super) fn hold(&self) -> Option<&Hold> {
+        self.hold.as_ref().filter(|hold| hold.position > self.cursor())
+    }
+
+    pub(super) fn is_sending(&self) -> bool {
+        self.cursors.len() > self.waiting.len()
+    }
+
+    /// Takes the lane's next change, unless it was read before.
+    pub(super) fn add(&mut self, change: FollowedChange, is_wanted: impl FnOnce(&FeedRow) -> bool) {
+        if change.position <= self.read {
+            return;
+        }
+        let before = std::mem::replace(&mut self.read, change.position);
+        if is_wanted(&change.row) {
+            self.cursors.push_back(before);
+            self.waiting.push_back(change);
+        }
+    }
+
+    /// Notes that the lane has no further change up to `position`.
+    pub(super) fn reach(&mut self, position: FeedPosition) {
+        self.read = self.read.max(position);
+    }
+
+    pub(super) fn next_batch(&mut self) -> Option<Vec<FollowedChange>> {
+        if self.is_sending() {
+            return None;
+        }
+        let mut keys = BTreeSet::new();
+        let count = self
+            .waiting
+            .iter()
+            .take(self.batch_max)
+            .take_while(|change| keys.insert(change.row.key.as_bytes()))
+            .count();
+        (count > 0).then(|| self.waiting.drain(..count).collect())
+    }
+
+    /// Notes that the target has taken the whole batch.
+    pub(super) fn taken(&mut self, duration: Duration) {
+        let count = self.cursors.len() - self.waiting.len();
+        self.cursors.drain(..count);
+        self.batch_max =
+            if duration < EVENT_BATCH_QUICK { (4 * count).min(EVENT_BATCH_MAX) } else { count.div_ceil(2) };
+        self.hold = None;
+    }
+
+    /// Holds the lane at the refused event of `batch`. The caller sets the time of the next attempt.
+    pub(super) fn refused(&mut self, batch: &[FollowedChange], refusal: NotTaken) -> &mut Hold {
+        let index = refusal.index.min(batch.len() - 1);
+        let FollowedChange { position, row, .. } = &batch[index];
+        if Bug::RetryOvertaken.is_planted() && !self.waiting.is_empty() {
+            self.cursors.drain(..index);
+            self.waiting.extend(batch[index..].iter().cloned());
+        } else {
+            *self = Self::new(self.cursors[index], self.hold.take());
+        }
+        let attempts = self.hold.take().filter(|hold| hold.position == *position).map_or(0, |hold| hold.attempts);
+        let (key, reason) = (row.key.clone(), refusal.reason);
+        self.hold.insert(Hold {
+            position: *position,
+            key,
+            reason,
+            attempts: attempts.saturating_add(1),
+            ..Hold::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::ObjectKey;
+
+    use super::{Duration, EventLane, FeedPosition, FeedRow, FollowedChange, NotTaken};
+
+    /// Reads one change for each letter. The key `-` gives no event.
+    fn read(lane: &mut EventLane, keys: &str) {
+        for (sequence, key) in (1..).zip(keys.bytes()) {
+            let row = FeedRow { key: ObjectKey::parse(vec![key]).unwrap(), ..FeedRow::default() };
+            let position = FeedPosition { sequence, ..FeedPosition::default() };
+            lane.add(FollowedChange { position, row, ..FollowedChange::default() }, |row| row.key.as_str() != "-");
+        }
+    }
+
+    fn keys(batch: &[FollowedChange]) -> String {
+        batch.iter().map(|change| change.row.key.as_str()).collect()
+    }
+
+    #[test]
+    fn a_batch_ends_before_a_repeated_key_and_the_cursor_stops_before_the_first_open_event() {
+        let mut lane = EventLane::new(FeedPosition::default(), None);
+        read(&mut lane, "-ab-cbd-");
+        for (batch, cursor) in [("a", 1), ("bc", 2), ("bd", 5)] {
+            assert_eq!(keys(&lane.next_batch().unwrap()), batch);
+            assert_eq!((lane.next_batch(), lane.cursor().sequence), (None, cursor));
+            lane.taken(Duration::ZERO);
+        }
+        assert_eq!(lane.cursor().sequence, 8);
+    }
+
+    #[test]
+    fn a_refused_event_is_read_again_and_sent_alone() {
+        let mut lane = EventLane::new(FeedPosition::default(), None);
+        read(&mut lane, "abcd");
+        lane.next_batch();
+        lane.taken(Duration::ZERO);
+        for (expected, index, attempts) in [("bcd", 1, 1), ("c", 0, 2)] {
+            let batch = lane.next_batch().unwrap();
+            assert_eq!(keys(&batch), expected);
+            let hold = lane.refused(&batch, NotTaken { index, reason: String::new() });
+            assert_eq!((hold.key.as_str(), hold.attempts), ("c", attempts));
+            assert_eq!((lane.next_batch(), lane.cursor().sequence), (None, 2));
+            read(&mut lane, "abcd");
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Sends the events of a feed to one target. Each lane reads and sends at its own pace, as `event_lane` decides.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use cairn_catalog::command::{AdvanceReader, CursorMove};
+use cairn_catalog::query::{FeedPage, FollowFeed, FollowedChange, ListedReader};
+use cairn_catalog::rows::{FeedPosition, Hold, ReaderKind, ReaderRow, lane_of};
+use cairn_metadata::MetadataError;
+use cairn_runtime::{Context, Instant};
+use cairn_types::UnixMillis;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore};
+
+use super::follow::{self, Courier, Ending};
+use super::{Member, ShareReader};
+use crate::limits::{EVENT_RETRY_PAUSES, FEED_PAGE_CHANGES, FEEDS_PER_TARGET_MAX, HELD_LOOK_PAUSE};
+use crate::replicator::event_lane::EventLane;
+use crate::replicator::jobs::Next;
+use crate::replicator::{NotTaken, Outlet, growing_pause};
+
+/// Limits the feeds that are followed at once, for each group of outlets that is in use.
+#[derive(Default)]
+pub(super) struct Places(Mutex<BTreeMap<String, Weak<Semaphore>>>);
+
+impl Places {
+    fn of(&self, group: String) -> Arc<Semaphore> {
+        let mut groups = self.0.lock();
+        groups.retain(|_, places| places.strong_count() > 0);
+        groups.get(&group).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let places = Arc::new(Semaphore::new(FEEDS_PER_TARGET_MAX));
+            groups.insert(group, Arc::downgrade(&places));
+            places
+        })
+    }
+}
+
+pub(super) async fn take_turn(member: &Member, name: ShareReader, woken: &Notify) -> Result<Next, MetadataError> {
+    let Some(courier) = load(member, name).await? else { return Ok(Next::Done) };
+    let places = member.event_places.of(courier.outlet.group());
+    if let Ok(_place) = places.try_acquire() {
+        return follow::take_turn(member, name, courier, woken).await;
+    }
+    // The cursors and the target may change during the wait.
+    drop(courier);
+    let _place = places.acquire().await;
+    let Some(courier) = load(member, name).await? else { return Ok(Next::Done) };
+    follow::take_turn(member, name, courier, woken).await
+}
+
+/// Returns `None` if this member has nothing to send.
+async fn load(member: &Member, name: ShareReader) -> Result<Option<EventCourier>, MetadataError> {
+    let Some(outlets) = &member.outlets else { return Ok(None) };
+    let Some(reader) = member.reader(ReaderKind::Notification, name).await? else { return Ok(None) };
+    let lanes = member.assignment.lanes(name.route.bucket);
+    if lanes.iter().all(|lane| reader.row.cursor(*lane) >= reader.head) {
+        return Ok(None);
+    }
+    let _permit = member.loads.acquire().await;
+    // After a recovery, the root shard may lack the newest rules. Every page would then end the turn at once.
+    let outlet = outlets.open(&reader).await?.filter(|outlet| outlet.config_version() >= reader.config_version);
+    Ok(outlet.map(|outlet| EventCourier::new(member.replication.context.clone(), outlet, reader, &lanes)))
+}
+
+struct EventCourier {
+    context: Context,
+    outlet: Arc<dyn Outlet>,
+    lanes: BTreeMap<u8, EventLane>,
+    /// The cursors and holds that the shard has.
+    stored: ReaderRow,
+    /// The newest change that the feed is known to have.
+    head: FeedPosition,
+    /// The lanes for which the page that is being read will count.
+    reading: Vec<u8>,
+    is_ending: bool,
+}
+
+struct Sent {
+    lane: u8,
+    batch: Vec<FollowedChange>,
+    began: Instant,
+    result: Result<(), NotTaken>,
+}
+
+impl EventCourier {
+    fn new(context: Context, outlet: Arc<dyn Outlet>, reader: ListedReader, lanes: &[u8]) -> Self {
+        // A time that is too far ahead comes from a replicator with a wrong clock.
+        let now = context.clock.wall();
+        let is_valid =
+            |hold: &&Hold| hold.settings == outlet.settings() && hold.next_try.since(now) <= EVENT_RETRY_PAUSES.end;
+        let hold = |lane| reader.row.holds.iter().filter(is_valid).find(|hold| lane_of(&hold.key) == lane).cloned();
+        let lanes = lanes.iter().map(|lane| (*lane, EventLane::new(reader.row.cursor(*lane), hold(*lane)))).collect();
+        Self { context, outlet, lanes, stored: reader.row, head: reader.head, reading: Vec::new(), is_ending: false }
+    }
+
+    fn cursor_moves(&self) -> impl Iterator<Item = CursorMove> {
+        let moves = self.lanes.iter().map(|(number, lane)| CursorMove { lane: *number, to: lane.cursor() });
+        moves.filter(|moved| moved.to > self.stored.cursor(moved.lane))
+    }
+
+    fn new_holds(&self) -> impl Iterator<Item = &Hold> {
+        self.lanes.values().filter_map(EventLane::hold).filter(|hold| !self.stored.holds.contains(hold))
+    }
+
+    /// Returns the time until each held lane is tried again.
+    fn pauses(&self) -> impl Iterator<Item = Duration> {
+        let now = self.context.clock.wall();
+        self.lanes.values().filter_map(EventLane::hold).map(move |hold| hold.next_try.since(now))
+    }
+}
+
+impl Courier for EventCourier {
+    type Outcome = Sent;
+
+    fn next_page(&mut self, has_news: bool) -> Option<FollowFeed> {
+        let (now, head) = (self.context.clock.wall(), self.head);
+        let hungry =
+            self.lanes.iter().filter(|(_, lane)| lane.may_read(now) && (has_news || lane.read_position() < head));
+        let after = hungry.clone().map(|(_, lane)| lane.read_position()).min()?;
+        let near = hungry.filter(|(_, lane)| lane.read_position().sequence - after.sequence < FEED_PAGE_CHANGES.into());
+        self.reading = near.map(|(number, _)| *number).collect();
+        Some(FollowFeed { after, lanes: self.reading.clone(), ..FollowFeed::default() })
+    }
+
+    fn add_page(&mut self, page: FeedPage) -> Option<Ending> {
+        if page.config_version > self.outlet.config_version() {
+            return self.give_way();
+        }
+        self.head = page.head;
+        for change in page.changes {
+            let number = lane_of(&change.row.key);
+            if let Some(lane) = self.lanes.get_mut(&number).filter(|_| self.reading.contains(&number)) {
+                lane.add(change, |row| self.outlet.wants(row));
+            }
+        }
+        let read = self.lanes.iter_mut().filter(|(number, _)| self.reading.contains(number));
+        read.for_each(|(_, lane)| lane.reach(page.reached));
+        None
+    }
+
+    fn next_delivery(&mut self, began: Instant) -> Option<BoxFuture<'static, Sent>> {
+        if self.is_ending {
+            return None;
+        }
+        let (lane, batch) = self.lanes.iter_mut().find_map(|(number, lane)| Some((*number, lane.next_batch()?)))?;
+        let outlet = Arc::clone(&self.outlet);
+        Some(Box::pin(async move { Sent { result: outlet.send(&batch).await, lane, batch, began } }))
+    }
+
+    fn delivered(&mut self, sent: Sent) -> Option<Ending> {
+        let Context { clock, entropy, .. } = &self.context;
+        let lane = self.lanes.get_mut(&sent.lane).expect("a batch comes from one of the lanes");
+        match sent.result {
+            Ok(()) => lane.taken(clock.now() - sent.began),
+            Err(refusal) => {
+                // The lane goes back to the refused event, so the page that is being read would leave a hole.
+                self.reading.retain(|number| *number != sent.lane);
+                let hold = lane.refused(&sent.batch, refusal);
+                let millis = growing_pause(&EVENT_RETRY_PAUSES, hold.attempts).as_millis() as u64;
+                hold.next_try = UnixMillis(clock.wall().0 + millis - entropy.below(millis / 4));
+                hold.settings = self.outlet.settings();
+            }
+        }
+        None
+    }
+
+    fn next_timer(&self) -> Option<Instant> {
+        self.pauses().filter(|pause| !pause.is_zero()).min().map(|pause| self.context.clock.now() + pause)
+    }
+
+    /// Always gives way, because only a new turn notices a changed target or a skipped event.
+    fn give_way(&mut self) -> Option<Ending> {
+        self.is_ending = true;
+        Some(Ending::Drain)
+    }
+
+    fn when_settled(&self) -> Option<Next> {
+        let next = self.pauses().min().map_or(Next::Done, |pause| Next::After(pause.min(HELD_LOOK_PAUSE)));
+        (!self.lanes.values().any(EventLane::is_sending)).then_some(next)
+    }
+
+    fn has_progress(&self) -> bool {
+        self.cursor_moves().next().is_some() || self.new_holds().next().is_some()
+    }
+
+    fn progress(&self) -> AdvanceReader {
+        AdvanceReader {
+            cursors: self.cursor_moves().collect(),
+            holds: self.new_holds().cloned().collect(),
+            ..AdvanceReader::default()
+        }
+    }
+
+    fn stored(&mut self, progress: &AdvanceReader) {
+        for moved in &progress.cursors {
+            self.stored.cursors[usize::from(moved.lane)].position = moved.to;
+        }
+        self.stored.holds.extend(progress.holds.iter().cloned());
+    }
+}

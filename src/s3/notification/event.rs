@@ -1,0 +1,110 @@
+//! The kinds of event, and the patterns that name them, such as `s3:ObjectCreated:*`.
+
+use crate::error::{S3Error, S3ErrorCode};
+
+macro_rules! events {
+    ($($name:ident $text:literal,)+) => {
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum Event {
+            $($name,)+
+        }
+
+        impl Event {
+            const ALL: &[Self] = &[$(Self::$name,)+];
+
+            /// Returns the name with `s3:` in front.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$name => concat!("s3:", $text),)+
+                }
+            }
+        }
+    };
+}
+
+events! {
+    Put "ObjectCreated:Put",
+    Post "ObjectCreated:Post",
+    Copy "ObjectCreated:Copy",
+    UploadCompleted "ObjectCreated:CompleteMultipartUpload",
+    Delete "ObjectRemoved:Delete",
+    MarkerCreated "ObjectRemoved:DeleteMarkerCreated",
+    Expired "LifecycleExpiration:Delete",
+    ExpiredByMarker "LifecycleExpiration:DeleteMarkerCreated",
+    Transition "LifecycleTransition",
+    RestoreRequested "ObjectRestore:Post",
+    RestoreCompleted "ObjectRestore:Completed",
+    RestoreEnded "ObjectRestore:Delete",
+    TagsPut "ObjectTagging:Put",
+    TagsDeleted "ObjectTagging:Delete",
+    AclPut "ObjectAcl:Put",
+    RetentionPut "ObjectRetention:Put",
+    PartUploaded "MultipartUpload:PartUploaded",
+    PartCopied "MultipartUpload:PartCopied",
+    UploadAborted "MultipartUpload:Aborted",
+    Get "ObjectAccessed:Get",
+    Head "ObjectAccessed:Head",
+}
+
+/// The beginnings of the events that AWS has and Cairn lacks.
+const NOT_BUILT: [&str; 3] = ["s3:Replication:", "s3:ReducedRedundancyLostObject", "s3:IntelligentTiering"];
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct EventSet(u32);
+
+impl EventSet {
+    /// Returns the events that a name or a pattern stands for.
+    ///
+    /// # Errors
+    /// `InvalidArgument`, `NotImplemented`
+    pub fn parse(text: &str) -> Result<Self, S3Error> {
+        // `mc event add --event ilm` uses MinIO's name.
+        let name = if text == "s3:ObjectTransition:*" { Event::Transition.as_str() } else { text };
+        let family = name.strip_suffix(":*").filter(|family| *family != "s3");
+        let is_named = |event: &&Event| match family {
+            Some(family) => event.as_str().rsplit_once(':').is_some_and(|(own, _)| own == family),
+            None => event.as_str() == name,
+        };
+        match Event::ALL.iter().filter(is_named).fold(0, |bits, event| bits | (1 << *event as u32)) {
+            0 if NOT_BUILT.iter().any(|start| name.starts_with(start)) => Err(S3Error::with_message(
+                S3ErrorCode::NotImplemented,
+                format!("Cairn does not send the event {name}."),
+            )),
+            0 => Err(S3Error::invalid_argument("Event", text, "The event is not supported for notifications")),
+            bits => Ok(Self(bits)),
+        }
+    }
+
+    pub fn union(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+
+    pub fn contains(self, event: Event) -> bool {
+        self.0 & (1 << event as u32) != 0
+    }
+
+    pub fn has_upload_events(self) -> bool {
+        [Event::PartUploaded, Event::PartCopied, Event::UploadAborted].into_iter().any(|event| self.contains(event))
+    }
+}
+
+/// Selects events by their kind and their object key.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct EventFilter {
+    pub events: EventSet,
+    pub prefix: String,
+    pub suffix: String,
+}
+
+impl EventFilter {
+    pub fn selects(&self, event: Event, key: &str) -> bool {
+        self.events.contains(event) && key.starts_with(&self.prefix) && key.ends_with(&self.suffix)
+    }
+
+    /// Returns whether some event would pass both filters.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        self.events.0 & other.events.0 != 0
+            && (self.prefix.starts_with(&other.prefix) || other.prefix.starts_with(&self.prefix))
+            && (self.suffix.ends_with(&other.suffix) || other.suffix.ends_with(&self.suffix))
+    }
+}

@@ -1,0 +1,91 @@
+//! A notification rule as its client has sent it.
+
+use cairn_types::record::{record, record_enum};
+
+use super::{EventFilter, EventSet};
+use crate::error::S3Error;
+use crate::limits::{DIRECT_WEBHOOKS_MAX, NOTIFICATION_TEXT_BYTES_MAX};
+
+record_enum! {
+    /// The element in which the client has sent a rule. Each can name any target.
+    pub enum DestinationKind {
+        1 => Topic,
+        2 => Queue,
+        3 => Function,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct NotificationRule {
+        1 => pub id: String,
+        2 => pub kind: DestinationKind,
+        /// The ARN of a target, or `NS:` and the URLs of webhooks.
+        3 => pub destination: String,
+        4 => pub events: Vec<String>,
+        /// Names and values. A name is `prefix` or `suffix`, in any case.
+        5 => pub filters: Vec<(String, String)>,
+    }
+}
+
+impl NotificationRule {
+    pub fn filter(&self) -> EventFilter {
+        let events = self.events.iter().filter_map(|text| EventSet::parse(text).ok());
+        let value = |name| self.filter_values(name).next().unwrap_or_default().to_owned();
+        EventFilter {
+            events: events.fold(EventSet::default(), EventSet::union),
+            prefix: value("prefix"),
+            suffix: value("suffix"),
+        }
+    }
+
+    /// Returns the webhooks that the rule names directly; `None` if the rule names a target.
+    pub fn direct_urls(&self) -> Option<impl Iterator<Item = &str>> {
+        Some(self.destination.strip_prefix("NS:")?.split(',').map(str::trim))
+    }
+
+    fn filter_values(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.filters.iter().filter(move |(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+    }
+
+    /// Checks the rule by itself, and against the rules before it in its document.
+    pub(super) fn check(&self, earlier: &[Self]) -> Result<(), S3Error> {
+        let texts = [("Id", &self.id), ("Destination", &self.destination)].into_iter();
+        let mut texts = texts.chain(self.filters.iter().map(|(_, value)| ("FilterRule.Value", value)));
+        if let Some((name, _)) = texts.find(|(_, text)| text.len() > NOTIFICATION_TEXT_BYTES_MAX) {
+            return Err(S3Error::invalid_argument(
+                name,
+                "",
+                format!("{name} is longer than {NOTIFICATION_TEXT_BYTES_MAX} bytes."),
+            ));
+        }
+        if self.direct_urls().is_some_and(|urls| urls.count() > DIRECT_WEBHOOKS_MAX) {
+            return Err(S3Error::invalid_argument(
+                "Topic",
+                "",
+                format!("A topic can name at most {DIRECT_WEBHOOKS_MAX} URLs."),
+            ));
+        }
+        let known = ["prefix", "suffix"].into_iter().filter(|name| self.filter_values(name).count() == 1);
+        if known.count() != self.filters.len() {
+            let message = "A filter can have one rule with the name prefix, and one with the name suffix.";
+            return Err(S3Error::invalid_argument("FilterRule.Name", "", message));
+        }
+        let filter = self.filter();
+        if let Some(other) = earlier.iter().find(|other| !self.may_overlap(other) && filter.overlaps(&other.filter())) {
+            let message =
+                format!("Configurations overlap: the rules {} and {} select the same event.", other.id, self.id);
+            return Err(S3Error::invalid_argument("Event", "", message));
+        }
+        if earlier.iter().any(|other| other.id == self.id) {
+            return Err(S3Error::invalid_argument("Id", &self.id, "Two rules have the same Id."));
+        }
+        Ok(())
+    }
+
+    /// MinIO sends one event to several targets, and its users' scripts rely on that.
+    fn may_overlap(&self, other: &Self) -> bool {
+        self.destination != other.destination
+            && [self, other].iter().all(|rule| rule.destination.starts_with("arn:minio:"))
+    }
+}

@@ -1,0 +1,278 @@
+"""Notification rules: every change gets its event, in order, whatever the webhook does."""
+
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import urllib3
+
+from harness import manual
+from harness.errors import refused
+from harness.kept_data import begin_upload, complete_upload, set_rule
+from harness.lifecycle import PAST, rule, set_rules, set_versioning, walk
+from harness.regions import admin_environment
+from harness.tiers import add_tier, counter, small_server, wait_for_counts
+from harness.waiting import wait_until
+from harness.webhook import HANG, Webhook, backlogs, held_events, notify, queue, wait_until_drained
+
+PUT, DELETE, MARKER = "ObjectCreated:Put", "ObjectRemoved:Delete", "ObjectRemoved:DeleteMarkerCreated"
+FAMILIES = "ObjectCreated ObjectRemoved ObjectTagging ObjectAcl ObjectRetention MultipartUpload LifecycleExpiration"
+CHANGES = [*(f"{family}:*" for family in FAMILIES.split()), "ObjectRestore:*", "LifecycleTransition"]
+
+
+@pytest.fixture
+def hook(store):
+    with Webhook() as webhook:
+        yield webhook.add_to(store)
+        store.admin.command("target", "remove", webhook.name, "--force")
+
+
+@pytest.fixture(scope="module")
+def server(work_directory):
+    """A server with short days and little room for feeds, whose accounts may name webhooks on this machine."""
+    flags = ["--lifecycle-day", "1s", "--feed-space", "64KiB", "--outbound-allow", "127.0.0.1"]
+    with small_server(tempfile.mkdtemp(dir=work_directory), *flags) as started:
+        yield started
+
+
+def test_an_event_has_the_fields_of_aws(store, s3, bucket, hook):
+    set_versioning(s3, bucket)
+    sent = {"Id": 'a "rule"', **queue(hook.arn, prefix="in/", suffix=".jpg")}
+    answer = notify(s3, bucket, sent)["ResponseMetadata"]
+    assert s3.get_bucket_notification_configuration(Bucket=bucket)["QueueConfigurations"] == [sent]
+    [test] = hook.messages
+    assert (test["Event"], test["Bucket"], test["RequestId"]) == ("s3:TestEvent", bucket, answer["RequestId"])
+    for key in ("out/a.jpg", "in/a.png", 'in/red flower+"ä".jpg'):
+        put = store.s3(gateway=1).put_object(Bucket=bucket, Key=key, Body=b"abc")
+    wait_until_drained(store, hook.name)
+    [record] = hook.records()
+    assert int(record["s3"]["object"].pop("sequencer"), 16) > 0
+    assert abs(datetime.fromisoformat(record.pop("eventTime")) - datetime.now(UTC)) < timedelta(minutes=10)
+    ids = put["ResponseMetadata"]
+    assert record == {
+        "eventVersion": "2.3",
+        "eventSource": "aws:s3",
+        "awsRegion": "us-east-1",
+        "eventName": PUT,
+        "userIdentity": {"principalId": store.client("sts").get_caller_identity()["Arn"]},
+        "requestParameters": {"sourceIPAddress": "127.0.0.1"},
+        "responseElements": {"x-amz-request-id": ids["RequestId"], "x-amz-id-2": ids["HostId"]},
+        "s3": {
+            "s3SchemaVersion": "1.0",
+            "configurationId": sent["Id"],
+            "bucket": {
+                "name": bucket,
+                "ownerIdentity": {"principalId": s3.list_buckets()["Owner"]["ID"]},
+                "arn": f"arn:aws:s3:::{bucket}",
+            },
+            "object": {
+                "key": "in/red+flower%2B%22%C3%A4%22.jpg",
+                "size": 3,
+                "eTag": put["ETag"].strip('"'),
+                "versionId": put["VersionId"],
+            },
+        },
+    }
+    assert "ReplicationStatus" not in s3.head_object(Bucket=bucket, Key=key)
+
+
+def test_each_operation_gives_its_event(store, s3, bucket, hook):
+    notify(s3, bucket, queue(hook.arn, *CHANGES))
+    one, two, parts, kept = ({"Bucket": bucket, "Key": key} for key in ("one", "two", "parts", "kept"))
+    s3.put_object(**one, Body=b"a")
+    s3.put_object(**one, Body=b"b", WriteOffsetBytes=1)
+    s3.copy_object(**one, CopySource=one, MetadataDirective="REPLACE")
+    s3.put_object_tagging(**one, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    s3.delete_object_tagging(**one)
+    s3.put_object_acl(**one, ACL="bucket-owner-full-control")
+    s3.rename_object(**two, RenameSource=f"/{bucket}/one")
+    upload = begin_upload(s3, parts, [])
+    s3.upload_part_copy(**parts, UploadId=upload, PartNumber=7, CopySource=two)
+    s3.abort_multipart_upload(**parts, UploadId=upload)
+    complete_upload(s3, parts, begin_upload(s3, parts, [b"part"]))
+    s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "two"}, {"Key": "absent"}]})
+    form = store.s3(signature_version="s3v4").generate_presigned_post(bucket, "form")
+    assert urllib3.request("POST", form["url"], fields={**form["fields"], "file": ("f", b"x")}).status == 204
+    set_versioning(s3, bucket)
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    version = s3.put_object(**kept)["VersionId"]
+    s3.put_object_retention(**kept, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": "2100-01-01T00:00:00Z"})
+    s3.delete_object(**kept)
+    s3.delete_object(**kept, VersionId=version, BypassGovernanceRetention=True)
+    wait_until_drained(store, hook.name)
+    uploads = [f"MultipartUpload:{name}" for name in ("PartCopied", "Aborted", "PartUploaded")]
+    assert hook.histories() == {
+        "one": [PUT, PUT, "ObjectCreated:Copy", "ObjectTagging:Put", "ObjectTagging:Delete", "ObjectAcl:Put", DELETE],
+        "two": ["ObjectCreated:Copy", DELETE],
+        "parts": [*uploads, "ObjectCreated:CompleteMultipartUpload"],
+        "form": ["ObjectCreated:Post"],
+        "kept": [PUT, "ObjectRetention:Put", MARKER, DELETE],
+    }
+    part = next(record["s3"]["object"] for record in hook.records() if record["eventName"] == uploads[0])
+    assert (part["uploadId"], part["partNumber"], part["size"]) == (upload, 7, 2)
+
+
+def test_reads_give_events_and_the_envelope_of_minio_has_the_metadata(store, s3, bucket, hook):
+    store.admin.command("target", "set", hook.name, "--minio-envelope")
+    notify(s3, bucket, queue(hook.arn, PUT, "ObjectAccessed:*"))
+    at = {"Bucket": bucket, "Key": "a b"}
+    s3.put_object(**at, ContentType="text/plain", Metadata={"taken-by": "me"})
+    s3.head_object(**at)
+    s3.get_object(**at)
+    hook.records(3)
+    names = {f"s3:{name}" for name in (PUT, "ObjectAccessed:Head", "ObjectAccessed:Get")}
+    assert {message["EventName"] for message in hook.messages[1:]} == names
+    for message in hook.messages[1:]:
+        shown = message["Records"][0]["s3"]["object"]
+        assert (message["Key"], shown["contentType"]) == (f"{bucket}/a b", "text/plain")
+        assert shown["userMetadata"]["X-Amz-Meta-Taken-By"] == "me"
+
+
+def test_replicas_and_lifecycle_give_events(server):
+    s3 = server.s3()
+    for name in ("source", "copy"):
+        s3.create_bucket(Bucket=name)
+        set_versioning(s3, name)
+    set_rule(s3, "source", "copy")
+    with Webhook() as hook:
+        notify(s3, "copy", queue(hook.add_to(server).arn, *CHANGES))
+        s3.put_object(Bucket="source", Key="k", Body=bytes(200_000))
+        assert hook.histories(1) == {"k": [PUT]}
+        set_rules(s3, "copy", rule("move", Transitions=[{"Date": PAST, "StorageClass": "STANDARD_IA"}]))
+        walk(server)
+        hook.records(2)
+        set_rules(s3, "copy", rule("end", Expiration={"Date": PAST}, NoncurrentVersionExpiration={"NoncurrentDays": 1}))
+        expirations = ["LifecycleExpiration:DeleteMarkerCreated", "LifecycleExpiration:Delete"]
+        assert hook.histories(4)["k"][:4] == [PUT, "LifecycleTransition", *expirations]
+        notify(s3, "copy")
+
+
+@pytest.mark.faults
+def test_a_restore_gives_three_events(server, tmp_path):
+    s3, at = server.s3(), {"Bucket": "archive", "Key": "k"}
+    with small_server(tmp_path) as tier, Webhook() as hook:
+        tier.s3().create_bucket(Bucket="tier")
+        add_tier(server, "cold", tier.endpoint, "tier", "--archive")
+        server.admin.command("class", "set", "GLACIER", "--tier", "cold")
+        s3.create_bucket(Bucket="archive")
+        notify(s3, "archive", queue(hook.add_to(server).arn, *CHANGES))
+        s3.put_object(**at, Body=bytes(200_000), StorageClass="GLACIER")
+        wait_for_counts(server, "cold", versions=1)
+        s3.restore_object(**at, RestoreRequest={"Days": 1})
+        assert hook.histories(4) == {"k": [PUT, "ObjectRestore:Post", "ObjectRestore:Completed", "ObjectRestore:Delete"]}
+
+
+@pytest.mark.parametrize("status", [500, 307])
+def test_a_webhook_that_refuses_fails_the_test_and_gets_its_events_later(store, s3, bucket, hook, status):
+    hook.answer = lambda _: status
+    with refused(400, "InvalidArgument"):
+        notify(s3, bucket, queue(hook.arn))
+    assert "QueueConfigurations" not in s3.get_bucket_notification_configuration(Bucket=bucket)
+    notify(s3, bucket, queue(hook.arn), SkipDestinationValidation=True)
+    for size in range(5):
+        s3.put_object(Bucket=bucket, Key="k", Body=bytes(size))
+    assert str(status) in held_events(store, hook.name)[0]["reason"]
+    hook.answer = lambda _: 200
+    objects = [record["s3"]["object"] for record in hook.records(5)]
+    assert [one["size"] for one in objects] == list(range(5))
+    assert [one["sequencer"] for one in objects] == sorted({one["sequencer"] for one in objects})
+    assert set(hook.paths) == {"/events"}
+
+
+def test_a_webhook_that_hangs_delays_no_other_target(server):
+    s3 = server.s3()
+    s3.create_bucket(Bucket="shared")
+    with Webhook() as hung, Webhook() as quick:
+        notify(s3, "shared", queue(f"NS:{hung.url},{quick.url}"))
+        hung.answer = lambda _: HANG
+        for number in range(20):
+            s3.put_object(Bucket="shared", Key=str(number))
+        assert (len(quick.records(20)), hung.records()) == (20, [])
+        assert "/events" not in str(backlogs(server, "NS:"))
+        hung.answer = lambda _: 500
+        hung.closed.set()
+        server.admin.command("target", "skip", "NS:", held_events(server, "NS:")[0]["id"], "--whole-backlog")
+        wait_until_drained(server, "NS:")
+
+
+def test_a_refused_event_holds_only_its_lane_until_it_is_skipped(store, s3, bucket, hook):
+    notify(s3, bucket, queue(hook.arn))
+    hook.answer = lambda body: 400 if b'"size":13' in body else 200
+    for key, size in [("bad\x1b", 13), ("bad\x1b", 1), *((str(number), 0) for number in range(16))]:
+        s3.put_object(Bucket=bucket, Key=key, Body=bytes(size))
+    [held] = held_events(store, hook.name)
+    assert (held["key"], "bad%1B" in hook.histories(8)) == ("bad\x1b", False)
+    shown = store.admin.command("target", "status").stdout.decode()
+    assert f"cairn admin target skip {hook.name} {held['id']}" in shown
+    assert "\x1b" not in shown
+    store.admin.command("target", "skip", hook.name, held["id"])
+    assert hook.histories(17)["bad%1B"] == [PUT]
+    assert "is not held" in store.admin.refusal("target", "skip", hook.name, held["id"])
+    assert "no target" in store.admin.refusal("target", "status", "misspelt")
+
+
+def test_waiting_events_keep_their_rules_and_outlive_their_bucket(store, s3, bucket_names, hook):
+    bucket = bucket_names()
+    s3.create_bucket(Bucket=bucket)
+    hook.answer = lambda body: 200 if b"TestEvent" in body else 503
+    for turn, rules in enumerate([[], [queue(hook.arn, prefix="a")], [], [queue(hook.arn, prefix="b")]]):
+        notify(s3, bucket, *rules)
+        for key in (f"a{turn}", f"b{turn}"):
+            s3.put_object(Bucket=bucket, Key=key)
+            s3.delete_object(Bucket=bucket, Key=key)
+    store.admin.command("job", "run", "events", "--wait")
+    s3.delete_bucket(Bucket=bucket)
+    assert [(line["bucket"], line["bucket_deleted"]) for line in backlogs(store, hook.name)] == [(bucket, True)]
+    with Webhook() as moved:
+        store.admin.command("target", "set", hook.name, "--webhook", moved.url)
+        wait_until(lambda: not backlogs(store, hook.name), "the reader is removed")
+        assert moved.histories() == {"a1": [PUT, DELETE], "b3": [PUT, DELETE]}
+
+
+def test_an_account_reaches_only_its_own_targets_and_allowed_networks(store, tenant, hook):
+    for destination in (hook.arn, f"NS:{hook.url}"):
+        with refused(400, "InvalidArgument"):
+            notify(tenant.s3, tenant.bucket, queue(destination))
+    assert hook.paths == []
+    store.admin.command("target", "set", hook.name, "--account", tenant.account.account_id)
+    notify(tenant.s3, tenant.bucket, queue(hook.arn))
+    store.admin.command("target", "set", hook.name, "--account", "root")
+    tenant.s3.put_object(Bucket=tenant.bucket, Key="k")
+    wait_until_drained(store, hook.name)
+    assert (hook.records(), backlogs(store, hook.name)[0]["drops_events"]) == ([], True)
+
+    notify(tenant.s3, tenant.bucket, queue(f"NS:{hook.url}"), SkipDestinationValidation=True)
+    tenant.s3.put_object(Bucket=tenant.bucket, Key="k")
+    [held] = held_events(store, "NS:")
+    assert ("outbound-allow" in held["reason"], hook.records()) == (True, [])
+    notify(tenant.s3, tenant.bucket)
+    store.admin.command("target", "skip", "NS:", held["id"])
+
+
+def test_a_cut_feed_counts_its_lost_events_and_goes_on(server):
+    s3 = server.s3()
+    s3.create_bucket(Bucket="flooded")
+    with Webhook() as hook, ThreadPoolExecutor(8) as pool:
+        notify(s3, "flooded", queue(hook.add_to(server).arn))
+        hook.answer = lambda _: 503
+        list(pool.map(lambda number: s3.put_object(Bucket="flooded", Key=f"{number:01000}"), range(70)))
+        lost = wait_until(lambda: backlogs(server, hook.name)[0]["lost"], "the feed is cut")
+        hook.answer = lambda _: 200
+        wait_until_drained(server, hook.name)
+        assert lost["changes"] + len(hook.records()) == 70
+        assert lost["from"] <= lost["to"] <= max(record["eventTime"] for record in hook.records())
+        server.admin.command("job", "run", "events", "--wait", check=False)
+        assert counter(server, f'cairn_events_lost_changes{{target="{hook.name}"}}') == lost["changes"]
+        assert f"up to {lost['changes']} events" in server.admin.command("status").stdout.decode()
+
+
+def test_the_recipe_for_a_webhook_works(server, tmp_path):
+    server.s3().create_bucket(Bucket="photos")
+    (tmp_path / "token.txt").write_text("secret\n")
+    (tmp_path / "cat.jpg").write_text("cat")
+    with Webhook() as hook:
+        environment = {**admin_environment(server), **server.environment(AWS_ENDPOINT_URL=server.endpoint)}
+        replace = {"https://hooks.example.com/s3": hook.url}
+        manual.run("Send events to a webhook", "target add", replace, environment, cwd=tmp_path)
+        assert hook.histories(1) == {"cat.jpg": [PUT]}

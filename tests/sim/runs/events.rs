@@ -1,0 +1,214 @@
+//! N1 and N2: every acknowledged write gets its event, and the events of a key first arrive in order. Replicators and
+//! leaders crash, and the webhook refuses, hangs and loses its answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cairn_admin::target::{AddTarget, TargetSettings};
+use cairn_catalog::rows::ReaderKind;
+use cairn_runtime::net::BoxStream;
+use cairn_runtime::sim::seeds;
+use cairn_runtime::{Context, OnExit};
+use cairn_types::ShardId;
+use cairn_types::planted::Bug;
+use futures::future::{join, join_all};
+use http::Method;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+
+use super::{BUCKET, Fixture, body, simulate_on, sleep, status_of};
+use crate::client::S3Request;
+use crate::cluster::{Shape, deadline};
+
+const SHAPE: Shape = Shape { data_shards: 1, replicators: 2, ..Shape::UNHEALED };
+const RULE: &str =
+    "<QueueConfiguration><Queue>arn:aws:sqs:::hook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration>";
+
+/// A key, and the size that tells the key's writes apart.
+type Write = (String, u64);
+
+#[derive(Default)]
+struct Webhook {
+    is_faulty: bool,
+    taken: BTreeSet<Write>,
+    /// The sequencer and the size of each key's events, in the order of their first arrival.
+    arrivals: BTreeMap<String, Vec<(String, u64)>>,
+}
+
+async fn serve(webhook: Arc<Mutex<Webhook>>, stream: BoxStream) -> io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    loop {
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            if stream.read_line(&mut head).await? == 0 {
+                return Ok(());
+            }
+        }
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let mut message = vec![0; length.expect("an event has a length")];
+        stream.read_exact(&mut message).await?;
+        let fate = webhook.lock().is_faulty.then(|| Context::current().entropy.below(60));
+        match fate {
+            Some(0..6) => stream.write_all(b"HTTP/1.1 500 No\r\ncontent-length: 0\r\n\r\n").await?,
+            Some(6) => {
+                sleep(12).await;
+                webhook.lock().take(&message);
+                return Ok(());
+            }
+            _ => {
+                webhook.lock().take(&message);
+                stream.write_all(b"HTTP/1.1 204 Yes\r\n\r\n").await?;
+            }
+        }
+    }
+}
+
+impl Webhook {
+    fn take(&mut self, message: &[u8]) {
+        let message: Value = serde_json::from_slice(message).expect("an event is JSON");
+        let object = &message["Records"][0]["s3"]["object"];
+        if let (Some(key), Some(size)) = (object["key"].as_str(), object["size"].as_u64())
+            && self.taken.insert((key.to_owned(), size))
+        {
+            self.arrivals.entry(key.to_owned()).or_default().push((object["sequencer"].to_string(), size));
+        }
+    }
+
+    fn check(&self, acknowledged: &BTreeSet<Write>) {
+        for (key, arrivals) in &self.arrivals {
+            let sizes =
+                arrivals.iter().map(|(_, size)| *size).filter(|size| acknowledged.contains(&(key.clone(), *size)));
+            assert!(arrivals.is_sorted_by(|one, next| one.0 < next.0) && sizes.is_sorted(), "N2: {key}: {arrivals:?}");
+        }
+        let missing: Vec<_> = acknowledged.difference(&self.taken).collect();
+        assert!(missing.is_empty(), "N1: writes without an event: {missing:?}");
+    }
+}
+
+impl Fixture {
+    async fn start_webhook(&self) -> Arc<Mutex<Webhook>> {
+        let (host, webhook) = (self.cluster.world.add_node("webhook"), Arc::default());
+        let (context, address) = (host.context(), SocketAddr::new(host.address(), 8_080));
+        let listener = context.net.listen(address).await.expect("the address is free");
+        let (tasks, shared) = (context.tasks.clone(), Arc::clone(&webhook));
+        context.tasks.spawn("webhook", OnExit::Ignore, async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tasks.spawn("webhook connection", OnExit::Ignore, serve(Arc::clone(&shared), stream));
+            }
+        });
+        let (kind, endpoint) = (Some("webhook".to_owned()), Some(format!("http://{address}/")));
+        let settings = TargetSettings { kind, endpoint, ..TargetSettings::default() };
+        self.cluster.admin(&AddTarget { name: "hook".into(), settings }).await.expect("the target is valid");
+        webhook
+    }
+
+    async fn set_notification_rules(&self, rules: &str) {
+        let document = format!("<NotificationConfiguration>{rules}</NotificationConfiguration>");
+        let request = S3Request::bucket(Method::PUT, BUCKET).query("notification").body(document.into());
+        assert_eq!(status_of(self.s3.send(0, request).await), 200);
+    }
+
+    /// Writes one key again and again, and returns the acknowledged writes.
+    async fn keep_writing(&self, number: usize) -> Vec<Write> {
+        let (key, mut acknowledged) = (format!("key-{number}"), Vec::new());
+        for size in 0..20 {
+            if self.s3.put((number + size) % 2, BUCKET, &key, body(1, size)).await.is_ok_and(|put| put.is_success()) {
+                acknowledged.push((key.clone(), size as u64));
+            }
+            pause_up_to(1_500).await;
+        }
+        acknowledged
+    }
+
+    async fn crash_replicators_and_a_leader(&self) {
+        for turn in 0..4 {
+            pause_up_to(5_000).await;
+            let victim = match turn {
+                2 => self.cluster.metadata_machine(self.cluster.leader(ShardId(1)).await).clone(),
+                _ => self.cluster.replicator(turn % 2).clone(),
+            };
+            victim.crash().await;
+            pause_up_to(3_000).await;
+            victim.start().await;
+        }
+    }
+
+    async fn has_reader(&self, kind: ReaderKind) -> bool {
+        self.cluster.catalog.has_reader(kind, ShardId(1), deadline()).await.expect("the shard answers")
+    }
+}
+
+async fn pause_up_to(millis: u64) {
+    let context = Context::current();
+    context.clock.sleep(Duration::from_millis(context.entropy.below(millis))).await;
+}
+
+fn deliver_under_faults(seed: u64) {
+    simulate_on(SHAPE, seed, |fixture| async move {
+        let webhook = fixture.start_webhook().await;
+        fixture.set_notification_rules(RULE).await;
+        webhook.lock().is_faulty = true;
+        let writers = join_all((0..12).map(|number| fixture.keep_writing(number)));
+        let (writes, ()) = Box::pin(join(writers, fixture.crash_replicators_and_a_leader())).await;
+        // The backlog outlasts the rule. The reader goes when its last event is delivered.
+        fixture.set_notification_rules("").await;
+        assert_eq!(status_of(fixture.s3.put(1, BUCKET, "late", body(1, 1)).await), 200);
+        webhook.lock().is_faulty = false;
+        let end = deadline();
+        while fixture.has_reader(ReaderKind::Notification).await {
+            assert!(Context::current().clock.now() < end, "seed {seed}: the backlog does not drain");
+            sleep(1).await;
+        }
+        let (webhook, acknowledged) = (webhook.lock(), BTreeSet::from_iter(writes.concat()));
+        webhook.check(&acknowledged);
+        assert!(acknowledged.len() > 200 && !webhook.arrivals.contains_key("late"));
+    });
+}
+
+#[test]
+fn every_write_gets_its_event_in_order() {
+    for seed in seeds(1..9) {
+        println!("seed {seed}");
+        deliver_under_faults(seed);
+    }
+}
+
+#[test]
+fn detects_a_cursor_that_is_stored_before_the_delivery() {
+    Bug::CursorBeforeEvent.assert_found_by(|| (1..5).for_each(deliver_under_faults), "N1");
+}
+
+#[test]
+fn detects_a_retry_that_is_overtaken() {
+    Bug::RetryOvertaken.assert_found_by(|| (1..5).for_each(deliver_under_faults), "N2");
+}
+
+#[test]
+fn detects_a_write_that_is_missed_just_after_its_rule() {
+    Bug::EventMissedAfterRule.assert_found_by(|| deliver_under_faults(1), "N1");
+}
+
+#[test]
+fn the_reader_of_a_watch_outlives_its_watcher_and_its_gateway_by_a_minute() {
+    simulate_on(Shape { replicators: 0, ..SHAPE }, 2801, |fixture| async move {
+        let watch = |gateway| {
+            let request = S3Request::bucket(Method::GET, BUCKET).query("events=s3%3AObjectCreated%3APut");
+            fixture.s3.send(gateway, request)
+        };
+        let watchers = Box::pin(join_all([0, 0, 1].map(watch)));
+        assert!(Context::current().clock.within(Duration::from_secs(3), watchers).await.is_err());
+        fixture.cluster.gateways[1].kill().await;
+        assert_eq!(status_of(fixture.s3.put(0, BUCKET, "key", body(1, 1)).await), 200);
+        sleep(50).await;
+        assert_eq!(
+            fixture.cluster.catalog.readers_of_kind(ReaderKind::Watch, None, deadline()).await.unwrap().len(),
+            2
+        );
+        sleep(25).await;
+        assert!(!fixture.has_reader(ReaderKind::Watch).await);
+    });
+}
