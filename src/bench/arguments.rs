@@ -44,6 +44,8 @@ pub(crate) enum BenchCommand {
     Tls(TlsArguments),
     /// Measure the cost of session tokens, groups and transit keys.
     Identity(IdentityArguments),
+    /// Measure the cost, the lag and the backlog of events.
+    Events(EventsArguments),
     /// Measure the best rates of this machine's cores and disk.
     Floor(FloorArguments),
 }
@@ -216,6 +218,15 @@ pub(crate) struct TlsArguments {
     /// Seconds for each of the 16 rows.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) seconds: u64,
+}
+
+#[derive(Args)]
+pub(crate) struct EventsArguments {
+    #[command(flatten)]
+    pub(crate) comparison: IdentityArguments,
+    /// Waiting events while the memory is measured.
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(100..))]
+    pub(crate) backlog: u64,
 }
 
 /// Measure the cost of session tokens, groups and transit keys.

@@ -28,6 +28,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Lifecycle(arguments) => crate::lifecycle::run(&arguments),
         BenchCommand::Logs(arguments) => crate::logs::run(&arguments),
         BenchCommand::Tenants(arguments) => crate::tenants::run(&arguments),
+        BenchCommand::Events(arguments) => crate::events::run(&arguments),
         BenchCommand::Delays(arguments) => crate::delays::run(&arguments),
         BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),
         BenchCommand::Identity(arguments) => crate::identity::run(&arguments),

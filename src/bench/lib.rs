@@ -22,6 +22,7 @@ mod command;
 mod connection;
 mod delays;
 mod drive;
+mod events;
 #[cfg(test)]
 mod fake_server;
 mod figure;

@@ -34,6 +34,7 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "lifecycle", &directory, &[])?;
     measure(&binary, "logs", &directory, &[])?;
     measure(&binary, "tenants", &directory, &[])?;
+    measure(&binary, "events", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
     measure(&binary, "identity", &directory, &[])?;
     let without_tls = binary_without_tls(places, &binary)?.display().to_string();

@@ -13,7 +13,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use cairn_types::{KIB, MIB};
 
-use self::regions::Regions;
+pub(crate) use self::regions::Regions;
 use self::rows::{BacklogPlan, Bench};
 use crate::arguments::ReplicationArguments;
 use crate::size::ByteSize;

@@ -24,14 +24,14 @@ const DESTINATION: &str = "destination";
 /// Pause between two polls of the status. Each poll starts a process, which takes CPU time from the servers.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) struct Regions {
-    pub(super) source: ServerProcess,
+pub(crate) struct Regions {
+    pub(crate) source: ServerProcess,
     pub(super) destination: ServerProcess,
 }
 
 impl Regions {
     /// Starts two servers below `directory`, and links them.
-    pub(super) fn start(binary: &Path, directory: &Path) -> Result<Self> {
+    pub(crate) fn start(binary: &Path, directory: &Path) -> Result<Self> {
         #[derive(Deserialize)]
         struct Invitation {
             token: String,
@@ -50,7 +50,7 @@ impl Regions {
     }
 
     /// Creates the bucket `load.name` on the source server, and turns on its replication to the destination.
-    pub(super) fn replicate(&self, load: &Load) -> Result<Route<'_>> {
+    pub(crate) fn replicate(&self, load: &Load) -> Result<Route<'_>> {
         let target = |server: &ServerProcess| BenchTarget { bucket: load.name.clone(), ..server.target() };
         let route =
             Route { server: &self.source, source: target(&self.source), destination: target(&self.destination) };
@@ -72,10 +72,10 @@ impl Regions {
 }
 
 /// A bucket of the source, and its copy in the destination.
-pub(super) struct Route<'a> {
+pub(crate) struct Route<'a> {
     /// The server that holds the source bucket.
     server: &'a ServerProcess,
-    pub(super) source: BenchTarget,
+    pub(crate) source: BenchTarget,
     pub(super) destination: BenchTarget,
 }
 
@@ -96,9 +96,9 @@ pub(super) struct Compared {
 }
 
 /// The time at which a version was written in the source, and the time at which its replica arrived.
-pub(super) struct Arrival {
-    pub(super) written: UnixMillis,
-    pub(super) arrived: UnixMillis,
+pub(crate) struct Arrival {
+    pub(crate) written: UnixMillis,
+    pub(crate) arrived: UnixMillis,
 }
 
 impl Route<'_> {
@@ -118,7 +118,7 @@ impl Route<'_> {
     }
 
     /// Waits until every change is delivered.
-    pub(super) fn wait_in_step(&self) -> Result<()> {
+    pub(crate) fn wait_in_step(&self) -> Result<()> {
         let start = Instant::now();
         loop {
             let Status { state, reason, lag_versions } = self.status()?;
@@ -157,7 +157,7 @@ impl Route<'_> {
 
     /// Returns two times for each object of the load: when it was written, and when its replica arrived. A missing
     /// replica is an error.
-    pub(super) fn arrivals(&self, load: &Load) -> Result<Vec<Arrival>> {
+    pub(crate) fn arrivals(&self, load: &Load) -> Result<Vec<Arrival>> {
         run_request(load, &self.destination, async |worker| {
             let mut arrivals = Vec::new();
             for number in 0..load.keys.made() {
