@@ -12,6 +12,7 @@ mod acl;
 mod bucket;
 mod checksum;
 mod object;
+pub mod select;
 mod storage_class;
 
 pub use acl::{CannedAcl, Grant, Grantee, Group, Permission};

@@ -1,0 +1,292 @@
+//! Reads CSV. All records pass through the same two buffers, so nothing is allocated for a record or a field.
+
+use std::ops::Range;
+
+use cairn_types::s3::select::{CsvHeader, CsvInput};
+use csv_core::{ReadRecordResult, ReaderBuilder, Terminator};
+
+use super::text::{Text, not_utf8, utf8};
+use super::{Record, VisitField, find_column};
+use crate::error::{Fault, Result, SelectError, excerpt};
+use crate::execution::Execution;
+use crate::host::Room;
+use crate::limits::{BUFFER_BYTES, FIELDS_MAX, RECORD_BYTES_MAX};
+use crate::sql::Name;
+use crate::value::Value;
+
+pub(super) fn scan(text: Text<'_>, format: &CsvInput, range: Range<u64>, execution: &mut Execution<'_>) -> Result<()> {
+    let job = text.job;
+    let is_partial = range.start > 0 || range.end < job.host.object_size();
+    let mut reader = Reader::new(text, format)?;
+    let (mut names, names_room) = (Vec::new(), job.room(0)?);
+    if format.header != CsvHeader::None {
+        let Some(first) = reader.record_before(u64::MAX)? else { return Ok(()) };
+        if format.header == CsvHeader::Use {
+            names_room.grow_to(first.text.len() + first.ends.len() * size_of::<(String, &str)>())?;
+            names = (0..first.ends.len()).map(|index| first.get(index).map(str::to_owned)).collect::<Result<_>>()?;
+        }
+    }
+    let header: Vec<&str> = names.iter().map(String::as_str).collect();
+    let positions = execution.query.columns.iter().map(|column| position_of(&column.name, &header));
+    let positions = positions.collect::<Result<Vec<_>>>()?;
+    reader.skip_to(range.start)?;
+    let delimiter = reader.record.text;
+    while execution.wants_more()
+        && let Some(fields) = reader.record_before(range.end)?
+    {
+        // The query of another range would take the second line of this record for a record.
+        if is_partial && fields.gap == 0 && (0..fields.ends.len()).any(|index| fields.contains(index, delimiter)) {
+            return Err(Fault::Csv.because("A quoted field has a record delimiter. Query this file without ScanRange."));
+        }
+        execution.take(&Row { fields, header: &header, positions: &positions })?;
+    }
+    Ok(())
+}
+
+fn position_of(name: &Name, header: &[&str]) -> Result<usize> {
+    find_column(name, header)?.ok_or_else(|| {
+        let advice = match header {
+            [] => "Names need FileHeaderInfo USE, positions begin at _1, and text stands in single quotes.".into(),
+            [only] => format!("The header has only the column {}. Check FieldDelimiter.", excerpt(only)),
+            _ => format!("The header is {}.", excerpt(&header.join(","))),
+        };
+        Fault::UnknownColumn.because(format!("The column {} does not exist. {advice}", excerpt(&name.text)))
+    })
+}
+
+struct Fields<'a> {
+    text: &'a str,
+    ends: &'a [usize],
+    /// Bytes between two fields: 1 if `text` still has its delimiters, otherwise 0.
+    gap: usize,
+}
+
+impl Fields<'_> {
+    fn get(&self, index: usize) -> Result<&str> {
+        let start = index.checked_sub(1).map_or(0, |before| self.ends[before] + self.gap);
+        self.text.get(start..self.ends[index]).ok_or_else(not_utf8)
+    }
+
+    fn contains(&self, index: usize, text: &str) -> bool {
+        self.get(index).is_ok_and(|field| field.contains(text))
+    }
+}
+
+struct Row<'a> {
+    fields: Fields<'a>,
+    header: &'a [&'a str],
+    /// The field for each slot.
+    positions: &'a [usize],
+}
+
+impl Record for Row<'_> {
+    fn column(&self, slot: usize) -> Result<Value<'_>> {
+        let index = self.positions[slot];
+        Ok(if index < self.fields.ends.len() { Value::Text(self.fields.get(index)?.into()) } else { Value::Missing })
+    }
+
+    fn for_each_field(&self, visit: VisitField<'_>) -> Result<()> {
+        (0..self.fields.ends.len()).try_for_each(|index| {
+            let name = self.header.get(index).copied().filter(|name| !name.is_empty());
+            visit(name, Value::Text(self.fields.get(index)?.into()))
+        })
+    }
+}
+
+/// `csv_core` knows only delimiters of one byte. For a longer one it gets a stand-in, a byte that UTF-8 never uses.
+#[derive(Clone, Copy)]
+struct Delimiter<'a> {
+    text: &'a str,
+    byte: u8,
+}
+
+const FIELD_STAND_IN: u8 = 0xFE;
+const RECORD_STAND_IN: u8 = 0xFF;
+
+impl<'a> Delimiter<'a> {
+    fn new(text: &'a str, stand_in: u8) -> Self {
+        Self { text, byte: if let [byte] = text.as_bytes() { *byte } else { stand_in } }
+    }
+}
+
+struct Reader<'a> {
+    text: Text<'a>,
+    format: &'a CsvInput,
+    field: Delimiter<'a>,
+    record: Delimiter<'a>,
+    /// A second byte that ends a record: CR in a file of lines.
+    other_end: u8,
+    splitter: Splitter<'a>,
+}
+
+impl<'a> Reader<'a> {
+    fn new(text: Text<'a>, format: &'a CsvInput) -> Result<Self> {
+        let dialect = &format.dialect;
+        let has_lines = matches!(dialect.record_delimiter.as_str(), "\n" | "\r\n");
+        let field = Delimiter::new(&dialect.field_delimiter, FIELD_STAND_IN);
+        let record = Delimiter::new(if has_lines { "\n" } else { &dialect.record_delimiter }, RECORD_STAND_IN);
+        let core = ReaderBuilder::new()
+            .delimiter(field.byte)
+            .terminator(if has_lines { Terminator::CRLF } else { Terminator::Any(record.byte) })
+            .quoting(dialect.quote.is_some())
+            .quote(dialect.quote.unwrap_or_default())
+            .escape(dialect.escape.filter(|_| dialect.escape != dialect.quote))
+            .build();
+        let (bytes, ends) = (vec![0; BUFFER_BYTES], vec![0; FIELDS_MAX + 1]);
+        let mut splitter = Splitter { core, bytes, ends, length: 0, count: 0, room: text.job.room(0)? };
+        // `csv_core` drops a byte order mark from its first input, which may be any record here. Give it an empty line.
+        splitter.feed(&[record.byte])?;
+        Ok(Self { text, format, field, record, other_end: if has_lines { b'\r' } else { record.byte }, splitter })
+    }
+
+    /// Skips the records that begin before `offset`.
+    fn skip_to(&mut self, offset: u64) -> Result<()> {
+        if offset <= self.text.position {
+            return Ok(());
+        }
+        self.text.seek(offset.saturating_sub(self.record.text.len() as u64));
+        self.skip_line()
+    }
+
+    fn skip_line(&mut self) -> Result<()> {
+        let ends = [self.record.text.as_bytes()[0], self.other_end];
+        while self.text.skip_until(|byte| ends.contains(&byte))?.is_some() && !self.take_line_end()? {
+            self.text.consume(1);
+        }
+        Ok(())
+    }
+
+    fn take_line_end(&mut self) -> Result<bool> {
+        let length = if self.text.is_at(self.record.text.as_bytes())? {
+            self.record.text.len()
+        } else {
+            usize::from(self.other_end == b'\r' && self.text.is_at(b"\r")?)
+        };
+        self.text.consume(length);
+        Ok(length > 0)
+    }
+
+    /// Returns the next record, if it begins before the offset `end`. Skips empty lines and comments.
+    fn record_before(&mut self, end: u64) -> Result<Option<Fields<'_>>> {
+        loop {
+            if self.text.position >= end || self.text.peek(1)?.is_empty() {
+                return Ok(None);
+            }
+            if self.take_line_end()? {
+                continue;
+            }
+            if !self.text.is_at(self.format.comment.as_bytes())? {
+                break;
+            }
+            self.skip_line()?;
+        }
+        let is_plain = self.has_short_delimiters() && self.read_plain()?;
+        if !is_plain {
+            self.read_any()?;
+        }
+        let Splitter { bytes, ends, length, count, .. } = &self.splitter;
+        Ok(Some(Fields { text: utf8(&bytes[..*length])?, ends: &ends[..*count], gap: is_plain.into() }))
+    }
+
+    fn has_short_delimiters(&self) -> bool {
+        self.field.text.len() == 1 && self.record.text.len() == 1
+    }
+
+    /// Reads the usual record, which is short, has no quote and lies wholly in the window. Returns false for others.
+    fn read_plain(&mut self) -> Result<bool> {
+        let (bytes, quote) = (self.text.peek(1)?, self.format.dialect.quote);
+        let stop = memchr::memchr3(self.record.byte, self.other_end, quote.unwrap_or(self.other_end), bytes);
+        let Some(length) = stop.filter(|stop| *stop < FIELDS_MAX && Some(bytes[*stop]) != quote) else {
+            return Ok(false);
+        };
+        self.splitter.split_plain(&bytes[..length], self.field.byte);
+        self.text.consume(length + 1);
+        Ok(true)
+    }
+
+    fn read_any(&mut self) -> Result<()> {
+        (self.splitter.length, self.splitter.count) = (0, 0);
+        let has_short_delimiters = self.has_short_delimiters();
+        loop {
+            let bytes = self.text.peek(self.field.text.len().max(self.record.text.len()))?;
+            if bytes.is_empty() {
+                let is_closed = self.splitter.feed(&[self.record.byte])?.ends_record;
+                return if is_closed { Ok(()) } else { Err(Fault::Csv.because("A quoted field is not closed.")) };
+            }
+            let fed = if has_short_delimiters {
+                self.splitter.feed(bytes)?
+            } else {
+                self.splitter.feed_one(bytes, [self.record, self.field])?
+            };
+            self.text.consume(fed.bytes);
+            if fed.ends_record {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Collects the fields of one record: `length` of the `bytes`, and `count` of the `ends`.
+struct Splitter<'a> {
+    core: csv_core::Reader,
+    bytes: Vec<u8>,
+    ends: Vec<usize>,
+    length: usize,
+    count: usize,
+    room: Room<'a>,
+}
+
+struct Fed {
+    bytes: usize,
+    ends_record: bool,
+}
+
+impl Splitter<'_> {
+    fn split_plain(&mut self, line: &[u8], delimiter: u8) {
+        self.bytes[..line.len()].copy_from_slice(line);
+        let mut count = 0;
+        for end in memchr::memchr_iter(delimiter, line).chain([line.len()]) {
+            self.ends[count] = end;
+            count += 1;
+        }
+        (self.length, self.count) = (line.len(), count);
+    }
+
+    /// Takes all of `input`, or its bytes up to the end of the record.
+    fn feed(&mut self, input: &[u8]) -> Result<Fed> {
+        let needed = self.length + input.len();
+        if needed > self.bytes.len() {
+            self.room.grow_to(needed)?;
+            self.bytes.resize(needed, 0);
+        }
+        let (result, bytes, written, ended) =
+            self.core.read_record(input, &mut self.bytes[self.length..], &mut self.ends[self.count..]);
+        self.length += written;
+        self.count += ended;
+        if self.length > RECORD_BYTES_MAX {
+            return Err(SelectError::record_too_large());
+        }
+        if self.count > FIELDS_MAX {
+            return Err(Fault::Csv.because(format!("There are more than {FIELDS_MAX} fields. Check RecordDelimiter.")));
+        }
+        Ok(Fed { bytes, ends_record: result == ReadRecordResult::Record })
+    }
+
+    /// Takes one delimiter or one other byte.
+    fn feed_one(&mut self, input: &[u8], delimiters: [Delimiter<'_>; 2]) -> Result<Fed> {
+        let found = delimiters.iter().filter(|delimiter| input.starts_with(delimiter.text.as_bytes()));
+        let Some(delimiter) = found.max_by_key(|delimiter| delimiter.text.len()) else {
+            return if input[0] >= FIELD_STAND_IN { Err(not_utf8()) } else { self.feed(&input[..1]) };
+        };
+        let start = self.length;
+        let fed = self.feed(&[delimiter.byte])?;
+        if self.length > start {
+            // The delimiter is inside quotes, so it is part of the field.
+            for _ in 1..delimiter.text.len() {
+                self.feed(&[delimiter.byte])?;
+            }
+            self.bytes[start..self.length].copy_from_slice(delimiter.text.as_bytes());
+        }
+        Ok(Fed { bytes: delimiter.text.len(), ..fed })
+    }
+}

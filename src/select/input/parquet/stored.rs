@@ -1,0 +1,73 @@
+//! Turns the physical values of Parquet into values of SQL.
+
+use parquet::data_type::{ByteArray, Int96};
+use time::OffsetDateTime;
+
+use super::schema::Meaning;
+use crate::error::{Fault, Result, SelectError};
+use crate::limits::RECORD_BYTES_MAX;
+use crate::value::{Number, Value, timestamp};
+
+const DAY_NANOSECONDS: i64 = 86_400_000_000_000;
+const JULIAN_DAY_OF_1970: i128 = 2_440_588;
+
+pub(super) enum Stored {
+    Bool(bool),
+    Int32(i32),
+    Int64(i64),
+    /// The timestamp of Hive and Spark: nanoseconds of the day, and the Julian day.
+    Int96(Int96),
+    Float(f32),
+    Double(f64),
+    Bytes(ByteArray),
+}
+
+impl Stored {
+    pub(super) fn into_value(self, meaning: Meaning) -> Result<Value<'static>> {
+        let value = match self {
+            Self::Bool(value) => Some(Value::Bool(value)),
+            Self::Int32(value) if meaning == Meaning::Unsigned => Some(Value::integer(value.cast_unsigned().into())),
+            Self::Int32(value) => of_integer(value.into(), meaning),
+            Self::Int64(value) => of_integer(value, meaning),
+            Self::Int96(value) => {
+                let [low, high, day] = [0, 1, 2].map(|index| i128::from(value.data()[index]));
+                let nanoseconds = (day - JULIAN_DAY_OF_1970) * i128::from(DAY_NANOSECONDS) + (high << 32) + low;
+                OffsetDateTime::from_unix_timestamp_nanos(nanoseconds).ok().map(Value::Timestamp)
+            }
+            // By way of the text, 0.1 stays 0.1 and does not become 0.10000000149.
+            Self::Float(value) => value.to_string().parse().ok().map(|value| Value::Number(Number::Float(value))),
+            Self::Double(value) => Some(Value::Number(Number::Float(value))),
+            Self::Bytes(bytes) if bytes.len() > RECORD_BYTES_MAX => return Err(SelectError::record_too_large()),
+            Self::Bytes(bytes) => of_bytes(bytes.data(), meaning),
+        };
+        value.ok_or_else(|| Fault::Cast.because("A year has more than 4 digits, or a decimal more than 38."))
+    }
+}
+
+fn of_integer(value: i64, meaning: Meaning) -> Option<Value<'static>> {
+    let moment = |unit: i64| OffsetDateTime::from_unix_timestamp_nanos(i128::from(value) * i128::from(unit)).ok();
+    Some(match meaning {
+        Meaning::Unsigned if value < 0 => Value::Number(Number::scaled(value.cast_unsigned().into(), 0)),
+        Meaning::Decimal { scale } => Value::Number(Number::scaled(value.into(), scale as i64)),
+        Meaning::Date => Value::Text(moment(DAY_NANOSECONDS)?.date().to_string().into()),
+        Meaning::Time { unit } => Value::Text(timestamp::time_text(moment(unit)?.time()).into()),
+        Meaning::Timestamp { unit } => Value::Timestamp(moment(unit)?),
+        _ => Value::integer(value),
+    })
+}
+
+fn of_bytes(bytes: &[u8], meaning: Meaning) -> Option<Value<'static>> {
+    let text = match meaning {
+        Meaning::Decimal { scale } => {
+            let sign = -i128::from(bytes.first().is_some_and(|byte| *byte >= 0x80));
+            let mantissa =
+                bytes.iter().try_fold(sign, |high, byte| Some(high.checked_mul(256)? | i128::from(*byte)))?;
+            return Some(Value::Number(Number::scaled(mantissa, scale as i64)));
+        }
+        Meaning::Uuid if bytes.len() == 16 => {
+            [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| hex::encode(&bytes[group])).join("-")
+        }
+        _ => std::str::from_utf8(bytes).map_or_else(|_| hex::encode(bytes), str::to_owned),
+    };
+    Some(Value::Text(text.into()))
+}
