@@ -324,6 +324,12 @@ const KEYS: &[Key] = &[
         "memory for unpacking archives, up to 4 KiB for each file in them; one account may use half of this memory",
     ),
     one(
+        "select-memory",
+        S3,
+        "size, 8MiB or more",
+        "memory for the queries of S3 Select, at least 1 MiB for each; when it is full, further queries get SlowDown",
+    ),
+    one(
         "metadata-memory",
         MEMBERS,
         "size, 16MiB or more",

@@ -472,6 +472,7 @@ impl<'a> Reader<'a> {
             connection_buffer_bytes: self.memory.connection_buffer_bytes(),
             document_memory_bytes: self.memory.bytes(Part::Documents),
             archive_memory_bytes: self.memory.bytes(Part::Archives),
+            select_memory_bytes: self.memory.bytes(Part::Select),
         })
     }
 

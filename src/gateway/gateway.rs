@@ -37,6 +37,7 @@ use crate::metrics::Metrics;
 use crate::pipeline::{HttpDate, MinioPages, answer, answer_visitor};
 use crate::renames::Renames;
 use crate::request::{AnswerMemory, DocumentMemory, RequestIdSource};
+use crate::select_memory::SelectMemory;
 use crate::settings::GatewaySettings;
 
 /// Serves S3 on any number of listeners. Clones are cheap and share all state.
@@ -53,6 +54,7 @@ struct Core {
     documents: DocumentMemory,
     answers: AnswerMemory,
     archive_memory: ArchiveMemory,
+    select_memory: Arc<SelectMemory>,
     minio_pages: OnceLock<Box<dyn MinioPages>>,
     request_ids: RequestIdSource,
     date: HttpDate,
@@ -81,6 +83,7 @@ impl Gateway {
             answers: AnswerMemory::new(&context.clock, settings.limits.document_memory_bytes),
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
             archive_memory: ArchiveMemory::new(settings.limits.archive_memory_bytes),
+            select_memory: SelectMemory::new(settings.limits.select_memory_bytes),
             minio_pages: OnceLock::new(),
             request_ids: RequestIdSource::new(&context.entropy),
             date: HttpDate::default(),
@@ -280,6 +283,10 @@ impl Gateway {
 
     pub(crate) fn archive_memory(&self) -> &ArchiveMemory {
         &self.0.archive_memory
+    }
+
+    pub(crate) fn select_memory(&self) -> &Arc<SelectMemory> {
+        &self.0.select_memory
     }
 
     pub(crate) fn minio_pages(&self) -> Option<&dyn MinioPages> {

@@ -43,6 +43,7 @@ mod operations;
 mod pipeline;
 mod renames;
 mod request;
+mod select_memory;
 mod settings;
 mod steps;
 

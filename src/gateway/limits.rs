@@ -61,6 +61,15 @@ pub const ARCHIVE_PUBLISHES_AT_ONCE: usize = 32;
 /// Maximum number of input bytes for one step of gzip decompression. A step also ends after about 32 KiB of output.
 pub const INFLATE_STEP_BYTES: usize = 32 * KIB as usize;
 
+/// Largest default memory for the queries of SelectObjectContent. Enough for 100 Parquet columns with usual pages.
+pub const SELECT_MEMORY_DEFAULT: u64 = 512 * MIB;
+/// Minimum memory for queries. Enough for one query over bzip2, or over records of the largest size.
+pub const SELECT_MEMORY_MIN: u64 = 8 * MIB;
+/// Maximum number of running queries. Each takes one of the 512 threads that tokio allows for blocking work.
+pub const SELECT_QUERIES_MAX: usize = 64;
+/// Interval at which a query sends `Cont` or `Progress`. Only a write that fails shows that the client has left.
+pub const SELECT_KEEP_ALIVE_EVERY: Duration = Duration::from_secs(1);
+
 /// Default memory for documents (XML or JSON request bodies), for the fields of posted forms, and for large answers.
 pub const DOCUMENT_MEMORY_DEFAULT: u64 = 144 * MIB;
 /// Minimum memory for documents. Anonymous callers get a ninth of it, which must hold the largest body of

@@ -13,7 +13,7 @@ use cairn_s3::cors::DefaultOrigins;
 use cairn_s3::limits::PUT_BYTES_MAX;
 
 use crate::access_log::AccessLog;
-use crate::limits::{ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT};
+use crate::limits::{ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, SELECT_MEMORY_DEFAULT};
 
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
@@ -37,6 +37,7 @@ pub struct ClientLimits {
     pub download_timeout: Duration,
     pub connection_buffer_bytes: usize,
     pub document_memory_bytes: u64,
+    pub select_memory_bytes: u64,
     pub archive_memory_bytes: u64,
     pub archive_bytes_max: u64,
 }
@@ -56,6 +57,7 @@ impl Default for ClientLimits {
             download_timeout: WRITE_WAIT_MAX,
             connection_buffer_bytes: READ_BUFFER_BYTES_MAX,
             document_memory_bytes: DOCUMENT_MEMORY_DEFAULT,
+            select_memory_bytes: SELECT_MEMORY_DEFAULT,
             archive_memory_bytes: ARCHIVE_MEMORY_DEFAULT,
             archive_bytes_max: PUT_BYTES_MAX,
         }

@@ -43,6 +43,7 @@ pub mod range;
 pub mod replication;
 pub mod response;
 pub mod restore;
+pub mod select;
 pub mod tagging;
 pub mod website;
 pub mod xml;

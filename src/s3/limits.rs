@@ -138,6 +138,10 @@ pub const REPLICATION_BODY_BYTES_MAX: usize = MIB as usize;
 pub const LIFECYCLE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
 /// Size of the XML or JSON body of any other configuration. The longest is a bucket's policy.
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
+/// Largest body of `SelectObjectContent`. Its query has up to 256 KiB, and XML can write a quote in six bytes.
+pub const SELECT_BODY_BYTES_MAX: usize = (6 * 256 + 8) * KIB as usize;
+/// Longest delimiter of fields or records in a query's formats: two characters of any script.
+pub const SELECT_DELIMITER_BYTES_MAX: usize = 8;
 /// Size of the URL-encoded body of a call to IAM or STS. A policy of 40 KiB fits, even if every byte is escaped.
 pub const STS_BODY_BYTES_MAX: usize = 128 * KIB as usize;
 /// Nesting of XML elements. Valid S3 documents have at most eight levels, so only malicious documents reach this limit.

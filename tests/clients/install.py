@@ -90,6 +90,8 @@ def main(parts):
     # Compiling mc would take too long for `core`.
     failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
+    if {"core", "cluster", "sdks"} & set(parts):
+        failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
     failed += install_seaweedfs() if "faults" in parts else []
     failed += install_vault() if {"core", "faults"} & set(parts) else []
     failed += install_kubernetes() if "kubernetes" in parts else []
@@ -99,12 +101,11 @@ def main(parts):
 
 
 def install_sdks():
-    """Installs the SDKs, an old boto3, DuckDB, Keycloak, OpenTofu, and MinIO with its mc. Returns error texts."""
+    """Installs the SDKs, an old boto3, Keycloak, OpenTofu, and MinIO with its mc. Returns error texts."""
     failed = install_javascript() if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
     failed += install_python_packages("requirements-old.txt", OLD_BOTO3_DIRECTORY)
-    failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
     failed += install_keycloak() if shutil.which("mvn") else []
     return failed + install_opentofu() + install_mc() + install_minio()
 

@@ -19,6 +19,7 @@ from harness.accounts import Refused as CommandRefused
 from harness.checksums import md5_base64, md5_hex
 from harness.errors import refused
 from harness.files import pattern
+from harness.queries import select
 from harness.raw_http import send
 from harness.signing import plain
 from harness.waiting import wait_until
@@ -388,6 +389,8 @@ def test_a_disabled_kms_key_is_unusable_until_it_is_enabled(s3, bucket, named_ke
     s3.put_object(**write, Body=b"readable as long as there is the key")
     assert admin.call("kms", "disable", name)["state"] == "disabled"
     wait_until(lambda: get_error_code(s3, bucket) == "KMS.DisabledException", "the key is known to be disabled")
+    with refused(400, "KMS.DisabledException"):
+        select(s3, Bucket=bucket, Key="key")
     with refused(400, "KMS.DisabledException"):
         s3.put_object(**write, Body=b"x")
     assert s3.head_object(Bucket=bucket, Key="key")["SSEKMSKeyId"] == key["arn"]

@@ -1,10 +1,12 @@
 """Tests Cairn with MinIO's real `mc`. Also tests two MinIO extensions: health checks, and keys that are excluded from
 versioning."""
 
+import gzip
 import json
 
 import pytest
 from minio import Minio, S3Error
+from minio.select import CSVInputSerialization, CSVOutputSerialization, SelectRequest
 from minio.versioningconfig import VersioningConfig
 
 from conftest import remove_bucket
@@ -50,6 +52,26 @@ def mc(store, tmp_path):
 @pytest.fixture
 def sdk(store):
     return Minio(store.host, access_key=store.access_key, secret_key=store.secret_key, secure=False)
+
+
+def test_mc_sql_queries_csv_and_json(mc, s3, bucket):
+    table = b"city,price\nOslo,12.50\nLima,7\n"
+    lines = b'{"city": "Oslo", "price": 12.5}\n{"city": "Lima", "price": 7}\n'
+    query = ["sql", "--query", "select s.city from S3Object s where s.price > 10"]
+    for key, body in {"a.csv": table, "a.csv.gz": gzip.compress(table), "a.json": lines}.items():
+        s3.put_object(Bucket=bucket, Key=key, Body=body)
+        assert json.loads(mc(*query, "--json", f"c/{bucket}/{key}")) == {"city": "Oslo"}
+    assert mc("sql", f"c/{bucket}/a.csv") == "Oslo,12.50\nLima,7\n"
+    assert mc("sql", "--csv-input", "fh=NONE", "--csv-output", "fd=;", f"c/{bucket}/a.csv").startswith("city;price\n")
+
+
+def test_the_sdk_reads_the_events_of_a_query(sdk, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="a.csv", Body=b"1,2\n")
+    formats = CSVInputSerialization(), CSVOutputSerialization()
+    request = SelectRequest("select _2 from S3Object", *formats, request_progress=True)
+    with sdk.select_object_content(bucket, "a.csv", request) as result:
+        assert b"".join(result.stream()) == b"2\n"
+        assert int(result.stats().bytes_scanned) == 4
 
 
 def test_mc_copies_mirrors_lists_and_removes(mc, bucket, tmp_path):

@@ -18,6 +18,7 @@ from harness.errors import refused
 from harness.kept_data import CUSTOMER, ENCRYPTIONS, begin_upload, complete_upload, pick
 from harness.load import body_of
 from harness.processes import root_environment
+from harness.queries import select
 from harness.sessions import new_client
 from harness.tiers import (
     TIER_KEY,
@@ -130,6 +131,7 @@ def test_moved_objects_read_as_before_and_the_tier_sees_neither_keys_nor_bytes(s
     for name, key in keys.items():
         assert site.read(name, **key) == text
         assert site.read(name, Range="bytes=65530-65540", **key) == text[65530:65541]
+        assert select(s3, source={"CSV": {}}, **at(name), **key).splitlines() == text.decode().splitlines()
     received = counter(site.server, "cairn_tier_received_bytes_total")
     assert site.read("plain", Range="bytes=70000-70000") == text[70000:70001]
     assert counter(site.server, "cairn_tier_received_bytes_total") - received == 65_536 + 16
@@ -165,6 +167,8 @@ def test_an_archived_object_is_readable_only_while_it_is_restored(site):
         with refused(403, "InvalidObjectState") as caught:
             site.read("cat")
         assert caught.value.response["StorageClass"] == COLD
+        with refused(403, "InvalidObjectState"):
+            select(s3, **at("cat"))
         with refused(403, "InvalidObjectState"):
             s3.copy_object(**at("copy"), CopySource=at("cat"))
 

@@ -73,9 +73,10 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         Operation::UploadPartCopy(_) => with_upload(prepares_object(&[CopySource])),
         Operation::CompleteMultipartUpload(_) => with_upload(creates_object(&[IfMatch, IfNoneMatch])),
 
-        Operation::GetObject(_) | Operation::HeadObject(_) | Operation::GetObjectAttributes(_) => {
-            keys(READING, &[CustomerKey])
-        }
+        Operation::GetObject(_)
+        | Operation::HeadObject(_)
+        | Operation::GetObjectAttributes(_)
+        | Operation::SelectObjectContent(_) => keys(READING, &[CustomerKey]),
         Operation::DeleteObject(_) | Operation::DeleteObjects(_) => keys(DELETION, &[IfMatch]),
         Operation::PutObjectAcl(_) => keys(&[Action::PutObjectAcl, Action::PutObjectVersionAcl], &[Acl]),
         Operation::PutObjectTagging(_) => keys(&[Action::PutObjectTagging, Action::PutObjectVersionTagging], &[Tags]),

@@ -47,6 +47,7 @@ mod put_object_retention;
 mod put_object_tagging;
 mod rename_object;
 mod restore_object;
+mod select_object_content;
 mod sts;
 mod tag_resource;
 mod untag_resource;

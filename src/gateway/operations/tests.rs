@@ -127,6 +127,8 @@ fn each_operation_needs_the_actions_that_policies_name() {
         ("DELETE", "/bkt?policy", &[], &["DeleteBucketPolicy"]),
         ("GET", "/bkt?policyStatus", &[], &["GetBucketPolicyStatus"]),
         ("GET", "/bkt/k", &[], &["GetObject"]),
+        ("POST", "/bkt/k?select&select-type=2", &[], &["GetObject"]),
+        ("POST", "/bkt/k?select&select-type=2&versionId=null", &[], &["GetObjectVersion"]),
         ("HEAD", "/bkt/k?versionId=null", &[], &["GetObjectVersion"]),
         ("DELETE", "/bkt/k", &[], &["DeleteObject"]),
         ("DELETE", "/bkt/k?versionId=null", &[], &["DeleteObjectVersion"]),

@@ -49,10 +49,13 @@ impl Metering {
             name if name.starts_with("List") => UsageCount::Lists,
             _ if bucket.is_none() => UsageCount::Others,
             name if name == "DeleteObjects" || method == Method::DELETE => UsageCount::Deletes,
-            _ if method.is_safe() => UsageCount::Reads,
+            name if name == "SelectObjectContent" || method.is_safe() => UsageCount::Reads,
             _ => UsageCount::Writes,
         };
-        let is_download = matches!(operation, Some(Operation::GetObject(_) | Operation::GetPart(_)));
+        let is_download = matches!(
+            operation,
+            Some(Operation::GetObject(_) | Operation::GetPart(_) | Operation::SelectObjectContent(_))
+        );
         Self {
             kind,
             bucket,

@@ -39,4 +39,4 @@ pub(crate) use payload::{BodyChecks, Payload, StagedBody};
 pub(crate) use refusal_log::{RefusedRequest, log_refusal, named_bucket_and_key};
 pub(crate) use request_facts::{ConditionOverrides, ConditionSource, OperationKeys, RequestFacts, UploadValues};
 pub(crate) use request_id::{RequestId, RequestIdSource};
-pub(crate) use slow::answer_slowly;
+pub(crate) use slow::{answer_slowly, log_late_refusal};

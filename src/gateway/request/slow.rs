@@ -79,7 +79,7 @@ async fn next_piece(next: NextPiece, exchange: Arc<Exchange>) -> Option<(Result<
 }
 
 /// Logs an error that occurred after status 200 was sent. Earlier errors are logged in `pipeline/serve.rs`.
-fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
+pub(crate) fn log_late_refusal(exchange: &Exchange, error: &S3Error) {
     let facts = &exchange.facts;
     Notes::keep_error(&facts.parts, error.code);
     let request = RefusedRequest {

@@ -163,6 +163,31 @@ error_codes! {
     UnresolvableGrantByEmailAddress 400 "The e-mail address you provided does not match any account on record.";
     UnsupportedMediaType 415 "The media type of the request is not supported.";
     XAmzContentSHA256Mismatch 400 "The provided 'x-amz-content-sha256' header does not match what was computed.";
+
+    // Only SelectObjectContent has these codes.
+    AmbiguousFieldName 400 "The name fits several columns.";
+    CSVParsingError 400 "The object is not valid CSV.";
+    CastFailed 400 "A value cannot be converted.";
+    EvaluatorInvalidArguments 400 "A function or an operator has an invalid argument.";
+    ExpressionTooLong 400 "The SQL expression is too long.";
+    InvalidCompressionFormat 400 "CompressionType must be NONE, GZIP or BZIP2.";
+    InvalidExpressionType 400 "ExpressionType must be SQL.";
+    InvalidFileHeaderInfo 400 "FileHeaderInfo must be NONE, IGNORE or USE.";
+    InvalidJsonType 400 "The Type of JSON must be DOCUMENT or LINES.";
+    InvalidQuoteFields 400 "QuoteFields must be ALWAYS or ASNEEDED.";
+    InvalidRequestParameter 400 "A setting of the query is invalid.";
+    InvalidTextEncoding 400 "The object is not written in UTF-8.";
+    JSONParsingError 400 "The object is not valid JSON.";
+    LikeInvalidInputs 400 "The pattern of LIKE is invalid.";
+    MissingHeaders 400 "The query names a column that the file lacks.";
+    MissingRequiredParameter 400 "The request lacks a required element.";
+    ObjectSerializationConflict 400 "InputSerialization and OutputSerialization must each name one format.";
+    OverMaxRecordSize 400 "A record is too large.";
+    ParquetParsingError 400 "The object is not valid Parquet.";
+    ParquetUnsupportedCompressionCodec 400 "The compression of a Parquet column is not supported.";
+    UnsupportedFunction 400 "The function is unknown.";
+    UnsupportedScanRangeInput 400 "ScanRange needs Parquet, or uncompressed JSON LINES, or uncompressed CSV without AllowQuotedRecordDelimiter.";
+    UnsupportedSyntax 400 "The SQL expression is invalid.";
 }
 
 impl From<ErrorKind> for S3ErrorCode {

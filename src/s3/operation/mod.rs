@@ -67,6 +67,7 @@ mod put_object_retention;
 mod put_object_tagging;
 mod rename_object;
 mod restore_object;
+mod select_object_content;
 mod sts;
 mod tag_resource;
 mod untag_resource;
@@ -138,6 +139,7 @@ macro_rules! with_operations {
             put_object_legal_hold::{PutObjectLegalHold},
             update_object_encryption::{UpdateObjectEncryption},
             restore_object::{RestoreObject, RestoreObjectOutput},
+            select_object_content::{SelectObjectContent, SelectObjectContentOutput},
             // Buckets
             create_bucket::{CreateBucket, CreateBucketConfiguration, CreateBucketOutput},
             head_bucket::{HeadBucket, HeadBucketOutput},

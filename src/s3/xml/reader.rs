@@ -16,6 +16,12 @@ use crate::limits::{XML_ATTRIBUTES_MAX, XML_DEPTH_MAX, XML_ELEMENTS_MAX, XML_TEX
 
 const BAD_REFERENCE: &str = "has an unknown entity or an invalid character reference";
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TextForm {
+    Usual,
+    Exact,
+}
+
 /// A document that is being read. Namespaces and their prefixes are ignored, and so is the case of names.
 pub(crate) struct Document<'a> {
     reader: Reader<&'a [u8]>,
@@ -71,9 +77,20 @@ impl<'a> Document<'a> {
 
     /// Returns the text of the current element and closes the element. Fails if the element has child elements.
     pub(crate) fn text(&mut self) -> Result<String, S3Error> {
+        self.text_in(TextForm::Usual)
+    }
+
+    /// Like [`Self::text`], but only the body's size limits the text, and a carriage return stays one. XML would make
+    /// it a line feed, but boto3 sends a CSV delimiter that way.
+    pub(crate) fn exact_text(&mut self) -> Result<String, S3Error> {
+        self.text_in(TextForm::Exact)
+    }
+
+    fn text_in(&mut self, form: TextForm) -> Result<String, S3Error> {
         let mut text = String::new();
         loop {
             match self.read()? {
+                Event::Text(part) if form == TextForm::Exact => text.push_str(&part),
                 Event::Text(part) => text.push_str(&part.xml10_content()),
                 Event::CData(part) => text.push_str(&part.xml10_content()),
                 Event::GeneralRef(reference) => {
@@ -93,7 +110,7 @@ impl<'a> Document<'a> {
                     return Err(self.fault("must hold only text, and must be closed"));
                 }
             }
-            if text.len() > XML_TEXT_BYTES_MAX {
+            if form == TextForm::Usual && text.len() > XML_TEXT_BYTES_MAX {
                 return Err(self.fault("has too long a text"));
             }
         }

@@ -326,6 +326,8 @@ pub(super) const LIMITS: &[(&str, &str)] = &[
     ("answer_bytes", "Memory for large answers to signed requests, until they are sent (`document-memory`)."),
     ("anonymous_answer_bytes", "Memory for large answers to anonymous requests (`document-memory`)."),
     ("archive_bytes", "Memory for archives that are being unpacked (`archive-memory`)."),
+    ("select_bytes", "Memory for the queries of S3 Select (`select-memory`)."),
+    ("select_queries", "Running queries of S3 Select."),
     ("access_log_bytes", "Memory for lines that wait for the access log (`access-log-buffer-size`)."),
     ("proposed_bytes", "Memory for metadata commands that wait to be committed (`metadata-queue-memory`)."),
     ("received_call_bytes", "Memory for the calls that a storage node is receiving (`receive-memory`)."),

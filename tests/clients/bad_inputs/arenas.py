@@ -3,6 +3,7 @@
 There are arenas for ordinary requests, object locks, policies, replication rules and lifecycle rules.
 """
 
+import gzip
 import json
 
 from harness.inventory import put_inventory
@@ -37,6 +38,20 @@ def finish(s3, arena):
     etag = s3.upload_part(**at, UploadId=upload, PartNumber=1, Body=b"f")["ETag"]
     s3.complete_multipart_upload(**at, UploadId=upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     arena.ids["finished upload"] = upload
+
+
+def fill_tables(s3, arena):
+    """Makes a bucket with files for queries. Only `table` is valid."""
+    for bucket in (arena.bucket, arena.other):
+        s3.create_bucket(Bucket=bucket)
+    files = {
+        "table": b"name,twin,twin\nAda,1,2\n",
+        "unclosed": b'name\n"Ada\n',
+        "long.gz": gzip.compress(b"x" * (2 << 20)),
+        **{encoding: "name\nZoë\n".encode(encoding) for encoding in ("latin-1", "utf-16")},
+    }
+    for key, body in files.items():
+        s3.put_object(Bucket=arena.bucket, Key=key, Body=body)
 
 
 def fill_locked(s3, arena):
@@ -118,4 +133,4 @@ def fill_lifecycle(s3, arena):
     assert put_default_class(arena.store, arena.bucket, "STANDARD_IA").status == 200
 
 
-FILL = {"plain": fill_plain, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated, "lifecycle": fill_lifecycle}
+FILL = {"plain": fill_plain, "tables": fill_tables, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated, "lifecycle": fill_lifecycle}

@@ -174,16 +174,6 @@ def unsupported_configuration_of_a_bucket(arena, name):
     return arena.signed("PUT", None, query=[(name, None)], body=b"<Configuration/>")
 
 
-@case(
-    101,
-    501,
-    "NotImplemented",
-    each={"select": [("select", None), ("select-type", "2")]},
-)
-def unsupported_operation_on_a_key(arena, query):
-    return arena.signed("POST", query=query, body=b"<Request/>")
-
-
 @case(101, 501, "NotImplemented", each=["torrent"])
 def unsupported_sub_resource_of_a_key(arena, name):
     return arena.signed("GET", query=[(name, None)])

@@ -89,6 +89,7 @@ const OPERATIONS: &[&str] = &[
     "PutObjectLegalHold",
     "GetObjectAttributes",
     "RestoreObject",
+    "SelectObjectContent",
     "CreateMultipartUpload",
     "UploadPart",
     "UploadPartCopy",

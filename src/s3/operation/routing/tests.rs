@@ -268,7 +268,6 @@ fn unsupported_operations_get_not_implemented() {
         ("POST", "/bkt"),
         ("GET", "/bkt?session"),
         ("PUT", "/bkt/k?append"),
-        ("POST", "/bkt/k?select&select-type=2"),
         ("GET", "/bkt/k?torrent"),
         ("GET", "/bkt/k?annotation&annotationName=a"),
         ("HEAD", "/bkt/k?attributes"),
