@@ -172,6 +172,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench replication --dir /srv/bench",
     "cairn bench lifecycle --dir /srv/bench",
     "cairn bench logs --dir /srv/bench",
+    "cairn bench select --dir /srv/bench",
     "cairn bench tenants --dir /srv/bench",
     "cairn bench delays --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",

@@ -36,6 +36,8 @@ pub(crate) enum BenchCommand {
     Lifecycle(LifecycleArguments),
     /// Measure the cost of access logs.
     Logs(IdentityArguments),
+    /// Measure the CPU time and the memory of S3 Select over CSV, and compare the time with DuckDB.
+    Select(SelectArguments),
     /// Measure the cost and the precision of rate limits, and the latency beside a flooding account.
     Tenants(TenantsArguments),
     /// Measure how long a stop, a failover, a revocation and a renewal take.
@@ -176,6 +178,23 @@ pub(crate) struct ReplicationArguments {
     /// Measure only the rows whose name contains one of these texts, such as feed,backlog,lag.
     #[arg(long, value_delimiter = ',')]
     pub(crate) only: Vec<String>,
+}
+
+/// Measure the CPU time and the memory of S3 Select over CSV, and compare the time with DuckDB.
+#[derive(Args)]
+pub(crate) struct SelectArguments {
+    /// Directory in which the server's data is created and then removed. Use a real disk.
+    #[arg(long)]
+    pub(crate) dir: PathBuf,
+    /// The server's binary. By default, the running one.
+    #[arg(long)]
+    pub(crate) binary: Option<PathBuf>,
+    /// Size of the CSV file.
+    #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u16).range(16..=4_096))]
+    pub(crate) mebibytes: u16,
+    /// A Python that has the package duckdb.
+    #[arg(long, default_value = "python3")]
+    pub(crate) python: PathBuf,
 }
 
 /// Measure the cost and the precision of rate limits, and the latency beside a flooding account.

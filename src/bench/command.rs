@@ -27,6 +27,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Replication(arguments) => crate::replication::run(&arguments),
         BenchCommand::Lifecycle(arguments) => crate::lifecycle::run(&arguments),
         BenchCommand::Logs(arguments) => crate::logs::run(&arguments),
+        BenchCommand::Select(arguments) => crate::select::run(&arguments),
         BenchCommand::Tenants(arguments) => crate::tenants::run(&arguments),
         BenchCommand::Events(arguments) => crate::events::run(&arguments),
         BenchCommand::Delays(arguments) => crate::delays::run(&arguments),

@@ -40,6 +40,7 @@ mod payload;
 mod pieces;
 mod random;
 mod replication;
+mod select;
 mod server_process;
 mod server_use;
 mod signature;

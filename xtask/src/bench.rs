@@ -10,6 +10,7 @@ use anyhow::{Context, Result, ensure};
 use crate::architecture::Architecture;
 use crate::packages;
 use crate::places::Places;
+use crate::python::Environment;
 use crate::rocksdb::RocksDb;
 use crate::run::{Profile, binary};
 
@@ -33,6 +34,7 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "replication", &directory, &[])?;
     measure(&binary, "lifecycle", &directory, &[])?;
     measure(&binary, "logs", &directory, &[])?;
+    measure(&binary, "select", &directory, &["--python".to_owned(), python_with_duckdb(places)?])?;
     measure(&binary, "tenants", &directory, &[])?;
     measure(&binary, "events", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
@@ -46,6 +48,13 @@ fn measure(binary: &Path, table: &str, directory: &Path, arguments: &[String]) -
     let status = status.with_context(|| format!("cannot start {}", binary.display()))?;
     ensure!(status.success(), "`cairn bench {table}` ended with {status}");
     Ok(())
+}
+
+fn python_with_duckdb(places: &Places) -> Result<String> {
+    packages::ensure_python()?;
+    let environment = Environment::of_benchmarks(places);
+    environment.ensure()?;
+    Ok(environment.programs().join("python").display().to_string())
 }
 
 /// Builds a second binary, without TLS between processes, and returns its path.

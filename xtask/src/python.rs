@@ -34,6 +34,15 @@ impl Environment {
         }
     }
 
+    /// Returns the environment with DuckDB.
+    pub(crate) fn of_benchmarks(places: &Places) -> Self {
+        Self {
+            folder: places.cache.join("venv-bench"),
+            requirements: places.checkout.join("tests/clients/requirements-duckdb.txt"),
+            checkout: places.checkout.clone(),
+        }
+    }
+
     /// Makes the environment. It keeps a copy of the requirements that were last installed. If that copy is still
     /// current, there is nothing to do.
     pub(crate) fn ensure(&self) -> Result<()> {
