@@ -72,7 +72,7 @@ impl Selection {
             EventKind::Put => &["s3:ObjectCreated:*"][..],
             EventKind::Delete => &["s3:ObjectRemoved:*"],
             EventKind::Get => &["s3:ObjectAccessed:*"],
-            EventKind::Ilm => &["s3:ObjectRestore:*", "s3:LifecycleTransition"],
+            EventKind::Ilm => &["s3:ObjectRestore:*", "s3:ObjectTransition:*"],
         });
         names.map(|name| (*name).to_owned()).collect()
     }
