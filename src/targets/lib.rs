@@ -12,6 +12,7 @@
 mod amqp;
 mod broker;
 mod endpoint;
+mod kafka;
 pub mod limits;
 mod nats;
 mod redis;
@@ -81,7 +82,7 @@ pub fn publisher(context: &Context, settings: &Settings) -> Result<Arc<dyn Publi
     settings.check()?;
     Ok(match settings.kind {
         Kind::Webhook => Arc::new(Webhook::new(context, settings, None)?),
-        Kind::Kafka => return Err("Kafka is not implemented".to_owned()),
+        Kind::Kafka => Arc::new(kafka::Kafka::new(context, settings)?),
         Kind::Nats => Arc::new(Broker::new(context, settings, nats::open)?),
         Kind::Amqp => Arc::new(Broker::new(context, settings, amqp::open)?),
         Kind::Redis => Arc::new(Broker::new(context, settings, redis::open)?),

@@ -13,9 +13,9 @@ pub(crate) const ANSWER_BODY_WAIT_MAX: Duration = Duration::from_millis(250);
 /// Longest line, frame or body that is read from a target. It equals RabbitMQ's default size of frames.
 pub(crate) const ANSWER_BYTES_MAX: usize = 128 * KIB as usize;
 /// Longest answer of Kafka. The list of all topics takes about 50 bytes for each partition.
-pub const KAFKA_ANSWER_BYTES_MAX: usize = 32 * MIB as usize;
+pub(crate) const KAFKA_ANSWER_BYTES_MAX: usize = 32 * MIB as usize;
 /// How long the Kafka client looks for a partition's leader, for example after the topic was created.
-pub const KAFKA_LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
+pub(crate) const KAFKA_LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of connections from one process to one NATS, AMQP or Redis target. Each carries one batch at a time.
 pub(crate) const CONNECTIONS_MAX: usize = 8;
 /// How long such a connection may be idle and still be reused. NATS and many firewalls give up after 4 minutes.
