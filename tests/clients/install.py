@@ -22,6 +22,7 @@ HERE = Path(__file__).resolve().parent
 NPM_DIRECTORY = CACHE / "npm"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
+KAFKA_DIRECTORY = CACHE / "kafka"
 MC_DIRECTORY = CACHE / "mc"
 SEAWEEDFS_DIRECTORY = CACHE / "seaweedfs"
 VAULT_DIRECTORY = CACHE / "vault"
@@ -37,6 +38,7 @@ MINIO_RELEASE = "2025.01.20.14.49.07"
 # Each of these tables maps a command to its Debian package.
 CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "curl": "curl", "openssl": "openssl"}
 CLIENTS |= {"goaccess": "goaccess"}
+SMALL_BROKERS = {"/usr/sbin/nats-server": "nats-server", "redis-server": "redis-server"}
 CONTAINER_RUNTIME = {
     "/usr/sbin/runc": "runc",
     "/usr/lib/cni/bridge": "containernetworking-plugins",
@@ -47,9 +49,16 @@ CONTAINER_RUNTIME = {
     "openssl": "openssl",
 }
 COMMANDS_OF_PARTS = {
-    "core": {**CLIENTS, "/usr/sbin/slapd": "slapd", "ldapadd": "ldap-utils"},
+    "core": {**CLIENTS, **SMALL_BROKERS, "/usr/sbin/slapd": "slapd", "ldapadd": "ldap-utils"},
     "cluster": CLIENTS,
     "regions": CLIENTS,
+    "brokers": {
+        **SMALL_BROKERS,
+        "/usr/sbin/rabbitmq-server": "rabbitmq-server",
+        "javac": "default-jdk-headless",
+        "mvn": "maven",
+        "openssl": "openssl",
+    },
     "floods": CLIENTS,
     "faults": {
         **CLIENTS,
@@ -92,6 +101,8 @@ def main(parts):
     failed += install_sdks() if "sdks" in parts else []
     if {"core", "cluster", "sdks"} & set(parts):
         failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
+    if "brokers" in parts and shutil.which("mvn"):
+        failed += built(KAFKA_DIRECTORY, HERE / "kafka_broker", fetch_jars)
     failed += install_seaweedfs() if "faults" in parts else []
     failed += install_vault() if {"core", "faults"} & set(parts) else []
     failed += install_kubernetes() if "kubernetes" in parts else []
@@ -130,6 +141,7 @@ def install_debian_packages(commands):
     subprocess.run([*privilege, *line], check=False, env=environment)
     # Debian starts each newly installed server, such as nginx on port 80. Stop them: the tests need only the programs.
     servers = [name for name in packages if name in ("haproxy", "nginx", "prometheus", "containerd", "slapd")]
+    servers += [name for name in packages if name.endswith("-server")]
     if servers and Path("/run/systemd/system").is_dir():
         subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
     return [f"{package} could not be installed" for command, package in commands.items() if not shutil.which(command)]
@@ -270,14 +282,18 @@ def build_go(sources, target):
     return succeeds(["go", "build", "-trimpath", "-o", str(target / "driver"), "."], sources)
 
 
-def build_java(sources, target):
-    """Downloads the Java driver's dependencies and compiles the driver. Maven runs on a copy of pom.xml, so that it
-    writes nothing to the source tree."""
+def fetch_jars(sources, target):
+    """Downloads the dependencies in a pom.xml. Maven runs on a copy, so that it writes nothing to the source tree."""
     shutil.rmtree(target, ignore_errors=True)
     target.mkdir(parents=True)
     shutil.copy(sources / "pom.xml", target / "pom.xml")
     fetch = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DincludeScope=runtime"]
-    if not succeeds([*fetch, f"-DoutputDirectory={target / 'lib'}"], target):
+    return succeeds([*fetch, f"-DoutputDirectory={target / 'lib'}"], target)
+
+
+def build_java(sources, target):
+    """Downloads the Java driver's dependencies and compiles the driver."""
+    if not fetch_jars(sources, target):
         return False
     files = [str(path) for path in sorted(sources.glob("*.java"))]
     return succeeds(["javac", "-cp", f"{target / 'lib'}/*", "-d", str(target / "classes"), *files], target)

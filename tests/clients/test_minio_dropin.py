@@ -124,6 +124,11 @@ def test_the_usual_command_serves_a_page_on_9001_and_logs_its_warnings(project):
     project.shell("minio", manual.block("The commands in the image", "cairn admin status"))
 
 
+def test_a_webhook_in_another_container_gets_the_events_that_mc_has_asked_for(project):
+    assert project.exit_status("subscriber") == 0, project.log("subscriber")
+    assert '"Key":"inbox/index.html"' in project.log("subscriber")
+
+
 def test_a_second_container_sets_up_buckets_with_mc(project):
     assert project.exit_status("setup") == 0, project.log("setup")
     assert "12B STANDARD index.html" in project.log("setup")
@@ -196,7 +201,7 @@ def test_root_is_dropped_before_a_port_is_opened(project, service, volume, uid):
     [
         ("old-volume", "/data holds MinIO's data .* copy the objects with `mc mirror"),
         ("kms", "would not be encrypted .*cairn admin kms service add.* remove MINIO_KMS_SECRET_KEY"),
-        ("notify", "no event would be delivered.* remove MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN"),
+        ("notify", "no event would be delivered.* remove MINIO_NOTIFY_MQTT_BROKER_MAIN"),
         ("identity", "identity provider .* remove MINIO_IDENTITY_OPENID_CLIENT_SECRET"),
         ("public", "is the access key itself, and the server would listen on the public address 203.0.113."),
     ],

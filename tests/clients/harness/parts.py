@@ -17,6 +17,7 @@ class Part(StrEnum):
     CLUSTER = "cluster"
     REGIONS = "regions"
     SDKS = "sdks"
+    BROKERS = "brokers"
     FLOODS = "floods"
     FAULTS = "faults"
     CONTAINERS = "containers"
@@ -85,6 +86,7 @@ ABOUT_REGIONS = {
     "test_second_copies.py",
 }
 
+NEED_LARGE_BROKERS = {"test_large_brokers.py", "test_broker_outages.py"}
 CONTAINER_FIXTURES = {"podman"}
 # The clients that take long to install, and the fixtures that run such clients.
 COSTLY_CLIENTS = {
@@ -106,6 +108,7 @@ TABLES = (
     CORE_ON_A_CLUSTER,
     NEED_IMAGES_OR_EMULATION,
     NEED_PROMETHEUS,
+    NEED_LARGE_BROKERS,
     NEED_MC,
     ABOUT_REGIONS,
     CONTAINER_FIXTURES,
@@ -123,6 +126,8 @@ def part_of(test: pytest.Function) -> Part:
         return Part.CONTAINERS
     if names & (COSTLY_CLIENTS | COSTLY_FIXTURES | NEED_MC | NEED_PROMETHEUS):
         return Part.SDKS
+    if names & NEED_LARGE_BROKERS:
+        return Part.BROKERS
     if names & CORE_SCENARIOS:
         return Part.CORE
     if "faults" in marks or test.path.is_relative_to(CHAOS):

@@ -55,6 +55,27 @@ services:
     healthcheck:
       test: ["CMD", "curl", "-k", "-f", "https://localhost:9443/minio/health/live"]
 
+  events:
+    image: minio/minio
+    command: server /data
+    environment:
+      MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY: "on"
+      MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY: http://subscriber:3000/events
+      MINIO_NOTIFY_WEBHOOK_QUEUE_DIR_PRIMARY: /data/.events
+
+  subscriber:
+    image: minio/mc
+    depends_on: [events]
+    volumes: ["./site:/site:ro"]
+    entrypoint: >
+      /bin/sh -ec "
+      until mc alias set store http://events:9000 minioadmin minioadmin; do sleep 1; done;
+      mc mb store/inbox;
+      mc event add store/inbox arn:minio:sqs::PRIMARY:webhook --event put;
+      mc cp /site/index.html store/inbox/;
+      sleep 15 | busybox nc -l -p 3000;
+      "
+
   default-secrets:
     image: minio/minio
     command: server /data

@@ -9,6 +9,7 @@ pub(super) enum Part {
     Cluster,
     Regions,
     Sdks,
+    Brokers,
     Floods,
     Faults,
     Containers,
@@ -16,12 +17,13 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Rust,
         Self::Core,
         Self::Cluster,
         Self::Regions,
         Self::Sdks,
+        Self::Brokers,
         Self::Floods,
         Self::Faults,
         Self::Containers,
@@ -40,6 +42,7 @@ impl Part {
             Self::Cluster => "cluster",
             Self::Regions => "regions",
             Self::Sdks => "sdks",
+            Self::Brokers => "brokers",
             Self::Floods => "floods",
             Self::Faults => "faults",
             Self::Containers => "containers",

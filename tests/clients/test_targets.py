@@ -1,0 +1,221 @@
+"""`cairn admin target` with webhooks, NATS and Redis (docs/operate/targets.md)."""
+
+import base64
+import hmac
+import json
+import ssl
+import threading
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+
+from harness.accounts import AdminCli, Refused, random_name
+from harness.brokers import PASSWORD, Certificates, Nats, Redis, running
+from harness.errors import refused
+from harness.kept_data import FOLDER, restore
+from harness.processes import free_port
+from harness.tiers import small_server
+from harness.waiting import wait_until
+
+pytestmark = pytest.mark.xdist_group("targets")
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    with small_server(tmp_path_factory.mktemp("targets")) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def redis(tmp_path_factory):
+    with running(Redis(tmp_path_factory.mktemp("redis"))) as broker:
+        yield broker
+
+
+@pytest.fixture(scope="module")
+def nats(tmp_path_factory):
+    with running(Nats(tmp_path_factory.mktemp("nats"))) as broker:
+        yield broker
+
+
+def target(store, *words):
+    return AdminCli(store).call("target", *words)
+
+
+def probe(store, *flags):
+    """Adds a target and tests it. Returns the complaint, which is empty after a success."""
+    target(store, "add", name := random_name("probe"), *flags)
+    done = AdminCli(store).run("target", "test", name)
+    assert bool(done.returncode) == bool(done.stderr)
+    assert PASSWORD not in done.stderr.decode()
+    return done.stderr.decode()
+
+
+def subscribe(s3, bucket, arn, **options):
+    s3.create_bucket(Bucket=bucket)
+    rules = {"QueueConfigurations": [{"QueueArn": arn, "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}]}
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration=rules, **options)
+
+
+def sizes_by_key(records):
+    """Returns the sizes of each key's versions, in the order in which they first arrived."""
+    sizes = {}
+    for written in (record["s3"]["object"] for record in records):
+        sizes.setdefault(written["key"], {}).setdefault(written.get("size"))
+    return {key: list(seen) for key, seen in sizes.items()}
+
+
+def check_tls_and_login(store, broker, refusal):
+    broker.create(topic := random_name("topic"))
+    flags = broker.flags(topic)
+
+    def replacing(old, new):
+        return [new if flag == old else flag for flag in flags]
+
+    assert refusal in probe(store, *replacing(broker.password_file, broker.write("wrong", f"{PASSWORD}-not")))
+    assert "UnknownIssuer" in probe(store, *replacing(broker.certificates.authority, ""))
+    assert probe(store, *flags) == ""
+    assert [message["Event"] for message in broker.messages(topic)] == ["s3:TestEvent"]
+    assert PASSWORD not in store.daemon.log_path.read_text() + json.dumps(target(store, "list"))
+
+
+def check_delivery(store, broker):
+    """Writes 20 keys twice, and deletes them in one request. Returns the name of the bucket and its topic."""
+    broker.create(name := random_name("topic"))
+    subscribe(s3 := store.s3(), name, target(store, "add", name, *broker.flags(name))["arn"])
+    keys = ["k" * length for length in range(1, 21)]
+    for key in keys:
+        s3.put_object(Bucket=name, Key=key, Body=b"1")
+        s3.put_object(Bucket=name, Key=key, Body=b"22")
+    s3.delete_objects(Bucket=name, Delete={"Objects": [{"Key": key} for key in keys]})
+    wait_until(lambda: sum(map(len, sizes_by_key(broker.records(name)).values())) == 60, "all events have arrived")
+    assert sizes_by_key(broker.records(name)) == {key: [1, 2, None] for key in keys}
+    return name
+
+
+@contextmanager
+def guarded_webhook(certificates):
+    """Runs an HTTPS server that wants a client certificate. Yields its address, and the list of its requests."""
+    requests = []
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            requests.append((self.path, self.headers, self.rfile.read(int(self.headers["Content-Length"]))))
+            self.send_response(204)
+            self.end_headers()
+
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificates.authority)
+    context.load_cert_chain(certificates.chain, certificates.key)
+    context.verify_mode = ssl.CERT_REQUIRED
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as listener:
+        listener.socket = context.wrap_socket(listener.socket, server_side=True)
+        threading.Thread(target=listener.serve_forever, args=[0.01]).start()
+        try:
+            yield f"127.0.0.1:{listener.server_port}", requests
+        finally:
+            listener.shutdown()
+
+
+def test_a_webhook_gets_its_login_a_signature_and_a_client_certificate(server, tmp_path):
+    (secret := tmp_path / "secret").write_text(f"{PASSWORD}\n")
+    with guarded_webhook(certificates := Certificates(tmp_path)) as (address, requests):
+        assert "failed" in probe(server, "--webhook", f"https://{address}", "--authority", certificates.authority)
+        tls = ["--authority", certificates.authority, *certificates.client_flags]
+        secrets = ["--secret-file", secret, "--signing-key-file", secret]
+        assert probe(server, "--webhook", f"https://{address}/in?code={PASSWORD}", *tls, *secrets) == ""
+        assert probe(server, "--webhook", f"https://ann:{PASSWORD}@{address}", *tls) == ""
+    (path, headers, body), (_, basic, _) = requests
+    assert (path, headers["Authorization"]) == (f"/in?code={PASSWORD}", f"Bearer {PASSWORD}")
+    assert headers["X-Cairn-Signature"] == "sha256=" + hmac.new(PASSWORD.encode(), body, "sha256").hexdigest()
+    assert basic["Authorization"] == "Basic " + base64.b64encode(f"ann:{PASSWORD}".encode()).decode()
+    assert PASSWORD not in server.daemon.log_path.read_text() + json.dumps(target(server, "list"))
+
+
+@pytest.mark.parametrize(("kind", "refusal"), [("redis", "WRONGPASS"), ("nats", "Authorization Violation")])
+def test_a_broker_needs_a_trusted_certificate_and_the_right_password(server, kind, refusal, request):
+    check_tls_and_login(server, request.getfixturevalue(kind), refusal)
+
+
+@pytest.mark.parametrize("kind", ["redis", "nats"])
+def test_the_events_of_each_key_are_delivered_in_order(server, kind, request):
+    check_delivery(server, request.getfixturevalue(kind))
+
+
+def test_jetstream_must_store_the_message_and_plain_nats_need_not(server, nats):
+    assert "no stream has the subject nowhere" in probe(server, *nats.flags("nowhere"))
+    assert probe(server, *[flag for flag in nats.flags("nowhere") if flag != "--jetstream"]) == ""
+    nats.create("narrow", max_msg_size=10)
+    assert "exceeds maximum" in probe(server, *nats.flags("narrow"))
+    # The first server is down, so the second one answers.
+    assert "TLS is required" in probe(server, "--nats", f"{nats.address},{nats.tls_address}", "--subject", "a")
+
+
+def test_redis_uses_the_database_of_the_url_and_reports_a_key_of_another_type(server, redis):
+    url = f"redis://:{PASSWORD}@{redis.address}"
+    redis.call("SET", "text", "a")
+    for form in ("stream", "namespace", "access"):
+        assert "WRONGTYPE" in probe(server, "--redis", url, "--key", "text", "--format", form)
+    assert probe(server, "--redis", f"{url}/3", "--key", "text") == ""
+    assert redis.call("-n", 3, "XLEN", "text") == 1
+
+
+def test_a_connection_that_was_closed_while_idle_is_replaced_and_the_test_event_is_delivered(server, redis):
+    arn = target(server, "add", "idle", *redis.flags("idle"))["arn"]
+    subscribe(server.s3(), "idle-1", arn)
+    assert redis.call("CLIENT", "KILL", "TYPE", "normal") > 0
+    subscribe(server.s3(), "idle-2", arn)
+    assert [message["Bucket"] for message in redis.messages("idle")] == ["idle-1", "idle-2"]
+
+
+def test_waiting_events_are_delivered_to_a_changed_endpoint_and_a_target_in_use_stays(server, redis):
+    s3, account = server.s3(), AdminCli(server).account()
+    arn = target(server, "add", "moved", "--redis", f":old@127.0.0.1:{free_port()}", "--key", "moved")["arn"]
+    subscribe(s3, "moving", arn, SkipDestinationValidation=True)
+    s3.put_object(Bucket="moving", Key="waiting", Body=b"1")
+    with refused(400, "InvalidArgument"):
+        subscribe(account.client(server), "guest", arn, SkipDestinationValidation=True)
+    with pytest.raises(Refused, match="give the secret again"):
+        target(server, "set", "moved", "--redis", redis.address)
+    target(server, "set", "moved", "--redis", redis.address, "--secret-file", redis.password_file, "--account", "*")
+    assert sizes_by_key(wait_until(lambda: redis.records("moved"), "the event arrives")) == {"waiting": [1]}
+    subscribe(account.client(server), "guest", arn)
+    with pytest.raises(Refused, match="moving, guest|guest, moving"):
+        target(server, "remove", "moved")
+    target(server, "remove", "moved", "--force")
+    assert "moved" not in AdminCli(server).text("target", "list")
+
+
+def test_wrong_settings_are_refused_and_change_nothing(server, tmp_path):
+    host = f"127.0.0.1:{free_port()}"
+    (file := tmp_path / "text").write_text("two\nlines")
+    target(server, "add", "taken", "--webhook", f"http://{host}")
+    before = target(server, "list")
+    for line, reason in {
+        f"add taken --webhook http://{host}": "exists",
+        f"add a:b --webhook http://{host}": "letters, digits",
+        f"add a --webhook {host}": "must begin with http",
+        f"add a --webhook http://{host} --account nobody": "nobody",
+        f"add a --webhook http://{host} --jetstream": "only NATS",
+        f"add a --webhook http://{host} --secret-file {file}": "control character",
+        f"add a --webhook http://{host} --authority {file}": "need TLS",
+        f"add a --webhook https://{host} --authority {file}": "the authority",
+        f"add a --kafka {host}": "needs a topic",
+        f"add a --kafka {host} --topic a --secret-file {file}": "needs a user",
+        f"add a --nats {host} --subject a.*": "wildcards",
+        f"add a --amqp {host} --exchange {'e' * 256}": "255 bytes",
+        f"add a --redis {host} --key a --format list": "stream, namespace and access",
+        f"set taken --redis {host}": "cannot be changed",
+        "test missing": "NoSuchEntity",
+    }.items():
+        with pytest.raises(Refused) as refusal:
+            target(server, *line.split())
+        assert reason in refusal.value.said
+    assert target(server, "list") == before
+
+
+def test_targets_wait_for_the_end_of_an_upgrade(own_server):
+    restore(own_server, FOLDER / "format-1")
+    with pytest.raises(Refused, match="finished upgrade"):
+        target(own_server.start(), "add", "early", "--webhook", own_server.endpoint)
+    assert target(own_server, "list") == {"targets": []}
