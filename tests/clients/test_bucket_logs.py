@@ -21,6 +21,7 @@ from harness.regions import SmallServer
 from harness.signing import plain
 from harness.waiting import wait_until
 from test_operating import metrics
+from test_website import Site, with_website_port
 
 BOTH_KINDS = pytest.mark.parametrize("kind", ["", JOURNAL], ids=["access", "journal"])
 NAME = r"\d{4}(-\d\d){5}-[0-9A-F]{24}"
@@ -30,7 +31,7 @@ NAME = r"\d{4}(-\d\d){5}-[0-9A-F]{24}"
 def server(work_directory):
     server = SmallServer(work_directory / new_bucket_name("logs"), extra=["--bucket-log-interval=1s"])
     try:
-        yield server.start()
+        yield with_website_port(server)
     finally:
         server.close()
 
@@ -158,6 +159,15 @@ def test_each_request_gets_a_line_that_goaccess_parses(server, tmp_path):
     manual.run("Read access logs", "goaccess", replace={"report.html": "report.json"}, cwd=tmp_path)
     counts = json.loads((tmp_path / "report.json").read_text())["general"]
     assert (counts["valid_requests"], counts["failed_requests"]) == (len(lines), 0)
+
+
+def test_a_visit_to_a_website_gets_one_line(server):
+    site, (_, target) = Site(server), new_pair(server.s3())
+    set_logging(server, site.name, target, HOURLY)
+    send(site.address, plain("GET", "/a/page", site.host))
+    flush(server, site.name)
+    [line] = lines_in(site.s3, target)
+    assert (line.operation, line.key, line.status, line.host) == ("WEBSITE.GET.OBJECT", "a/page", "403", site.host)
 
 
 @pytest.mark.parametrize("is_versioned", [False, True], ids=["plain", "versioned"])

@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 from botocore.config import Config
 
+from harness.bucket_logs import allow_logs, lines_in
 from harness.deployment import DOMAIN, Admin, Server
 from harness.processes import cairn_binary, root_environment, run
 from harness.raw_http import connect, read_response, send
@@ -272,3 +273,16 @@ def test_forwarded_headers_are_ignored_with_the_proxy_protocol(tmp_path):
         assert facts(dial(server, PROXY, version_1()), FORWARDED) == {CLIENT}
         assert facts(dial(server, PROXY, b"PROXY UNKNOWN\r\n"), FORWARDED) == {PROXY}
         assert facts(dial(server, PROXY, version_2(b"TLSv1.3"))) == {CLIENT, "secure", "1.3"}
+
+
+def test_the_access_log_of_a_bucket_names_the_cipher_suite(secure):
+    s3 = secure.boto
+    s3.create_bucket(Bucket="logged")
+    allow_logs(s3, "logged")
+    enabled = {"LoggingEnabled": {"TargetBucket": "logged", "TargetPrefix": ""}}
+    for status in (enabled, {}):
+        s3.head_bucket(Bucket="logged")
+        s3.put_bucket_logging(Bucket="logged", BucketLoggingStatus=status)
+    [line] = lines_in(s3, "logged")
+    assert line.tls == "TLSv1.3"
+    assert line.cipher in [suite["name"] for suite in ssl.create_default_context().get_ciphers()]
