@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cairn_bucket_logs::{AccessRecord, HttpFields, OperationLabel};
 use cairn_http_server::entrance::Client;
 use cairn_model::buckets::Bucket;
-use cairn_s3::address::{CopySource, percent_decode};
+use cairn_s3::address::CopySource;
 use cairn_s3::auth::AuthScheme;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::{ObjectKey, UnixMillis, VersionId};
@@ -76,10 +76,6 @@ impl LoggedHead {
         let facts = &exchange.facts;
         let mut head = Self::new(&exchange.gateway, &facts.parts, facts.client, exchange.request_id);
         head.scheme = facts.signature.as_ref().map(|signature| signature.scheme);
-        if exchange.operation.starts_with("Website") {
-            let path = head.uri.path().strip_prefix('/').and_then(|path| percent_decode(path).ok());
-            head.key = path.and_then(|path| ObjectKey::parse(path.into_owned()).ok());
-        }
         head
     }
 
