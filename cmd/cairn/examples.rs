@@ -177,6 +177,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench delays --dir /srv/bench",
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",
     "cairn bench events --dir /srv/bench",
+    "cairn bench website --dir /srv/bench",
     "cairn bench identity --dir /srv/bench",
     "cairn bench floor --dir /srv/bench",
     "cairn completions bash",

@@ -42,6 +42,8 @@ pub(crate) enum BenchCommand {
     Tenants(TenantsArguments),
     /// Measure how long a stop, a failover, a revocation and a renewal take.
     Delays(DelaysArguments),
+    /// Measure the cost of a GET on the website port.
+    Website(IdentityArguments),
     /// Measure the same loads with and without TLS, for S3 and between processes.
     Tls(TlsArguments),
     /// Measure the cost of session tokens, groups and transit keys.

@@ -49,6 +49,7 @@ mod table;
 mod target;
 mod tenants;
 mod tls_cost;
+mod website;
 
 #[cfg(test)]
 mod tests;

@@ -371,7 +371,7 @@ impl Worker {
 /// First key number that a mixed load writes. All keys that are stored before the load have lower numbers.
 const MIXED_FIRST: u64 = 1 << 32;
 
-fn expect(answer: &HttpAnswer, status: u16) -> Result<()> {
+pub(crate) fn expect(answer: &HttpAnswer, status: u16) -> Result<()> {
     if answer.status != status {
         bail!("the server answered with status {} instead of {status}: {}", answer.status, shortened(&answer.body));
     }

@@ -41,10 +41,21 @@ impl ServerProcess {
         disks: usize,
         certificate: Option<&CertificateFiles>,
     ) -> Result<Self> {
+        Self::start_with_flags(binary, directory, disks, certificate, &[])
+    }
+
+    /// Like [`Self::start_with`], with more flags for the server.
+    pub(crate) fn start_with_flags(
+        binary: &Path,
+        directory: &Path,
+        disks: usize,
+        certificate: Option<&CertificateFiles>,
+        flags: &[&str],
+    ) -> Result<Self> {
         let (listen, admin) = (free_address()?, free_address()?);
         let disks = format!("{}/disk{{1...{disks}}}", directory.display());
         let mut command = Command::new(binary);
-        command.args(["server", "--data", &disks, "--listen", &listen, "--admin-listen", &admin]);
+        command.args(["server", "--data", &disks, "--listen", &listen, "--admin-listen", &admin]).args(flags);
         if let Some(CertificateFiles { chain, key }) = certificate {
             command.arg("--tls-certificate").arg(chain).arg("--tls-key").arg(key);
         }
@@ -269,7 +280,7 @@ impl Drop for Process {
 }
 
 /// Returns a local address that is free at the moment.
-fn free_address() -> Result<String> {
+pub(crate) fn free_address() -> Result<String> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string())
 }
 

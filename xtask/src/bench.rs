@@ -37,6 +37,7 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "select", &directory, &["--python".to_owned(), python_with_duckdb(places)?])?;
     measure(&binary, "tenants", &directory, &[])?;
     measure(&binary, "events", &directory, &[])?;
+    measure(&binary, "website", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
     measure(&binary, "identity", &directory, &[])?;
     let without_tls = binary_without_tls(places, &binary)?.display().to_string();
