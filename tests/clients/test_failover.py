@@ -23,6 +23,7 @@ from harness.errors import refused
 from harness.processes import cairn_binary
 from harness.regions import admin_environment, administer, versions_of, wait_for_object
 from harness.waiting import DEADLINE_SECONDS, wait_until
+from harness.webhook import Webhook, notify, queue
 
 PHOTOS = {"Bucket": "photos"}
 ALLOW_ALL = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
@@ -217,6 +218,25 @@ def test_lifecycle_and_inventory_stay_in_their_region_and_a_move_names_them(own_
     assert "configurations that were set in west do not apply here" in said
     assert [s3.get_bucket_lifecycle_configuration(**PHOTOS)["Rules"][0] for s3 in (west, east)] == rules
     assert status_of(west.get_bucket_inventory_configuration, **PHOTOS, Id="all") == 404
+
+
+def test_notification_and_logging_stay_in_their_region_and_a_move_names_them(own_regions):
+    shop = prepare(own_regions)
+    east, west = shop.client(own_regions.east), shop.client(own_regions.west)
+    east.create_bucket(Bucket="logs", ACL="log-delivery-write")
+    logging = {"LoggingEnabled": {"TargetBucket": "logs", "TargetPrefix": ""}}
+    east.put_bucket_logging(**PHOTOS, BucketLoggingStatus=logging)
+    with Webhook() as hook:
+        notify(east, "photos", queue(hook.add_to(own_regions.east, "--account", "shop").arn))
+    for move in ("handover", "takeover"):
+        said = admin_cli(own_regions.east).text("region", move, "west")
+        for kind in ("notification", "logging"):
+            assert f"Applies only in this region: the {kind} configuration of bucket photos" in said, said
+    assert "LoggingEnabled" not in west.get_bucket_logging(**PHOTOS)
+    assert "QueueConfigurations" not in west.get_bucket_notification_configuration(**PHOTOS)
+    # West is not the account's home, and may still set its own.
+    west.put_bucket_logging(**PHOTOS, BucketLoggingStatus={})
+    notify(west, "photos")
 
 
 def test_the_website_and_the_stored_only_configurations_follow_a_carried_account(own_regions):

@@ -8,6 +8,7 @@ from harness.identity import BUILT_IN, Tenant, allow, code_of, deny, policy, tem
 from harness.kept_data import FOLDER, restore
 from harness.regions import SmallServer, two_regions
 from harness.waiting import wait_until
+from test_failover import PHOTOS, prepare
 
 
 class ServerOfFormat1(SmallServer):
@@ -81,6 +82,16 @@ def test_a_region_of_format_1_gets_no_account_that_it_would_misread(work_directo
         finish_upgrade(regions.west)
         wait_until(lambda: code_of(shop.iam.put_user_permissions_boundary, **boundary) is None, "east learns of it")
         admin.call("region", "carry", "west", "--accounts", "lab")
+
+
+def test_a_region_of_format_1_skips_a_website_and_copies_the_rest(work_directory):
+    with two_regions(work_directory, [], west=ServerOfFormat1) as regions:
+        shop = prepare(regions)
+        east, west = shop.client(regions.east), shop.client(regions.west)
+        east.put_bucket_website(**PHOTOS, WebsiteConfiguration={"IndexDocument": {"Suffix": "start"}})
+        east.put_bucket_acl(**PHOTOS, ACL="public-read")
+        wait_until(lambda: len(west.get_bucket_acl(**PHOTOS)["Grants"]) == 2, "the ACL is copied")
+        assert code_of(west.get_bucket_website, **PHOTOS) == "NoSuchWebsiteConfiguration"
 
 
 def test_iam_waits_for_format_2_and_takes_over_the_users_of_format_1(own_server):

@@ -1,4 +1,4 @@
-"""OpenTofu with the AWS provider manages lifecycle rules, inventories and identities."""
+"""OpenTofu with the AWS provider manages lifecycle rules, inventories, identities, events, logs and websites."""
 
 import shutil
 from pathlib import Path
@@ -8,6 +8,7 @@ import pytest
 from harness.errors import refused
 from harness.inventory import wait_for_report
 from harness.processes import run
+from harness.webhook import Webhook
 from install import OPENTOFU_DIRECTORY
 
 TOFU = OPENTOFU_DIRECTORY / "bin" / "tofu"
@@ -54,3 +55,16 @@ def test_opentofu_applies_identities_and_its_second_plan_is_empty(own_server, tm
     assert [user["UserName"] for user in iam.get_group(GroupName="staff")["Users"]] == ["ann"]
     assert "11 destroyed" in tofu("destroy", "-auto-approve")
     assert iam.list_users()["Users"] == iam.list_roles()["Roles"] == []
+
+
+@pytest.mark.client("opentofu")
+def test_opentofu_applies_notification_logging_and_website_and_its_second_plan_is_empty(own_server, tmp_path):
+    tofu, s3 = prepare(own_server, tmp_path, "site/main.tf"), own_server.s3()
+    with Webhook() as hook:
+        target = f"-var=target={hook.add_to(own_server).arn}"
+        assert "10 added" in tofu("apply", "-auto-approve", target)
+        assert "No changes" in tofu("plan", "-detailed-exitcode", target)
+        s3.put_object(Bucket="site", Key="index.html")
+        assert hook.histories(1) == {"index.html": ["ObjectCreated:Put"]}
+    assert s3.get_bucket_logging(Bucket="site")["LoggingEnabled"]["TargetBucket"] == "logs"
+    assert s3.get_bucket_website(Bucket="site")["RoutingRules"][0]["Redirect"] == {"ReplaceKeyPrefixWith": "new/"}
