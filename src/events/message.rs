@@ -26,14 +26,27 @@ pub(crate) struct Notice<'a> {
     pub(crate) meta: Option<&'a ObjectMeta>,
 }
 
+/// The fields of a record that depend on its receiver.
+struct Spelling<'a> {
+    name: &'a str,
+    rule_id: &'a str,
+    key: &'a str,
+}
+
 impl Notice<'_> {
     /// Returns the message with which the rule `rule_id` tells a target.
     pub(crate) fn message(&self, target: &Target, rule_id: &str) -> Message {
         let (key, name) = (format!("{}/{}", self.source.name, self.row.key.as_str()), self.event.as_str());
+        let encoded = encode_key(self.row.key.as_str()).replace("%20", "+");
         let body = if target.minio_envelope {
-            format!(r#"{{"EventName":"{name}","Key":{},"Records":[{}]}}"#, json(&key), self.record(name, rule_id))
+            format!(
+                r#"{{"EventName":"{name}","Key":{},"Records":[{}]}}"#,
+                json(&key),
+                self.record(Spelling { name, rule_id, key: &encoded })
+            )
         } else {
-            let record = Notice { meta: None, ..*self }.record(name.trim_start_matches("s3:"), rule_id);
+            let spelling = Spelling { name: name.trim_start_matches("s3:"), rule_id, key: &encoded };
+            let record = Notice { meta: None, ..*self }.record(spelling);
             format!(r#"{{"Records":[{record}]}}"#)
         };
         let effect = match self.event {
@@ -44,12 +57,13 @@ impl Notice<'_> {
         Message { key, body: body.into(), effect }
     }
 
-    /// Returns the line for a watching client. MinIO calls the rule of such a line `Config`.
+    /// Returns the line for a watching client. As in MinIO, its rule is called `Config`, and its key is not encoded.
     pub(crate) fn line(&self) -> Bytes {
-        format!("{{\"Records\":[{}]}}\n", self.record(self.event.as_str(), "Config")).into()
+        let spelling = Spelling { name: self.event.as_str(), rule_id: "Config", key: self.row.key.as_str() };
+        format!("{{\"Records\":[{}]}}\n", self.record(spelling)).into()
     }
 
-    fn record(&self, name: &str, rule_id: &str) -> String {
+    fn record(&self, Spelling { name, rule_id, key }: Spelling<'_>) -> String {
         // AWS names itself as the sender of the changes that no client has made.
         const SERVICE: &str = "s3.amazonaws.com";
         let requester = self.row.requester.as_deref();
@@ -74,13 +88,13 @@ impl Notice<'_> {
             rule_id = json(rule_id),
             bucket = self.source.name,
             owner = json(&self.source.owner.digits),
-            object = self.object_fields(),
+            object = self.object_fields(key),
         )
     }
 
-    fn object_fields(&self) -> String {
+    fn object_fields(&self, key: &str) -> String {
         let row = self.row;
-        let mut fields = format!(r#""key":{}"#, json(&encode_key(row.key.as_str()).replace("%20", "+")));
+        let mut fields = format!(r#""key":{}"#, json(key));
         let mut add = |name: &str, value: String| _ = write!(fields, r#","{name}":{value}"#);
         if !row.marker && !matches!(row.event, FeedEvent::Removed | FeedEvent::UploadAborted) {
             add("size", json(&row.size));
