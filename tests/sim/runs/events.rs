@@ -79,13 +79,16 @@ impl Webhook {
     }
 
     fn check(&self, acknowledged: &BTreeSet<Write>) {
+        let mut faults: Vec<_> =
+            acknowledged.difference(&self.taken).map(|write| format!("N1: {write:?} has no event")).collect();
         for (key, arrivals) in &self.arrivals {
             let sizes =
                 arrivals.iter().map(|(_, size)| *size).filter(|size| acknowledged.contains(&(key.clone(), *size)));
-            assert!(arrivals.is_sorted_by(|one, next| one.0 < next.0) && sizes.is_sorted(), "N2: {key}: {arrivals:?}");
+            if !(arrivals.is_sorted_by(|one, next| one.0 < next.0) && sizes.is_sorted()) {
+                faults.push(format!("N2: the events of {key} are out of order: {arrivals:?}"));
+            }
         }
-        let missing: Vec<_> = acknowledged.difference(&self.taken).collect();
-        assert!(missing.is_empty(), "N1: writes without an event: {missing:?}");
+        assert!(faults.is_empty(), "{faults:#?}");
     }
 }
 
