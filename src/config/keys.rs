@@ -467,7 +467,7 @@ const KEYS: &[Key] = &[
         "feed-space",
         MEMBERS,
         "size, 64KiB or more",
-        "disk space on each metadata member for changes that wait for replication; by default a tenth of its disk",
+        "disk space on each metadata member for changes that wait for replication, events or journals; by default a tenth of its disk",
     ),
     with_default(
         "5min",

@@ -64,7 +64,7 @@ gateway:
   config: {}
   resources: {requests: {cpu: 250m}, limits: {memory: 1Gi}}
 
-# Replicators do the work of replication, lifecycle rules, inventories and tiers. With none, nothing expires or moves.
+# Replicators do the work of replication, events, journals, lifecycle rules, inventories and tiers.
 replicator:
   replicas: 1  # a second one takes over within seconds, and shares the work
   config: {}
