@@ -160,7 +160,9 @@ def test_a_restore_gives_three_events(server, tmp_path):
         s3.put_object(**at, Body=bytes(200_000), StorageClass="GLACIER")
         wait_for_counts(server, "cold", versions=1)
         s3.restore_object(**at, RestoreRequest={"Days": 1})
-        assert hook.histories(4) == {"k": [PUT, "ObjectRestore:Post", "ObjectRestore:Completed", "ObjectRestore:Delete"]}
+        assert hook.histories(4) == {
+            "k": [PUT, "ObjectRestore:Post", "ObjectRestore:Completed", "ObjectRestore:Delete"]
+        }
 
 
 @pytest.mark.parametrize("status", [500, 307])

@@ -6,9 +6,12 @@ import pytest
 
 from harness.errors import refused
 from harness.kept_data import FOLDER, LARGE, complete_upload, describe, kept_tier, kept_vault, restore
+from harness.kept_events import check_event_and_website, keep_event_and_website
 from harness.kept_identities import check_identities
 from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
 from harness.waiting import wait_until
+from harness.webhook import notify
+from test_watch import watch
 
 pytestmark = pytest.mark.faults
 
@@ -42,6 +45,9 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     with kept_tier(own_server), kept_vault(own_server):
         assert_everything_works(own_server.s3(), expected)
     check_identities(own_server)
+    if number == 1:
+        keep_event_and_website(own_server)
+    check_event_and_website(own_server)
 
 
 def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished(own_cluster):
@@ -50,8 +56,11 @@ def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finish
     assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("job", "list")
     assert "cairn cluster upgrade finish" in own_cluster.admin.refusal("group", "create", "staff")
     assert "upgrade finish" in own_cluster.admin.refusal("quota", "set", "--bucket", "versions", "--bytes", "1")
-    for words in (["usage"], ["limit", "set", "--account", "root", "--requests", "1"]):
+    for words in (["usage"], ["target", "status"], ["limit", "set", "--account", "root", "--requests", "1"]):
         assert "cairn cluster upgrade finish" in own_cluster.admin.refusal(*words)
+    with refused(501, "NotImplemented"):
+        notify(own_cluster.s3(), "versions")
+    assert watch(own_cluster, "versions").status == 501
 
 
 def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):

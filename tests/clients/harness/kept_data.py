@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from .deployment import Cluster, Server
+from .kept_events import keep_event_and_website
 from .kept_identities import IDENTITIES_FILE, keep_identities
 from .processes import run
 from .releases import format_of
@@ -291,6 +292,7 @@ def keep(store, tier, vault):
     meter(store)
     age(store, tier)
     keep_identities(store)
+    keep_event_and_website(store)
     guard_with_vault(store, vault)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.

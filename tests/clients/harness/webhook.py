@@ -64,7 +64,9 @@ class Webhook(ThreadingHTTPServer):
         """Waits for `count` events, and returns all in the order of their first arrival."""
 
         def distinct() -> list[dict]:
-            return list({str(one): one for message in list(self.messages) for one in message.get("Records", [])}.values())
+            return list(
+                {str(one): one for message in list(self.messages) for one in message.get("Records", [])}.values()
+            )
 
         wait_until(lambda: len(distinct()) >= count, f"{count} events have arrived")
         return distinct()
@@ -79,7 +81,10 @@ class Webhook(ThreadingHTTPServer):
 
 def queue(arn: str, *events: str, **filters: str) -> dict:
     """Returns a rule. `events` lack the `s3:`, and `filters` are `prefix` and `suffix`."""
-    rule: dict = {"QueueArn": arn, "Events": [f"s3:{event}" for event in events or ["ObjectCreated:*", "ObjectRemoved:*"]]}
+    rule: dict = {
+        "QueueArn": arn,
+        "Events": [f"s3:{event}" for event in events or ["ObjectCreated:*", "ObjectRemoved:*"]],
+    }
     if filters:
         rule["Filter"] = {"Key": {"FilterRules": [{"Name": name, "Value": value} for name, value in filters.items()]}}
     return rule
