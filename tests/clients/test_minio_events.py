@@ -51,9 +51,9 @@ def hooked(links, tmp_path_factory):
 
 @pytest.mark.parametrize("program", [pytest.param("real", marks=needs_real_mc), "own"])
 def test_mc_adds_lists_and_removes_rules_whose_events_are_delivered(hooked, program, links, tmp_path):
-    alias = hooked.endpoint.replace("//", f"//{hooked.access_key}:{hooked.secret_key}@")
-    environment = clean_environment(HOME=str(tmp_path), MC_HOST_local=alias)
+    environment = clean_environment(HOME=str(tmp_path))
     mc, s3, place = MC if program == "real" else links / "mc", hooked.s3(), f"local/{program}"
+    run([mc, "alias", "set", "--", "local", hooked.endpoint, hooked.access_key, hooked.secret_key], environment)
 
     def event(line, fails=False):
         done = run([mc, "--json", "event", *line.split()], environment, check=False)

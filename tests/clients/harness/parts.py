@@ -86,7 +86,11 @@ ABOUT_REGIONS = {
     "test_second_copies.py",
 }
 
-NEED_LARGE_BROKERS = {"test_large_brokers.py", "test_broker_outages.py"}
+ABOUT_BROKERS = {
+    "test_broker_outages.py",
+    "test_large_brokers.py",
+    "test_minio_events.py::test_events_are_delivered_after_a_start_without_the_broker_and_one_without_the_variables",
+}
 CONTAINER_FIXTURES = {"podman"}
 # The clients that take long to install, and the fixtures that run such clients.
 COSTLY_CLIENTS = {
@@ -108,7 +112,7 @@ TABLES = (
     CORE_ON_A_CLUSTER,
     NEED_IMAGES_OR_EMULATION,
     NEED_PROMETHEUS,
-    NEED_LARGE_BROKERS,
+    ABOUT_BROKERS,
     NEED_MC,
     ABOUT_REGIONS,
     CONTAINER_FIXTURES,
@@ -126,7 +130,7 @@ def part_of(test: pytest.Function) -> Part:
         return Part.CONTAINERS
     if names & (COSTLY_CLIENTS | COSTLY_FIXTURES | NEED_MC | NEED_PROMETHEUS):
         return Part.SDKS
-    if names & NEED_LARGE_BROKERS:
+    if names & ABOUT_BROKERS:
         return Part.BROKERS
     if names & CORE_SCENARIOS:
         return Part.CORE
