@@ -73,8 +73,13 @@ impl NotificationRule {
         }
         let filter = self.filter();
         if let Some(other) = earlier.iter().find(|other| !self.may_overlap(other) && filter.overlaps(&other.filter())) {
-            let message =
-                format!("Configurations overlap: the rules {} and {} select the same event.", other.id, self.id);
+            // `mc event add --ignore-existing` recognises the refusal by the exact words of the second sentence.
+            let message = format!(
+                "Configurations overlap: the rules {} and {} select the same event. An object key name filtering rule \
+                 defined with overlapping prefixes, overlapping suffixes, or overlapping combinations of prefixes and \
+                 suffixes for the same event types is not allowed.",
+                other.id, self.id
+            );
             return Err(S3Error::invalid_argument("Event", "", message));
         }
         if earlier.iter().any(|other| other.id == self.id) {
