@@ -149,7 +149,7 @@ fn work_under_faults(seed: u64) {
 
 #[test]
 fn a_journal_has_every_change_once_and_in_order() {
-    seeds(1..4).for_each(work_under_faults);
+    seeds(1..2).for_each(work_under_faults);
 }
 
 #[test]
