@@ -164,10 +164,11 @@ def test_each_request_gets_a_line_that_goaccess_parses(server, tmp_path):
 def test_a_visit_to_a_website_gets_one_line(server):
     site, (_, target) = Site(server), new_pair(server.s3())
     set_logging(server, site.name, target, HOURLY)
-    send(site.address, plain("GET", "/a/page", site.host))
+    send(site.address, plain("GET", "/a/page?from=mail", site.host))
     flush(server, site.name)
     [line] = lines_in(site.s3, target)
     assert (line.operation, line.key, line.status, line.host) == ("WEBSITE.GET.OBJECT", "a/page", "403", site.host)
+    assert "GET /a/page?from=mail " in line.request
 
 
 @pytest.mark.parametrize("is_versioned", [False, True], ids=["plain", "versioned"])

@@ -10,6 +10,7 @@ use cairn_runtime::trace;
 use cairn_s3::operation::BodyKind;
 use cairn_s3::website::WebsiteRequest;
 use cairn_s3::{RequestHead, S3Error};
+use http::request::Parts;
 use http::{Method, Request, Response, Uri};
 use hyper::body::Incoming;
 use tracing::Instrument;
@@ -23,7 +24,7 @@ use super::serve::{BODY_UNREAD, Ending, ErrorFormat, Responder, UNKNOWN, decide_
 use crate::access::NO_KEYS;
 use crate::gateway::Gateway;
 use crate::operations::{serve_page, serve_preflight};
-use crate::request::{Answer, Caller};
+use crate::request::{Answer, Caller, SentTarget};
 
 pub(crate) async fn answer_visitor(
     gateway: Gateway,
@@ -44,7 +45,7 @@ pub(crate) async fn answer_visitor(
     note_website_host(&gateway, &mut parts).await;
     let operation = operation_name(&parts.method);
     let report = responder.begin_report(&mut parts, operation);
-    let sent = take_query(&mut parts.uri);
+    let sent = take_query(&mut parts);
     let parts = Arc::new(parts);
     let head =
         RequestHead { known_host: parts.extensions.get(), ..RequestHead::new(&parts.method, &sent, &parts.headers) };
@@ -116,10 +117,11 @@ fn operation_name(method: &Method) -> &'static str {
 
 /// Removes the query, and returns the target as it was sent. A site accepts any query, so a policy's conditions must
 /// not read it: a query that S3 refuses as malformed could hide a header from a `Deny`.
-fn take_query(target: &mut Uri) -> Uri {
-    let sent = target.clone();
+fn take_query(parts: &mut Parts) -> Uri {
+    let sent = parts.uri.clone();
     if sent.query().is_some() {
-        *target = Uri::try_from(sent.path()).unwrap_or_default();
+        parts.extensions.insert(SentTarget(sent.clone()));
+        parts.uri = Uri::try_from(sent.path()).unwrap_or_default();
     }
     sent
 }

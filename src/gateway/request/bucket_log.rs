@@ -30,6 +30,10 @@ pub(crate) struct BucketNotes {
     pub(crate) needed_acl: bool,
 }
 
+/// An extension of a request whose query the website port has removed. The line still shows that query.
+#[derive(Clone)]
+pub(crate) struct SentTarget(pub(crate) Uri);
+
 /// The parts of a request's head that its line shows.
 pub(crate) struct LoggedHead {
     pub(crate) gateway: Gateway,
@@ -64,7 +68,7 @@ impl LoggedHead {
             client,
             scheme: None,
             method: parts.method.clone(),
-            uri: parts.uri.clone(),
+            uri: parts.extensions.get().map_or(&parts.uri, |SentTarget(uri)| uri).clone(),
             version: parts.version,
             referer: parts.headers.get(REFERER).cloned(),
             user_agent: parts.headers.get(USER_AGENT).cloned(),
