@@ -92,32 +92,94 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Returns a URL with `XXXX` for the value of each secret parameter; `None` if the URL has no query.
+/// Returns a URL with `XXXX` for the value of each secret parameter; `None` if the URL has no secret.
+///
+/// A parameter can stand anywhere, for example in an encoded URL inside another URL. Only a plain `&` ends a secret,
+/// because `%26` may be a part of it.
 pub(crate) fn masked(url: &[u8]) -> Option<Vec<u8>> {
-    let (path, query) = url.split_at(url.iter().position(|byte| *byte == b'?')? + 1);
-    let pairs = query.split(|byte| *byte == b'&').map(|pair| match pair.iter().position(|byte| *byte == b'=') {
-        Some(at) if is_secret(&String::from_utf8_lossy(&pair[..at])) => [&pair[..at], b"=XXXX"].concat(),
-        _ => pair.to_vec(),
+    let parts = || url.split(|byte| *byte == b'&');
+    parts().find_map(secret_start)?;
+    let shown = parts().map(|part| match secret_start(part) {
+        Some(at) => [&part[..at], b"XXXX"].concat(),
+        None => part.to_vec(),
     });
-    Some([path, &pairs.collect::<Vec<_>>().join(&b'&')].concat())
+    Some(shown.collect::<Vec<_>>().join(&b'&'))
 }
 
-fn is_secret(name: &str) -> bool {
-    let Ok(name) = percent_decode(name) else { return true };
-    let name = String::from_utf8_lossy(&name).to_ascii_lowercase();
-    name != "continuation-token" && SECRET_NAMES.iter().any(|part| name.contains(part))
+/// Masks a key that holds a query, because a client has encoded the `?` of a presigned URL. Returns `None` for other
+/// keys, such as `token=ETH/part-1`.
+pub fn masked_key(key: &str) -> Option<String> {
+    if !key.contains(['?', '&', '%']) {
+        return None;
+    }
+    masked(key.as_bytes()).map(|shown| String::from_utf8_lossy(&shown).into_owned())
+}
+
+/// Returns the position of the first value that has a secret name.
+fn secret_start(text: &[u8]) -> Option<usize> {
+    let mut name_start = 0;
+    for (at, byte) in text.iter().enumerate() {
+        if matches!(byte, b'/' | b'?') {
+            name_start = at + 1;
+        } else if let Some(length) = equals_sign_length(&text[at..]) {
+            if is_secret(&text[name_start..at]) {
+                return Some(at + length);
+            }
+            name_start = at + length;
+        }
+    }
+    None
+}
+
+/// Returns the length of a leading `=`, `%3D`, `%253D` and so on, or of its escape in JSON.
+fn equals_sign_length(text: &[u8]) -> Option<usize> {
+    let digits_start = match text {
+        [b'=', ..] => return Some(1),
+        [b'%', rest @ ..] => 1 + 2 * rest.chunks(2).take_while(|pair| matches!(pair, [b'2', b'5'])).count(),
+        [b'\\', b'u', b'0', b'0', ..] => 4,
+        _ => return None,
+    };
+    matches!(text[digits_start..], [b'3', b'D' | b'd', ..]).then_some(digits_start + 2)
+}
+
+fn is_secret(name: &[u8]) -> bool {
+    if !name.contains(&b'%') {
+        return has_secret_part(name);
+    }
+    let name = String::from_utf8_lossy(name);
+    let Ok(decoded) = percent_decode(&name) else { return true };
+    has_secret_part(&decoded)
+}
+
+fn has_secret_part(name: &[u8]) -> bool {
+    let has = |part: &str| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()));
+    !name.eq_ignore_ascii_case(b"continuation-token") && SECRET_NAMES.into_iter().any(has)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Line, masked};
+    use super::{Line, masked, masked_key};
 
     #[test]
     fn secrets_are_masked_in_every_spelling() {
-        let url = b"/b/token=1?acl&X-Amz-%53ignature=s&x-amz-security-token=t=&Signature=s&continuation-token=c";
-        let shown =
-            "/b/token=1?acl&X-Amz-%53ignature=XXXX&x-amz-security-token=XXXX&Signature=XXXX&continuation-token=c";
+        let url = b"/b/token?acl&X-Amz-%53ignature=s&x-amz-security-token=t=&Signature=s&continuation-token=c";
+        let shown = "/b/token?acl&X-Amz-%53ignature=XXXX&x-amz-security-token=XXXX&Signature=XXXX&continuation-token=c";
         assert_eq!(masked(url), Some(shown.into()));
+    }
+
+    #[test]
+    fn secrets_are_masked_inside_encoded_urls_and_keys() {
+        for start in [
+            "/login?next=%2Fk%3Fa%3D1%26X-Amz-Signature%3D",
+            "/k%253Fa%253d1%2526X-Amz-Security-Token%253d",
+            "/k?a=1%26Signature=",
+            r"/k?a=1\u0026Signature=",
+            r"/k?a\u003d1\u0026Signature\u003d",
+        ] {
+            assert_eq!(masked_key(&format!("{start}s/%26s&b=2")), Some(format!("{start}XXXX&b=2")));
+        }
+        assert_eq!(masked(b"/token/k?prefix=token&a=%25"), None);
+        assert_eq!(masked_key("token=ETH/part-1"), None);
     }
 
     #[test]

@@ -25,4 +25,5 @@ mod turns;
 
 pub use access::{AccessRecord, HttpFields, OperationLabel};
 pub use error::LogError;
+pub use fields::masked_key;
 pub use logs::{BucketLogs, WhenEmpty};

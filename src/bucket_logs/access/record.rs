@@ -10,7 +10,7 @@ use cairn_s3::S3ErrorCode;
 use cairn_s3::auth::AuthScheme;
 use cairn_types::{UnixMillis, VersionId};
 
-use crate::fields::{Line, masked};
+use crate::fields::{Line, masked, masked_key};
 
 /// The facts of one line. Empty text means unknown.
 #[derive(Default)]
@@ -84,7 +84,7 @@ impl AccessRecord<'_> {
             None if self.address.is_none() => line.own("AmazonS3"),
             None => line.own(""),
         };
-        line.own(self.request_id).value(Some(self.operation)).key(self.key);
+        line.own(self.request_id).value(Some(self.operation)).key(masked_key(self.key).as_deref().unwrap_or(self.key));
         match http.method {
             "" => line.quoted(b""),
             method => line.request(method, masked(http.url).as_deref().unwrap_or(http.url), http.protocol),

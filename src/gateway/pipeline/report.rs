@@ -168,6 +168,8 @@ impl Details {
         let principal = known.map(|known| known.caller.principal());
         let namespace = known.and_then(|known| known.namespace.as_ref());
         let session = principal.filter(|principal| matches!(principal, Principal::Session(_))).and_then(Principal::arn);
+        let key = self.notes.key.get().map(ObjectKey::as_str);
+        let masked_key = key.and_then(cairn_bucket_logs::masked_key);
         let line = AccessLine {
             time: self.time.to_string(),
             request_id: self.request_id.as_str(),
@@ -177,7 +179,7 @@ impl Details {
             operation: self.operation,
             namespace: namespace.map(Namespace::as_str).filter(|name| !name.is_empty()),
             bucket: self.bucket.as_ref().map(BucketName::as_str),
-            key: self.notes.key.get().map(ObjectKey::as_str),
+            key: masked_key.as_deref().or(key),
             status: progress.status.map(u16::from),
             error_code: self.notes.error.get().map(|code| code.as_str()),
             received_bytes: progress.received_bytes,
