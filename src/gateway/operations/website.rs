@@ -81,6 +81,7 @@ impl Visit<'_> {
         });
         let (mut bucket, found) = self.find(&read, self.first_bytes(&read)).await?;
         if let Some(location) = &found.version().meta.headers.website_redirect {
+            check_customer_key(found.version().meta.encryption.as_ref(), None)?;
             return Ok(redirect_to(StatusCode::MOVED_PERMANENTLY, location).into());
         }
         self.send(&mut bucket, &read, found).await
