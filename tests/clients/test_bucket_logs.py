@@ -332,3 +332,29 @@ def test_logging_waits_for_the_end_of_an_upgrade(own_server):
     with refused(501, "NotImplemented") as caught:
         enable(s3, source, target)
     assert "finish-upgrade-after=0s" in str(caught.value)
+
+
+@BOTH_KINDS
+def test_a_bucket_that_logs_to_itself_can_be_deleted(server, kind):
+    s3, bucket = server.s3(), new_bucket_name()
+    s3.create_bucket(Bucket=bucket)
+    allow_logs(s3, bucket)
+    set_logging(server, bucket, bucket, kind + HOURLY)
+    s3.put_object(Bucket=bucket, Key="k", Body=b"")
+    s3.delete_object(Bucket=bucket, Key="k")
+    s3.delete_bucket(Bucket=bucket)
+    assert bucket not in [entry["Name"] for entry in s3.list_buckets()["Buckets"]]
+
+
+def test_a_new_filter_spares_the_changes_that_wait(server):
+    s3 = server.s3()
+    (source, broken), (_, target) = new_pair(s3), new_pair(s3)
+    set_logging(server, source, broken, JOURNAL + HOURLY)
+    s3.delete_bucket_policy(Bucket=broken)
+    s3.put_object(Bucket=source, Key="before", Body=b"")
+    rules = "<FilterRule><Name>prefix</Name><Value>wanted</Value></FilterRule>"
+    set_logging(server, source, target, f"{JOURNAL}<Filter><S3Key>{rules}</S3Key></Filter>")
+    for key in ("wanted", "after"):
+        s3.put_object(Bucket=source, Key=key, Body=b"")
+    flush(server, source)
+    assert sorted(written_keys(s3, target)) == ["before", "wanted"]

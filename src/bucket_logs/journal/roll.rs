@@ -13,7 +13,7 @@ use cairn_runtime::boxed;
 use cairn_s3::logging::{KeyFormat, LoggingConfiguration};
 use cairn_types::planted::Bug;
 use cairn_types::record::Record;
-use cairn_types::{BucketId, ObjectKey, ShardId};
+use cairn_types::{BucketId, ObjectKey, ShardId, UnixMillis};
 
 use super::JOB;
 use super::feed::{self, Feed, Readers};
@@ -108,6 +108,8 @@ struct Journal<'a> {
     logs: &'a BucketLogs,
     source: Arc<Bucket>,
     configuration: LoggingConfiguration,
+    /// The time at which `configuration` was set.
+    modified: UnixMillis,
     start: JournalStart,
     state: JournalState,
     /// The version of the stored state.
@@ -121,7 +123,7 @@ impl<'a> Journal<'a> {
     async fn load(logs: &'a BucketLogs, bucket: BucketId) -> Result<Option<Self>, MetadataError> {
         let JobPlaceRow { place, version, .. } = stored_state(logs, bucket).await?;
         let Some(source) = logs.load(bucket).await?.filter(|source| !source.is_closing) else { return Ok(None) };
-        let Some(Logging { configuration, journal: Some(start), .. }) = source.logging().cloned() else {
+        let Some(Logging { configuration, modified, journal: Some(start), .. }) = source.logging().cloned() else {
             return Ok(None);
         };
         let stored = JournalState::decode(place).unwrap_or_else(|error| {
@@ -130,7 +132,7 @@ impl<'a> Journal<'a> {
         });
         let state = if stored.since == start.since { stored } else { JournalState::at(&start) };
         let readers = feed::readers(logs, bucket).await?;
-        Ok(Some(Self { logs, source, configuration, start, state, version, readers }))
+        Ok(Some(Self { logs, source, configuration, modified, start, state, version, readers }))
     }
 
     fn feeds(&self) -> Vec<Feed<'_>> {
@@ -228,8 +230,12 @@ impl<'a> Journal<'a> {
             if let Some(missing) = stretch.missing {
                 self.add_missing(&mut content, missing);
             }
-            for change in stretch.changes.iter().filter(|change| plan.configuration.selects(change.row.key.as_str())) {
-                write_change(&mut content.lines, &self.source, &change.row);
+            for change in &stretch.changes {
+                // Earlier filters are not stored, and a spare line is better than a missing one.
+                let is_under_filter = change.row.time >= self.modified && plan.configuration == self.configuration;
+                if !is_under_filter || plan.configuration.selects(change.row.key.as_str()) {
+                    write_change(&mut content.lines, &self.source, &change.row);
+                }
             }
             content.next.positions.insert(feed.shard, stretch.reached);
         }

@@ -32,8 +32,11 @@ impl Serve for DeleteBucket {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let logs = exchange.gateway.bucket_logs();
-        logs.flush_before_change(bucket.configuration(), WhenEmpty::Skip).await.map_err(delivery_failed)?;
+        // A flush would refill a bucket that logs to itself.
+        if bucket.configuration().logging().is_some_and(|logging| logging.configuration.target != self.bucket) {
+            let logs = exchange.gateway.bucket_logs();
+            logs.flush_before_change(bucket.configuration(), WhenEmpty::Skip).await.map_err(delivery_failed)?;
+        }
         let session = exchange.gateway.objects().session();
         let prepared = cairn_events::rules::prepare_deletion(exchange.gateway.model(), bucket.configuration()).await;
         prepared.map_err(|error| catalog_failed(&error))?;
