@@ -46,7 +46,7 @@ fn encode(words: &[&[u8]]) -> Vec<u8> {
     out
 }
 
-/// Returns the command for a message. If the format has no place for the message, the command only tests the key's type.
+/// Returns the command for a message. If the format has no place for it, the command only tests the key's type.
 fn command(settings: &Settings, message: &Message) -> Vec<u8> {
     let (key, object) = (settings.topic.as_bytes(), message.key.as_bytes());
     let records = || serde_json::from_slice::<Value>(&message.body).ok()?.get_mut("Records").map(Value::take);

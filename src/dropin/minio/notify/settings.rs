@@ -128,7 +128,8 @@ impl Group<'_> {
         {
             bail!(
                 "Cairn does not support {}, so it would not connect as you expect. Remove the variable. Your own \
-                 certificate authority goes into the folder `CAs` of --certs-dir; `cairn admin target add` has more options",
+                 certificate authority goes into the folder `CAs` of --certs-dir; `cairn admin target add` has more \
+                 options",
                 self.name(setting)
             );
         }
