@@ -141,10 +141,11 @@ fn false_sizes_in_a_footer_or_a_page_are_not_allocated() {
 
     let zeros = |count| [varint(BILLION), vec![1], varint(count), vec![0; if count > 1 { 3 } else { 1 }]].concat();
     let run_of_ones = [vec![6, 0, 0, 0], varint(2 * BILLION), vec![1]].concat();
-    let long_list = [run_of_ones.repeat(2), vec![0; 1_500_000]].concat();
+    let long_list = [run_of_ones.repeat(2), vec![0; 4 * 375_000]].concat();
     for (fault, claims) in [
         (Fault::Parquet, Claims { rows: 1 << 60, ..honest() }),
         (Fault::Parquet, Claims { rows: 2, ..honest() }),
+        (Fault::Parquet, Claims { values: 2, ..honest() }),
         (Fault::Parquet, Claims { groups_around_column: 20_000, ..honest() }),
         (Fault::Parquet, Claims { false_stored_length: Some(BILLION), ..honest() }),
         (Fault::Compression, Claims { false_plain_length: Some(BILLION), ..honest() }),
@@ -154,7 +155,7 @@ fn false_sizes_in_a_footer_or_a_page_are_not_allocated() {
         (Fault::Parquet, Claims { encoding: 6, page: zeros(BILLION), ..honest() }),
         (Fault::Parquet, Claims { encoding: 7, page: [zeros(1), zeros(BILLION)].concat(), ..honest() }),
         (Fault::MemoryTooSmall, Claims { encoding: 6, values: BILLION, page: zeros(BILLION), ..honest() }),
-        (Fault::RecordTooLarge, Claims { repetition: 2, values: BILLION, page: long_list, ..honest() }),
+        (Fault::RecordTooLarge, Claims { repetition: 2, values: 375_000, page: long_list, ..honest() }),
     ] {
         assert_eq!(answer(&query, claims.file()), Err(fault), "{:.200}", format!("{claims:?}"));
     }

@@ -53,7 +53,8 @@ impl<'a> Decoder<'a> {
     }
 
     pub(super) fn set_dictionary(&mut self, buf: Bytes, count: usize) -> Result<()> {
-        if std::mem::replace(&mut self.has_dictionary, true) || count > buf.len() * 8 {
+        let is_valid = count <= buf.len() * 8 && self.check_page(&buf, Encoding::PLAIN, count).is_some();
+        if std::mem::replace(&mut self.has_dictionary, true) || !is_valid {
             return Err(damaged("dictionary"));
         }
         let value_bytes = match self.leaf.physical {
@@ -93,6 +94,7 @@ impl<'a> Decoder<'a> {
     fn check_page(&self, mut page: &[u8], encoding: Encoding, count: usize) -> Option<usize> {
         let lengths_bytes = count * size_of::<i32>();
         match encoding {
+            Encoding::PLAIN if self.leaf.physical == Type::BYTE_ARRAY => skip_arrays(page, count).map(|()| 0),
             Encoding::RLE_DICTIONARY => (self.has_dictionary && !page.is_empty()).then_some(0),
             Encoding::BYTE_STREAM_SPLIT => Some(count * self.leaf.length).filter(|bytes| *bytes <= page.len()),
             Encoding::DELTA_BINARY_PACKED => skip_deltas(&mut page, count).map(|()| 0),
@@ -121,6 +123,15 @@ impl<'a> Decoder<'a> {
         }
         self.batch.next().ok_or_else(|| damaged("page"))?.into_value(self.leaf.meaning)
     }
+}
+
+/// Skips `count` byte arrays in the encoding `PLAIN`. The decoder panics if the page ends inside a length.
+fn skip_arrays(mut bytes: &[u8], count: usize) -> Option<()> {
+    for _ in 0..count {
+        let (length, rest) = bytes.split_first_chunk()?;
+        bytes = rest.get(u32::from_le_bytes(*length) as usize..)?;
+    }
+    Some(())
 }
 
 /// Skips integers in the encoding `DELTA_BINARY_PACKED`. Fails unless there are exactly `count`.
