@@ -11,6 +11,7 @@ from harness import manual
 from harness.errors import refused
 from harness.kept_data import begin_upload, complete_upload, set_rule
 from harness.lifecycle import PAST, rule, set_rules, set_versioning, walk
+from harness.queries import select
 from harness.regions import admin_environment
 from harness.tiers import add_tier, counter, small_server, wait_for_counts
 from harness.waiting import wait_until
@@ -127,6 +128,13 @@ def test_reads_give_events_and_the_envelope_of_minio_has_the_metadata(store, s3,
         shown = message["Records"][0]["s3"]["object"]
         assert (message["Key"], shown["contentType"]) == (f"{bucket}/a b", "text/plain")
         assert shown["userMetadata"]["X-Amz-Meta-Taken-By"] == "me"
+
+
+def test_a_query_gives_the_event_of_a_download(s3, bucket, hook):
+    notify(s3, bucket, queue(hook.arn, "ObjectAccessed:Get"))
+    s3.put_object(Bucket=bucket, Key="table", Body=b"a\n1\n")
+    select(s3, Bucket=bucket, Key="table")
+    assert [record["s3"]["object"]["key"] for record in hook.records(1)] == ["table"]
 
 
 def test_replicas_and_lifecycle_give_events(server):

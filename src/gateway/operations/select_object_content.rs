@@ -11,6 +11,7 @@ use cairn_catalog::query::BodyRange;
 use cairn_http_server::http1::ResponseBody;
 use cairn_runtime::Instant;
 use cairn_s3::S3Error;
+use cairn_s3::notification::Event;
 use cairn_s3::operation::{SelectObjectContent, SelectObjectContentOutput};
 use cairn_s3::select::{SelectEvent, parse_select_request};
 use cairn_select::Progress;
@@ -21,6 +22,7 @@ use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Rig
 use crate::limits::{KEEP_ALIVE_AFTER, SELECT_KEEP_ALIVE_EVERY};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, log_late_refusal};
 use crate::steps::encryption::unlocked;
+use crate::steps::read_event::report_read;
 
 impl Serve for SelectObjectContent {
     type Access = DecidedWhenFound;
@@ -52,6 +54,7 @@ impl Serve for SelectObjectContent {
             progress,
         };
         let first = events.next().await?;
+        report_read(exchange, bucket.configuration(), Event::Get, &self.object.key, found.version());
         let output = SelectObjectContentOutput { version_id: bucket.shown_id(found.version().id()) };
         Ok(found.reply(Reply::from(output).with_body(events.into_body(first))))
     }
