@@ -356,3 +356,14 @@ def test_chromium_opens_a_site_with_routing_rules(site, tmp_path):
     url = f"http://{site.host}:{site.address[1]}"
     assert f"<body>/guide/ at {url}/guide/?a=1<" in open_page(f"{url}/old/guide?a=1", tmp_path)
     assert f"<body>/ at {url}/#!/cart<" in open_page(f"{url}/app/cart", tmp_path)
+
+
+def test_the_redirect_of_an_object_with_a_customer_key_stays_hidden(site):
+    site.put("locked", SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32, WebsiteRedirectLocation="/hidden")
+    assert site.sees("/locked") == (400, "InvalidRequest")
+
+
+def test_the_json_log_masks_a_query_that_became_part_of_the_key(server, site):
+    site.ask("/encoded%3FX-Amz-Signature%3Dabc")
+    log = server.directory / "access"
+    wait_until(lambda: '"encoded?X-Amz-Signature=XXXX"' in log.read_text(), "the masked key is logged")
