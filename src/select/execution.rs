@@ -1,6 +1,6 @@
 //! Applies a query to one record after the other: filters, then selects or aggregates.
 
-use cairn_types::s3::select::OutputFormat;
+use cairn_types::s3::select::{InputFormat, SelectRequest};
 
 use crate::error::Result;
 use crate::evaluate::{Accumulator, Scope};
@@ -8,7 +8,7 @@ use crate::host::{Job, Room};
 use crate::input::{Record, VisitField};
 use crate::limits::FLUSH_EVERY_RECORDS;
 use crate::output::Output;
-use crate::sql::Query;
+use crate::sql::{Expression, Query};
 use crate::value::Value;
 
 pub(crate) struct Execution<'a> {
@@ -25,13 +25,16 @@ pub(crate) struct Execution<'a> {
 }
 
 impl<'a> Execution<'a> {
-    pub(crate) fn new(job: &'a Job<'a>, query: &'a Query, format: &'a OutputFormat) -> Result<Self> {
-        let accumulators = query.aggregates.iter().map(|(aggregate, _)| Ok(Accumulator::new(*aggregate, job.room(0)?)));
+    pub(crate) fn new(job: &'a Job<'a>, query: &'a Query, request: &'a SelectRequest) -> Result<Self> {
+        let accumulators = query.aggregates.iter().map(|(aggregate, argument)| {
+            let is_untyped = matches!((&request.input, argument), (InputFormat::Csv(_), Expression::Column { .. }));
+            Ok(Accumulator::new(*aggregate, is_untyped, job.room(0)?))
+        });
         Ok(Self {
             query,
             records: 0,
             job,
-            output: Output::new(job, format)?,
+            output: Output::new(job, &request.output)?,
             accumulators: accumulators.collect::<Result<_>>()?,
             wanted: query.limit.unwrap_or(u64::MAX),
             room: job.room(0)?,

@@ -37,7 +37,7 @@ pub fn run(request: &SelectRequest, host: &dyn Host, progress: &Progress) -> Res
     if !is_json && !matches!(query.source[..], [] | [sql::Step::Elements]) {
         return Err(Fault::Syntax.because("A path after S3Object needs an object in JSON."));
     }
-    let mut execution = Execution::new(&job, &query, &request.output)?;
+    let mut execution = Execution::new(&job, &query, request)?;
     input::scan(&job, request, &mut execution)?;
     execution.finish()
 }

@@ -29,6 +29,11 @@ pub const EXPANSION_FREE_BYTES: u64 = 16 * MIB as u64;
 /// Most rows, and most values, for each byte of a Parquet file. A few bytes can claim 2^63 rows. A million equal values
 /// in a row group of 200 bytes stay below this limit.
 pub const PARQUET_VALUES_PER_BYTE_MAX: u64 = 10_000;
+/// Most bytes of text in all rows, for each byte of a Parquet file. A dictionary can repeat 1 MiB in every row. A real
+/// file that spends one bit on a row may still have 12 KB in each.
+pub const PARQUET_TEXT_PER_BYTE_MAX: u64 = 100_000;
+/// Longest stored decimal. Arrow's widest has 32 bytes; more padding would only cost time in every row.
+pub const DECIMAL_BYTES_MAX: usize = 64;
 /// Largest header of a Parquet page. Its statistics can hold four values.
 pub const PAGE_HEADER_BYTES_MAX: usize = 4 * MIB;
 /// Values of a Parquet column that are decoded at once.

@@ -16,12 +16,22 @@ pub(crate) struct Accumulator<'a> {
     extreme: Value<'static>,
     /// The same by numeric order, while all values are numbers or texts of numbers. In a CSV column, 10 is above 9.
     extreme_number: Option<Number>,
+    /// Whether the argument is a bare CSV column, whose text may stand for numbers.
+    is_untyped: bool,
     room: Room<'a>,
 }
 
 impl<'a> Accumulator<'a> {
-    pub(crate) fn new(aggregate: Aggregate, room: Room<'a>) -> Self {
-        Self { aggregate, count: 0, sum: Number::Integer(0), extreme: Value::Null, extreme_number: None, room }
+    pub(crate) fn new(aggregate: Aggregate, is_untyped: bool, room: Room<'a>) -> Self {
+        Self {
+            aggregate,
+            count: 0,
+            sum: Number::Integer(0),
+            extreme: Value::Null,
+            extreme_number: None,
+            is_untyped,
+            room,
+        }
     }
 
     pub(crate) fn add(&mut self, value: &Value<'_>) -> Result<()> {
@@ -41,7 +51,7 @@ impl<'a> Accumulator<'a> {
     }
 
     fn keep_if(&mut self, wanted: Ordering, value: &Value<'_>) -> Result<()> {
-        if self.count == 0 || self.extreme_number.is_some() {
+        if self.is_untyped && (self.count == 0 || self.extreme_number.is_some()) {
             let best = |new: Number| self.extreme_number.filter(|old| new.compare(*old) != wanted).unwrap_or(new);
             self.extreme_number = operand(value).ok().flatten().map(best);
         }

@@ -37,6 +37,9 @@ pub(super) fn scan(mut text: Text<'_>, range: Range<u64>, execution: &mut Execut
             (b'[', [Step::Elements] | [Step::Elements, Step::Member(_), ..]) => {
                 walk.children(&Step::Elements, &source[1..])?;
             }
+            (b'[', [Step::Elements, Step::Elements, path @ ..]) => {
+                walk.children(&Step::Elements, path)?;
+            }
             (_, [Step::Elements, path @ ..] | path) => walk.follow(path)?,
         }
     }

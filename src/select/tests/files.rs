@@ -79,6 +79,7 @@ fn a_path_after_from_finds_the_records_of_a_document() {
         ("SELECT s.a FROM S3Object[*] s", r#"[{"a": 1}, {"\u0061": null}]"#, r#"{"a":1} {"a":null}"#),
         ("SELECT * FROM S3Object[*][*]", "[1e400, [2]]", r#"{"_1":1e400} {"_1":[2]}"#),
         ("SELECT COUNT(*) FROM S3Object[*]", "[]", r#"{"_1":0}"#),
+        ("SELECT COUNT(*) FROM S3Object[*][*]", "[]", r#"{"_1":0}"#),
     ] {
         assert_eq!(answer(&request(InputFormat::JsonDocument, query), file).as_deref(), Ok(expected), "{query}");
     }

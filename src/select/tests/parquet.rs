@@ -5,6 +5,7 @@ use std::sync::Arc;
 use cairn_types::s3::select::{InputFormat, ScanRange, SelectRequest};
 use parquet::basic::Encoding;
 use parquet::column::writer::ColumnWriter;
+use parquet::data_type::{ByteArray, ByteArrayType};
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterVersion};
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
@@ -155,6 +156,7 @@ fn false_sizes_in_a_footer_or_a_page_are_not_allocated() {
         (Fault::Parquet, Claims { encoding: 6, page: zeros(BILLION), ..honest() }),
         (Fault::Parquet, Claims { encoding: 7, page: [zeros(1), zeros(BILLION)].concat(), ..honest() }),
         (Fault::MemoryTooSmall, Claims { encoding: 6, values: BILLION, page: zeros(BILLION), ..honest() }),
+        (Fault::Parquet, Claims { repetition: 2, values: BILLION, page: long_list.clone(), ..honest() }),
         (Fault::RecordTooLarge, Claims { repetition: 2, values: 375_000, page: long_list, ..honest() }),
     ] {
         assert_eq!(answer(&query, claims.file()), Err(fault), "{:.200}", format!("{claims:?}"));
@@ -162,5 +164,47 @@ fn false_sizes_in_a_footer_or_a_page_are_not_allocated() {
     let endless_list = [&[0x29, 0xF1][..], &varint(1 << 60), &[11, 0, 0, 0], b"PAR1"].concat();
     for file in [&b""[..], b"PAR1\xFF\xFF\xFF\xFFPAR1", &endless_list] {
         assert_eq!(answer(&query, file), Err(Fault::Parquet));
+    }
+}
+
+/// Returns a file whose one column repeats a value from its dictionary.
+fn repeating(annotation: &str, value: &[u8], rows: usize) -> Vec<u8> {
+    let schema = parse_message_type(&format!("message m {{ required binary a ({annotation}); }}")).unwrap();
+    let properties = WriterProperties::builder().set_statistics_enabled(EnabledStatistics::None).build();
+    let mut file = SerializedFileWriter::new(Vec::new(), Arc::new(schema), Arc::new(properties)).unwrap();
+    let mut group = file.next_row_group().unwrap();
+    let mut column = group.next_column().unwrap().unwrap();
+    column.typed::<ByteArrayType>().write_batch(&vec![ByteArray::from(value.to_vec()); rows], None, None).unwrap();
+    column.close().unwrap();
+    group.close().unwrap();
+    file.into_inner().unwrap()
+}
+
+#[test]
+fn a_dictionary_cannot_expand_without_limit() {
+    let query = request(InputFormat::Parquet, "SELECT COUNT(a) FROM S3Object");
+    let count = |rows| answer(&query, repeating("STRING", &[b'x'; 600], rows));
+    assert_eq!(count(20_000).unwrap(), r#"{"_1":20000}"#);
+    assert_eq!(count(400_000), Err(Fault::Parquet));
+}
+
+#[test]
+fn a_dictionary_that_ends_inside_a_length_is_refused() {
+    let mut file = repeating("STRING", b"xyz", 1);
+    let value = file.windows(7).position(|bytes| bytes == b"\x03\0\0\0xyz").unwrap();
+    // The header of the dictionary begins with its count. Claim two values, and leave one byte for the second.
+    let header = file.windows(3).position(|bytes| bytes == [0x4C, 0x15, 2]).unwrap();
+    (file[header + 2], file[value]) = (4, 2);
+    assert_eq!(answer(&request(InputFormat::Parquet, ALL), file), Err(Fault::Parquet));
+}
+
+#[test]
+fn a_wide_decimal_is_exact_or_refused() {
+    let query = request(InputFormat::Parquet, "SELECT a = 1000000000000 AS b FROM S3Object");
+    let read = |annotation, mantissa: i128| answer(&query, repeating(annotation, &mantissa.to_be_bytes(), 1));
+    assert_eq!(read("DECIMAL(38, 18)", 10_i128.pow(30)).unwrap(), r#"{"b":true}"#);
+    for annotation in ["DECIMAL(38, 0)", "DECIMAL(38, 18)", "DECIMAL(38, 38)"] {
+        assert_eq!(read(annotation, 0).unwrap(), r#"{"b":false}"#);
+        assert_eq!(read(annotation, 10_i128.pow(30) + 1), Err(Fault::Cast));
     }
 }

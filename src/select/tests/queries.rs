@@ -81,3 +81,11 @@ proptest! {
         prop_assert_eq!(select(&format!("'{text}' LIKE '{pattern}'")), Ok(expected.to_string()));
     }
 }
+
+#[test]
+fn strings_keep_their_order_and_their_zeros_in_min_and_max() {
+    let cast = as_csv(request(csv(), "SELECT MAX(CAST(z AS STRING)), MAX(z) FROM S3Object"));
+    assert_eq!(answer(&cast, "z\n01234\n09999\n").unwrap(), "09999,9999");
+    let json = as_csv(request(InputFormat::JsonLines, "SELECT MIN(z), MAX(z) FROM S3Object"));
+    assert_eq!(answer(&json, r#"{"z":"007"} {"z":"10"} {"z":"9"}"#).unwrap(), "007,9");
+}

@@ -74,6 +74,18 @@ impl Number {
         exact().map_or_else(|| Self::Float(nearest_float(mantissa, scale)), Self::Decimal)
     }
 
+    /// Works like [`Self::scaled`], but returns `None` instead of losing a digit.
+    pub(crate) fn exact(mut mantissa: i128, mut scale: u32) -> Option<Self> {
+        loop {
+            match Decimal::try_from_i128_with_scale(mantissa, scale) {
+                Ok(decimal) => return Some(Self::Decimal(decimal)),
+                Err(_) if mantissa == 0 => scale = Decimal::MAX_SCALE,
+                Err(_) if scale > 0 && mantissa % 10 == 0 => (mantissa, scale) = (mantissa / 10, scale - 1),
+                Err(_) => return None,
+            }
+        }
+    }
+
     /// Returns the same number in a form whose division keeps the fraction.
     pub(crate) fn fractional(self) -> Self {
         self.decimal().map_or(self, Self::Decimal)

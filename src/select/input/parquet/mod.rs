@@ -20,7 +20,7 @@ use super::{Record, VisitField, find_column};
 use crate::error::{Fault, Result, SelectError};
 use crate::execution::Execution;
 use crate::host::{Job, Room};
-use crate::limits::{PARQUET_VALUES_PER_BYTE_MAX, RECORD_BYTES_MAX, SCHEMA_FIELD_BYTES};
+use crate::limits::{PARQUET_TEXT_PER_BYTE_MAX, PARQUET_VALUES_PER_BYTE_MAX, RECORD_BYTES_MAX, SCHEMA_FIELD_BYTES};
 use crate::value::Value;
 use column::Column;
 use page::Chunk;
@@ -45,7 +45,9 @@ pub(super) fn scan(job: &Job<'_>, range: Range<u64>, execution: &mut Execution<'
         Row { positions: positions.collect::<Result<_>>()?, values: vec![Value::Missing; names.len()], names };
     let is_named = |index: &usize| execution.query.items.is_empty() || row.positions.contains(&Some(*index));
     let named: Vec<usize> = (0..schema.fields.len()).filter(is_named).collect();
-    let (rows_allowed, values_allowed) = (Allowance::of(job), Allowance::of(job));
+    let rows_allowed = Allowance::of(job, PARQUET_VALUES_PER_BYTE_MAX, "rows");
+    let values_allowed = Allowance::of(job, PARQUET_VALUES_PER_BYTE_MAX, "values");
+    let text_allowed = Allowance::of(job, PARQUET_TEXT_PER_BYTE_MAX, "bytes of text");
 
     for group in file.list(FILE_ROW_GROUPS) {
         let chunks: Vec<Struct<'_>> = group.list(GROUP_COLUMNS).take(schema.leaves.len()).collect();
@@ -66,7 +68,7 @@ pub(super) fn scan(job: &Job<'_>, range: Range<u64>, execution: &mut Execution<'
             if !execution.wants_more() {
                 break;
             }
-            row.read(&mut readers, &row_room)?;
+            row.read(&mut readers, &row_room, &text_allowed)?;
             execution.take(&row)?;
         }
     }
@@ -95,17 +97,21 @@ fn damaged(part: &str) -> SelectError {
     Fault::Parquet.because(format!("The Parquet file has an invalid {part}."))
 }
 
-/// The number of rows or values that the file may still claim.
-struct Allowance(Cell<u64>);
+/// The number of rows, values or bytes of text that the file may still claim.
+struct Allowance {
+    left: Cell<u64>,
+    per_byte: u64,
+    unit: &'static str,
+}
 
 impl Allowance {
-    fn of(job: &Job<'_>) -> Self {
-        Self(Cell::new(job.host.object_size().saturating_mul(PARQUET_VALUES_PER_BYTE_MAX)))
+    fn of(job: &Job<'_>, per_byte: u64, unit: &'static str) -> Self {
+        Self { left: Cell::new(job.host.object_size().saturating_mul(per_byte)), per_byte, unit }
     }
 
     fn spend(&self, count: u64) -> Result<()> {
-        self.0.get().checked_sub(count).map(|left| self.0.set(left)).ok_or_else(|| {
-            let message = format!("The file claims more than {PARQUET_VALUES_PER_BYTE_MAX} values for each byte.");
+        self.left.get().checked_sub(count).map(|left| self.left.set(left)).ok_or_else(|| {
+            let message = format!("The file claims more than {} {} for each byte.", self.per_byte, self.unit);
             Fault::Parquet.because(message)
         })
     }
@@ -126,7 +132,7 @@ struct Row<'a> {
 }
 
 impl Row<'_> {
-    fn read(&mut self, readers: &mut [FieldReader<'_>], room: &Room<'_>) -> Result<()> {
+    fn read(&mut self, readers: &mut [FieldReader<'_>], room: &Room<'_>, text_allowed: &Allowance) -> Result<()> {
         let mut bytes = 0;
         for reader in readers {
             let value = nested::read(reader.field, &mut reader.columns)?;
@@ -136,6 +142,7 @@ impl Row<'_> {
             }
             self.values[reader.index] = value;
         }
+        text_allowed.spend(bytes as u64)?;
         room.grow_to(2 * bytes)
     }
 }

@@ -5,7 +5,7 @@ use time::OffsetDateTime;
 
 use super::schema::Meaning;
 use crate::error::{Fault, Result, SelectError};
-use crate::limits::RECORD_BYTES_MAX;
+use crate::limits::{DECIMAL_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::value::{Number, Value, timestamp};
 
 const DAY_NANOSECONDS: i64 = 86_400_000_000_000;
@@ -40,7 +40,7 @@ impl Stored {
             Self::Bytes(bytes) if bytes.len() > RECORD_BYTES_MAX => return Err(SelectError::record_too_large()),
             Self::Bytes(bytes) => of_bytes(bytes.data(), meaning),
         };
-        value.ok_or_else(|| Fault::Cast.because("A year has more than 4 digits, or a decimal more than 38."))
+        value.ok_or_else(|| Fault::Cast.because("A year has more than 4 digits, or a decimal more than 28."))
     }
 }
 
@@ -48,7 +48,7 @@ fn of_integer(value: i64, meaning: Meaning) -> Option<Value<'static>> {
     let moment = |unit: i64| OffsetDateTime::from_unix_timestamp_nanos(i128::from(value) * i128::from(unit)).ok();
     Some(match meaning {
         Meaning::Unsigned if value < 0 => Value::Number(Number::scaled(value.cast_unsigned().into(), 0)),
-        Meaning::Decimal { scale } => Value::Number(Number::scaled(value.into(), scale as i64)),
+        Meaning::Decimal { scale } => Value::Number(Number::exact(value.into(), scale as u32)?),
         Meaning::Date => Value::Text(moment(DAY_NANOSECONDS)?.date().to_string().into()),
         Meaning::Time { unit } => Value::Text(timestamp::time_text(moment(unit)?.time()).into()),
         Meaning::Timestamp { unit } => Value::Timestamp(moment(unit)?),
@@ -58,11 +58,12 @@ fn of_integer(value: i64, meaning: Meaning) -> Option<Value<'static>> {
 
 fn of_bytes(bytes: &[u8], meaning: Meaning) -> Option<Value<'static>> {
     let text = match meaning {
+        Meaning::Decimal { .. } if bytes.len() > DECIMAL_BYTES_MAX => return None,
         Meaning::Decimal { scale } => {
             let sign = -i128::from(bytes.first().is_some_and(|byte| *byte >= 0x80));
             let mantissa =
                 bytes.iter().try_fold(sign, |high, byte| Some(high.checked_mul(256)? | i128::from(*byte)))?;
-            return Some(Value::Number(Number::scaled(mantissa, scale as i64)));
+            return Some(Value::Number(Number::exact(mantissa, scale as u32)?));
         }
         Meaning::Uuid if bytes.len() == 16 => {
             [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| hex::encode(&bytes[group])).join("-")
