@@ -85,7 +85,7 @@ def test_mc_mirror_follows_a_bucket(store, s3, bucket, tmp_path):
 
 
 def test_a_watch_needs_its_right_and_ends_with_it(store, tenant):
-    assert watch(store, tenant.bucket, tenant.user("reader", allow(["s3:ListBucket", "s3:Get*"]))).status == 403
+    assert watch(store, tenant.bucket, tenant.user("reader", allow(["s3:List*", "s3:Get*"]))).status == 403
     with watch(store, tenant.bucket, tenant.user("watcher", allow("s3:ListenBucketNotification"))) as answer:
         tenant.iam.delete_user_policy(UserName="watcher", PolicyName="own")
         assert (answer.status, answer.read(20).strip(), answer.isclosed()) == (200, b"", True)

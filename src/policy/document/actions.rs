@@ -4,6 +4,7 @@ use super::PolicyError;
 use super::elements::{Negatable, Scalars, texts};
 use super::policy::Attached;
 use super::resources::Resources;
+use super::statement::Effect;
 use crate::action::{Action, ActionScope, ActionSet, actions_matching, is_action_text};
 
 const REPLICATING: [Action; 3] = [Action::ReplicateObject, Action::ReplicateDelete, Action::ReplicateTags];
@@ -21,7 +22,12 @@ pub(super) struct Actions {
 /// Fails if a value does not have the form of an action. A bucket policy is also refused if an action is unknown or
 /// applies to none of the statement's resources, because such a statement covers less than its author believes.
 /// A user's policy is allowed to name actions of other services.
-pub(super) fn parse(element: Negatable, attached: Attached<'_>, resources: &Resources) -> Result<Actions, PolicyError> {
+pub(super) fn parse(
+    element: Negatable,
+    effect: Effect,
+    attached: Attached<'_>,
+    resources: &Resources,
+) -> Result<Actions, PolicyError> {
     let Negatable { name, json, is_negated } = element;
     let (mut actions, mut replicating) = (ActionSet::default(), ActionSet::default());
     for text in texts(name, json, Scalars::TextOnly)? {
@@ -43,7 +49,10 @@ pub(super) fn parse(element: Negatable, attached: Attached<'_>, resources: &Reso
         if !is_negated && named.iter().all(|action| REPLICATING.contains(&action)) {
             replicating = replicating.union(named);
         }
-        actions = actions.union(named);
+        // A watcher sees metadata and senders. The author of `s3:List*` means to grant only listings.
+        let means_listings = effect == Effect::Allow && !is_negated && text.eq_ignore_ascii_case("s3:List*");
+        let is_meant = |action: &Action| !means_listings || *action != Action::ListenBucketNotification;
+        actions = actions.union(named.iter().filter(is_meant).collect());
     }
     Ok(Actions { covered: if is_negated { actions.complement() } else { actions }, replicating })
 }

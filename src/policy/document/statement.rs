@@ -71,7 +71,7 @@ impl Statement {
             let resource = elements.take_either("Resource", "NotResource")?.ok_or_else(|| missing("Resource"))?;
             Resources::parse(resource, attached, language)?
         };
-        let Actions { covered: actions, replicating } = actions::parse(action, attached, &resources)?;
+        let Actions { covered: actions, replicating } = actions::parse(action, effect, attached, &resources)?;
         let conditions = match elements.take("Condition") {
             None => Vec::new(),
             Some(json) => parse_conditions(json, language)?,
