@@ -117,6 +117,9 @@ pub const READERS_PER_BUCKET_MAX: usize = 32;
 /// about 20 bytes to a row that every write rewrites.
 pub const SUBSCRIBERS_PER_KIND_MAX: usize = 64;
 
+/// A page of readers ends once its subscribers have this size. Their rows can hold rules and refused keys.
+pub const SUBSCRIBER_PAGE_BYTES_MAX: usize = MIB as usize;
+
 /// Longest name of a subscriber, in bytes. The name can hold the URL of a webhook.
 pub const SUBSCRIBER_NAME_BYTES_MAX: usize = 2_048;
 

@@ -18,14 +18,16 @@ use crate::keys::{
     ObjectRowKey, ShardContext, Table, bucket_of_reader_key, feed_key, news_key, prefix_range, reader_key,
     readers_prefix, set_aside_key, shard_prefix, share_key,
 };
-use crate::limits::{ENTRIES_PER_QUERY_MAX, LAG_ROWS_MAX, LANES, READERS_PER_ANSWER_MAX, ROWS_PER_QUERY_MAX};
+use crate::limits::{
+    ENTRIES_PER_QUERY_MAX, LAG_ROWS_MAX, LANES, READERS_PER_ANSWER_MAX, ROWS_PER_QUERY_MAX, SUBSCRIBER_PAGE_BYTES_MAX,
+};
 use crate::query::{
     BucketNews, Delivery, DeliveryState, FeedPage, FollowFeed, FollowedChange, Lag, ListNews, ListReaders,
     ListSetAside, ListUntidyShares, ListedReader, ListedShare, NewsPage, ReaderPage, SetAsidePage, SharePage,
 };
 use crate::reply::Refusal;
 use crate::rows::{
-    FeedMark, FeedPosition, FeedRow, FeedState, Gap, ReaderId, ReaderKind, ReaderRow, SetAsideRow, ShareRow,
+    FeedMark, FeedPosition, FeedRow, FeedState, Gap, ReaderId, ReaderKind, ReaderRow, Row, SetAsideRow, ShareRow,
     ShareState, VersionRow, lane_of,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, required_row};
@@ -98,7 +100,16 @@ pub(super) fn readers<S: CatalogRead>(
         Some(bucket) => prefix_range(readers_prefix(shard.shard, bucket)),
         None => table_range(Table::Reader, shard),
     };
-    let (found, more) = page::<ReaderRow, _>(state, &rest_of(range, &query.after), READERS_PER_ANSWER_MAX)?;
+    let (mut found, mut more) = page::<ReaderRow, _>(state, &rest_of(range, &query.after), READERS_PER_ANSWER_MAX)?;
+    let mut bytes = 0;
+    let fills_page = |(_, row): &(Bytes, ReaderRow)| {
+        bytes += if row.is_subscriber() { row.to_value().len() } else { 0 };
+        bytes >= SUBSCRIBER_PAGE_BYTES_MAX
+    };
+    if let Some(last) = found.iter().position(fills_page) {
+        more |= last + 1 < found.len();
+        found.truncate(last + 1);
+    }
     let next = found.last().map(|(key, _)| key.clone()).filter(|_| more);
     let mut readers = Vec::with_capacity(found.len());
     for (key, row) in found {

@@ -89,8 +89,7 @@ record! {
     /// deleted are left out, unless they send events.
     #[derive(Eq)]
     pub struct ListReaders without unknown {
-        /// Returns only the readers of this bucket. They always fit in one page. If absent, returns the readers of all
-        /// buckets.
+        /// Returns only the readers of this bucket. If absent, returns the readers of all buckets.
         1 => pub bucket: Option<BucketId>,
         /// `next` of the previous page; empty for the first page.
         2 => pub after: Bytes,

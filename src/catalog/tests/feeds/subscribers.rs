@@ -98,3 +98,12 @@ fn the_events_of_a_deleted_bucket_stay_until_their_reader_is_removed() {
         assert_eq!(feed.measure(table).0, 0, "{table:?}");
     }
 }
+
+#[test]
+fn large_subscribers_are_listed_in_several_pages() {
+    let large = |kind| AddReader { last_rules: vec![0; SUBSCRIBER_PAGE_BYTES_MAX].into(), ..subscribing(kind) };
+    let mut feed = with_subscriber(large(ReaderKind::Notification));
+    feed.add(large(ReaderKind::Journal));
+    let page = feed.0.ask(Query::ListReaders(ListReaders::default()));
+    assert!(matches!(page, Answer::Readers(page) if page.readers.len() == 1 && page.next.is_some()));
+}
