@@ -101,7 +101,7 @@ impl Perform for ShowBacklogs {
                 target: shown_name(&row.name).to_owned(),
                 bucket_deleted: source.is_deleted(),
                 drops_events: target::find(&by.model, &row.name, &source.owner).await?.is_none(),
-                bucket: source.name,
+                bucket: source.full_name(),
                 waiting_changes: reader.lag.changes,
                 oldest_change: reader.lag.oldest.map(|time| time.to_string()),
                 held: row.holds.iter().map(|hold| HeldEvent::of(*shard, reader, hold)).collect(),

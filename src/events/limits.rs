@@ -16,6 +16,10 @@ pub(crate) const GAUGES_FRESH_MAX: Duration = Duration::from_secs(60);
 pub(crate) const HOLD_REPORTED_AFTER: Duration = Duration::from_secs(300);
 /// Time for which lost events are reported. It spans a weekend.
 pub(crate) const LOSS_REPORTED_FOR: Duration = Duration::from_secs(3 * 24 * 3_600);
+/// Time after the last change of a deleted bucket, after which its refused events are dropped.
+pub(crate) const ORPHANED_EVENTS_KEPT: Duration = LOSS_REPORTED_FOR;
+/// The same for a webhook that a rule names by URL. No quota counts such readers, and nobody can change their URL.
+pub(crate) const ORPHANED_DIRECT_KEPT: Duration = Duration::from_secs(600);
 /// Lines of `cairn admin target status`. Those with a problem come first.
 pub(crate) const STATUS_LINES_MAX: usize = 1_000;
 

@@ -36,7 +36,7 @@ struct Spelling<'a> {
 impl Notice<'_> {
     /// Returns the message with which the rule `rule_id` tells a target.
     pub(crate) fn message(&self, target: &Target, rule_id: &str) -> Message {
-        let (key, name) = (format!("{}/{}", self.source.name, self.row.key.as_str()), self.event.as_str());
+        let (key, name) = (format!("{}/{}", self.source.full_name(), self.row.key.as_str()), self.event.as_str());
         let encoded = encode_key(self.row.key.as_str()).replace("%20", "+");
         let body = if target.minio_envelope {
             format!(
@@ -59,7 +59,7 @@ impl Notice<'_> {
 
     /// Returns the line for a watching client. As in MinIO, its rule is called `Config`, and its key is not encoded.
     pub(crate) fn line(&self) -> Bytes {
-        let spelling = Spelling { name: self.event.as_str(), rule_id: "Config", key: self.row.key.as_str() };
+        let spelling = Spelling { name: self.event.in_minio().as_str(), rule_id: "Config", key: self.row.key.as_str() };
         format!("{{\"Records\":[{}]}}\n", self.record(spelling)).into()
     }
 

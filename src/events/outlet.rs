@@ -1,6 +1,7 @@
 //! Judges the changes that the replicator reads, and sends their events.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use cairn_catalog::query::{FollowedChange, ListedReader};
@@ -8,6 +9,7 @@ use cairn_catalog::rows::FeedRow;
 use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::targets::Target;
+use cairn_replication::limits::{EVENT_BATCH_QUICK, HELD_LOOK_PAUSE, NEWS_MEMORY_MAX};
 use cairn_replication::replicator::{NotTaken, Outlet, Outlets};
 use cairn_s3::notification::{DatedRule, Event, EventFilter};
 use cairn_targets::Message;
@@ -53,7 +55,27 @@ impl TargetOutlet {
     fn judge(&self, row: &FeedRow) -> Option<(Event, &DatedRule)> {
         let event = event_of(row)?;
         let mut rules = self.rules.iter().filter(|(_, rule)| rule.applies_under(row.config_version));
-        rules.find(|(filter, _)| filter.selects(event, row.key.as_str())).map(|(_, rule)| (event, rule))
+        rules.find_map(|(filter, rule)| {
+            let mut events = [event].into_iter().chain(rule.rule.is_of_minio().then_some(event.in_minio()));
+            Some((events.find(|event| filter.selects(*event, row.key.as_str()))?, rule))
+        })
+    }
+
+    /// Sends as many events as the target takes at once, with its present settings. Returns their number.
+    async fn call_once(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
+        let unread = |error| NotTaken { index: 0, reason: format!("the metadata cannot be read: {error}") };
+        let Some(target) = &target::find(&self.model, &self.name, &self.source.owner).await.map_err(unread)? else {
+            target::count(&self.name, "dropped", changes.len());
+            return Ok(changes.len());
+        };
+        let changes = if target.takes_batches() { changes } else { &changes[..1] };
+        let messages = try_join_all(changes.iter().map(|change| self.message(target, change))).await.map_err(unread)?;
+        let result = target.publisher.publish(&messages).await;
+        target::count(&self.name, "delivered", result.as_ref().map_or_else(|error| error.taken, |()| messages.len()));
+        result.map(|()| messages.len()).map_err(|error| {
+            target::count(&self.name, "failed", 1);
+            NotTaken { index: error.taken, reason: error.reason }
+        })
     }
 
     async fn message(&self, target: &Target, change: &FollowedChange) -> Result<Message, MetadataError> {
@@ -84,18 +106,18 @@ impl Outlet for TargetOutlet {
         self.judge(row).is_some()
     }
 
-    async fn send(&self, changes: &[FollowedChange]) -> Result<(), NotTaken> {
-        let unread = |error| NotTaken { index: 0, reason: format!("the metadata cannot be read: {error}") };
-        let Some(target) = &target::find(&self.model, &self.name, &self.source.owner).await.map_err(unread)? else {
-            target::count(&self.name, "dropped", changes.len());
-            return Ok(());
-        };
-        let messages = try_join_all(changes.iter().map(|change| self.message(target, change))).await.map_err(unread)?;
-        let result = target.publisher.publish(&messages).await;
-        target::count(&self.name, "delivered", result.as_ref().map_or_else(|error| error.taken, |()| messages.len()));
-        result.map_err(|error| {
-            target::count(&self.name, "failed", 1);
-            NotTaken { index: error.taken, reason: error.reason }
-        })
+    /// A URL in a rule never changes, and an account can have many that are dead.
+    fn look_pause(&self) -> Duration {
+        if self.name.starts_with(DIRECT) { NEWS_MEMORY_MAX } else { HELD_LOOK_PAUSE }
+    }
+
+    async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
+        let clock = &self.model.context().clock;
+        let (end, mut taken) = (clock.now() + EVENT_BATCH_QUICK, 0);
+        while taken == 0 || (taken < changes.len() && clock.now() < end) {
+            let sent = self.call_once(&changes[taken..]).await;
+            taken += sent.map_err(|refusal| NotTaken { index: taken + refusal.index, ..refusal })?;
+        }
+        Ok(taken)
     }
 }

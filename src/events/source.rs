@@ -28,6 +28,7 @@ record! {
         6 => pub config_version: ConfigVersion,
         /// The encoded `NotificationRules`.
         7 => pub document: Bytes,
+        8 => pub namespace: String,
     }
 }
 
@@ -35,6 +36,7 @@ impl Source {
     pub(crate) fn of(bucket: &Bucket) -> Self {
         Self {
             id: bucket.id,
+            namespace: bucket.access.namespace.clone(),
             name: bucket.access.name.to_string(),
             owner: bucket.access.owner.clone(),
             region: bucket.region.clone(),
@@ -55,6 +57,7 @@ impl Source {
         let document = found.documents.iter().find(|(name, _)| name == DOCUMENT);
         Ok(Some(Self {
             id,
+            namespace: found.row.namespace.clone(),
             name: found.row.name.to_string(),
             owner: found.row.owner.clone(),
             region: found.row.region.clone(),
@@ -70,12 +73,22 @@ impl Source {
         if let Some(source) = Self::find(model, reader.bucket).await? {
             return Ok(source);
         }
+        // The deletion has raised the configuration version once after it stored its copy.
+        let copy = Self::decode(reader.row.last_rules.clone()).unwrap_or_default();
+        if copy.id == reader.bucket && copy.config_version.next() == reader.config_version {
+            return Ok(Self { config_version: ANY_CONFIGURATION, ..copy });
+        }
         // `reader` may have been read before the deletion stored its copy.
         let readers = model.metadata().readers_of_kind(reader.row.kind, Some(reader.bucket), deadline(model)).await?;
         let own = readers.into_iter().filter(|(_, other)| other.id == reader.id);
         let copies = own.filter_map(|(_, reader)| Self::decode(reader.row.last_rules).ok());
         let last = copies.max_by_key(|copy| copy.config_version).unwrap_or_default();
         Ok(Self { id: reader.bucket, config_version: ANY_CONFIGURATION, ..last })
+    }
+
+    /// Returns a name that is unique in the cluster, such as `team:photos`.
+    pub(crate) fn full_name(&self) -> String {
+        if self.namespace.is_empty() { self.name.clone() } else { format!("{}:{}", self.namespace, self.name) }
     }
 
     pub(crate) fn is_deleted(&self) -> bool {

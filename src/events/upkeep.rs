@@ -20,10 +20,12 @@ use cairn_types::{BucketId, ConfigVersion, ShardId};
 use parking_lot::Mutex;
 
 use crate::deadline;
-use crate::limits::{GAUGES_FRESH_MAX, HOLD_REPORTED_AFTER, LOSS_REPORTED_FOR, UPKEEP_PAUSE};
+use crate::limits::{
+    GAUGES_FRESH_MAX, HOLD_REPORTED_AFTER, LOSS_REPORTED_FOR, ORPHANED_DIRECT_KEPT, ORPHANED_EVENTS_KEPT, UPKEEP_PAUSE,
+};
 use crate::rules::{add_readers, readers_for, set_document};
 use crate::source::Source;
-use crate::target::{self, shown_name};
+use crate::target::{self, DIRECT, shown_name};
 
 type Readers = [(ShardId, ListedReader)];
 
@@ -118,12 +120,12 @@ impl UpkeepJob {
     async fn visit(&self, pass: &Pass, readers: &Readers) -> Result<(), MetadataError> {
         let source = Source::of_reader(&self.model, &readers[0].1).await?;
         let Some(rules) = source.rules() else {
-            pass.fail_bucket(&source.name, &"its notification rules cannot be read: set them again");
+            pass.fail_bucket(&source.full_name(), &"its notification rules cannot be read: set them again");
             return Ok(());
         };
         for (shard, reader) in readers {
             if let Some(problem) = self.problem_of(&source, *shard, reader).await? {
-                pass.fail_bucket(&source.name, &problem);
+                pass.fail_bucket(&source.full_name(), &problem);
             }
         }
         if source.is_deleted() {
@@ -161,13 +163,17 @@ impl UpkeepJob {
         }))
     }
 
-    /// Removes those readers of a deleted bucket that have nothing left to send or to report.
+    /// Removes those readers of a deleted bucket that have nothing left to send or to report, or have waited too long.
     async fn remove_drained_readers(&self, source: &Source) -> Result<(), MetadataError> {
         // List them again, because the bucket may have had changes between the first listing and its deletion.
         let readers = self.readers(Some(source.id)).await?;
         for (_, reader) in &readers {
             let is_drained = |other: &ListedReader| other.lag.changes == 0 && other.row.loss.is_none();
-            if readers.iter().all(|(_, other)| other.id != reader.id || is_drained(other)) {
+            let kept = if reader.row.name.starts_with(DIRECT) { ORPHANED_DIRECT_KEPT } else { ORPHANED_EVENTS_KEPT };
+            let is_dead =
+                !reader.row.holds.is_empty() && self.model.context().clock.wall().since(reader.head.time) >= kept;
+            if is_dead || readers.iter().all(|(_, other)| other.id != reader.id || is_drained(other)) {
+                target::count(&reader.row.name, "dropped", reader.lag.changes as usize);
                 self.remove(source, reader).await?;
             }
         }

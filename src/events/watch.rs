@@ -182,7 +182,10 @@ impl Watch {
     }
 
     fn watchers_of(&self, event: Event, key: &ObjectKey) -> Vec<Arc<Watcher>> {
-        self.watchers.lock().iter().filter(|watcher| watcher.filter.selects(event, key.as_str())).cloned().collect()
+        let wants = |watcher: &&Arc<Watcher>| {
+            [event, event.in_minio()].iter().any(|event| watcher.filter.selects(*event, key.as_str()))
+        };
+        self.watchers.lock().iter().filter(wants).cloned().collect()
     }
 
     async fn renew(&self) -> Result<(), MetadataError> {

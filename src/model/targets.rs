@@ -56,6 +56,10 @@ pub struct Target {
 }
 
 impl Target {
+    pub fn takes_batches(&self) -> bool {
+        self.row.kind != Kind::Webhook
+    }
+
     /// Returns a number that changes whenever the target is set.
     pub fn fingerprint(&self) -> u64 {
         Digest128::of(0, &self.row.encode()).0 as u64
@@ -355,7 +359,7 @@ mod tests {
     #[test]
     fn a_stored_target_keeps_its_layout() {
         let stored = &b"\x08\x02\x12\x01w\x1a\x03\x0a\x01a\x20\x01\x28\x01"[..];
-        let row = TargetRow::decode(stored.into()).unwrap();
+        let row = TargetRow::decode(stored).unwrap();
         assert_eq!((row.kind, &row.wrapped_settings[..], &*row.accounts[0].digits), (Kind::Kafka, &b"w"[..], "a"));
         assert!(row.allows_all_accounts && row.minio_envelope);
         assert_eq!(row.encode(), stored);

@@ -156,6 +156,20 @@ def test_replicas_and_lifecycle_give_events(server):
         notify(s3, "copy")
 
 
+def test_an_expiration_is_a_removal_only_for_the_arns_of_minio(server):
+    s3 = server.s3()
+    s3.create_bucket(Bucket="expiring")
+    with Webhook() as hook:
+        arns = {"aws": hook.add_to(server).arn, "minio": f"arn:minio:sqs::{hook.name}:webhook"}
+        notify(s3, "expiring", *(queue(arn, prefix=key) for key, arn in arns.items()))
+        for key in arns:
+            s3.put_object(Bucket="expiring", Key=key)
+        set_rules(s3, "expiring", rule("end", Expiration={"Date": PAST}))
+        hook.records(3)
+        wait_until_drained(server, hook.name)
+        assert hook.histories() == {"aws": [PUT], "minio": [PUT, DELETE]}
+
+
 @pytest.mark.faults
 def test_a_restore_gives_three_events(server, tmp_path):
     s3, at = server.s3(), {"Bucket": "archive", "Key": "k"}

@@ -86,8 +86,9 @@ impl EventLane {
         (count > 0).then(|| self.waiting.drain(..count).collect())
     }
 
-    /// Notes that the target has taken the whole batch.
-    pub(super) fn taken(&mut self, duration: Duration) {
+    /// Notes that the target has taken the batch, except for the `unsent` events at its end.
+    pub(super) fn taken(&mut self, unsent: &[FollowedChange], duration: Duration) {
+        unsent.iter().rev().for_each(|change| self.waiting.push_front(change.clone()));
         let count = self.cursors.len() - self.waiting.len();
         self.cursors.drain(..count);
         self.batch_max =
@@ -143,9 +144,20 @@ mod tests {
         for (batch, cursor) in [("a", 1), ("bc", 2), ("bd", 5)] {
             assert_eq!(keys(&lane.next_batch().unwrap()), batch);
             assert_eq!((lane.next_batch(), lane.cursor().sequence), (None, cursor));
-            lane.taken(Duration::ZERO);
+            lane.taken(&[], Duration::ZERO);
         }
         assert_eq!(lane.cursor().sequence, 8);
+    }
+
+    #[test]
+    fn the_unsent_end_of_a_batch_goes_first_in_the_next_one() {
+        let mut lane = EventLane::new(FeedPosition::default(), None);
+        read(&mut lane, "abcdef");
+        for (expected, cursor) in [("a", 1), ("bcde", 2), ("cdef", 3)] {
+            let batch = lane.next_batch().unwrap();
+            lane.taken(&batch[1..], Duration::ZERO);
+            assert_eq!((keys(&batch).as_str(), lane.cursor().sequence), (expected, cursor));
+        }
     }
 
     #[test]
@@ -153,7 +165,7 @@ mod tests {
         let mut lane = EventLane::new(FeedPosition::default(), None);
         read(&mut lane, "abcd");
         lane.next_batch();
-        lane.taken(Duration::ZERO);
+        lane.taken(&[], Duration::ZERO);
         for (expected, index, attempts) in [("bcd", 1, 1), ("c", 0, 2)] {
             let batch = lane.next_batch().unwrap();
             assert_eq!(keys(&batch), expected);

@@ -2,6 +2,7 @@
 //! notification rules and the targets.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use cairn_catalog::query::{FollowedChange, ListedReader};
@@ -33,8 +34,12 @@ pub trait Outlet: Send + Sync {
     /// Returns whether the change gives an event for the target.
     fn wants(&self, row: &FeedRow) -> bool;
 
-    /// Sends the events of wanted changes, which have distinct object keys. Safe to cancel.
-    async fn send(&self, changes: &[FollowedChange]) -> Result<(), NotTaken>;
+    /// Returns how often a held lane must check whether its event was skipped or its target has changed.
+    fn look_pause(&self) -> Duration;
+
+    /// Sends the events of wanted changes, which have distinct object keys. Returns how many the target has taken: at
+    /// least one, and all unless it is slow. Safe to cancel.
+    async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken>;
 }
 
 /// The first event of a batch that its target has not acknowledged.

@@ -46,6 +46,17 @@ events! {
     Head "ObjectAccessed:Head",
 }
 
+impl Event {
+    /// Returns the event that MinIO sends instead. There, an expiration is a removal like any other.
+    pub fn in_minio(self) -> Self {
+        match self {
+            Self::Expired => Self::Delete,
+            Self::ExpiredByMarker => Self::MarkerCreated,
+            other => other,
+        }
+    }
+}
+
 /// The beginnings of the events that AWS has and Cairn lacks.
 const NOT_BUILT: [&str; 3] = ["s3:Replication:", "s3:ReducedRedundancyLostObject", "s3:IntelligentTiering"];
 

@@ -44,6 +44,10 @@ impl NotificationRule {
         Some(self.destination.strip_prefix("NS:")?.split(',').map(str::trim))
     }
 
+    pub fn is_of_minio(&self) -> bool {
+        self.destination.starts_with("arn:minio:")
+    }
+
     fn filter_values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.filters.iter().filter(move |(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
     }
@@ -90,7 +94,6 @@ impl NotificationRule {
 
     /// MinIO sends one event to several targets, and its users' scripts rely on that.
     fn may_overlap(&self, other: &Self) -> bool {
-        self.destination != other.destination
-            && [self, other].iter().all(|rule| rule.destination.starts_with("arn:minio:"))
+        self.destination != other.destination && [self, other].iter().all(|rule| rule.is_of_minio())
     }
 }

@@ -112,6 +112,7 @@ impl Fixture {
     async fn set_notification_rules(&self, rules: &str) {
         let document = format!("<NotificationConfiguration>{rules}</NotificationConfiguration>");
         let request = S3Request::bucket(Method::PUT, BUCKET).query("notification").body(document.into());
+        let request = request.header("x-amz-skip-destination-validation", "true");
         assert_eq!(status_of(self.s3.send(0, request).await), 200);
     }
 
@@ -193,6 +194,24 @@ fn detects_a_retry_that_is_overtaken() {
 #[test]
 fn detects_a_write_that_is_missed_just_after_its_rule() {
     Bug::EventMissedAfterRule.assert_found_by(|| deliver_under_faults(1), "N1");
+}
+
+#[test]
+fn the_backlog_of_a_deleted_bucket_for_a_dead_url_is_dropped() {
+    simulate_on(Shape { replicators: 1, ..SHAPE }, 2802, |fixture| async move {
+        fixture
+            .set_notification_rules(
+                &RULE.replace("arn:aws:sqs:::hook", "NS:http://127.0.0.1/").replace("Created", "Removed"),
+            )
+            .await;
+        assert_eq!(status_of(fixture.s3.delete(0, BUCKET, "warm").await), 204);
+        assert_eq!(status_of(fixture.s3.delete_bucket(0, BUCKET).await), 204);
+        sleep(15).await;
+        assert!(fixture.has_reader(ReaderKind::Notification).await);
+        fixture.cluster.replicator(0).host.set_clock_skew_ms(600_000);
+        sleep(15).await;
+        assert!(!fixture.has_reader(ReaderKind::Notification).await);
+    });
 }
 
 #[test]

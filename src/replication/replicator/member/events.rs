@@ -16,7 +16,7 @@ use tokio::sync::{Notify, Semaphore};
 
 use super::follow::{self, Courier, Ending};
 use super::{Member, ShareReader};
-use crate::limits::{EVENT_RETRY_PAUSES, FEED_PAGE_CHANGES, FEEDS_PER_TARGET_MAX, HELD_LOOK_PAUSE};
+use crate::limits::{EVENT_RETRY_PAUSES, FEED_PAGE_CHANGES, FEEDS_PER_TARGET_MAX};
 use crate::replicator::event_lane::EventLane;
 use crate::replicator::jobs::Next;
 use crate::replicator::{NotTaken, Outlet, growing_pause};
@@ -81,7 +81,7 @@ struct Sent {
     lane: u8,
     batch: Vec<FollowedChange>,
     began: Instant,
-    result: Result<(), NotTaken>,
+    result: Result<usize, NotTaken>,
 }
 
 impl EventCourier {
@@ -153,7 +153,7 @@ impl Courier for EventCourier {
         let Context { clock, entropy, .. } = &self.context;
         let lane = self.lanes.get_mut(&sent.lane).expect("a batch comes from one of the lanes");
         match sent.result {
-            Ok(()) => lane.taken(clock.now() - sent.began),
+            Ok(count) => lane.taken(&sent.batch[count..], clock.now() - sent.began),
             Err(refusal) => {
                 // The lane goes back to the refused event, so the page that is being read would leave a hole.
                 self.reading.retain(|number| *number != sent.lane);
@@ -177,7 +177,7 @@ impl Courier for EventCourier {
     }
 
     fn when_settled(&self) -> Option<Next> {
-        let next = self.pauses().min().map_or(Next::Done, |pause| Next::After(pause.min(HELD_LOOK_PAUSE)));
+        let next = self.pauses().min().map_or(Next::Done, |pause| Next::After(pause.min(self.outlet.look_pause())));
         (!self.lanes.values().any(EventLane::is_sending)).then_some(next)
     }
 
