@@ -278,7 +278,7 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     Section {
         title: "Events",
-        note: "These appear with a target's first rule or event. Only the first replicator shows the gauges. The \
+        note: "These appear with a target's first rule or event. Only the first replicator shows the gauges. The\n\
                target `NS:` stands for all webhooks that rules name by URL.",
         metrics: &[
             counter(
