@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 from harness import manual
+from harness.bucket_logs import HOURLY, JOURNAL, allow_logs, flush, lines_in, set_logging
 from harness.deployment import Server
 from harness.load import assert_all_read, body_of, put_all, read_all
 from harness.processes import cairn_binary, clean_environment, pid_alive, root_environment, run
@@ -17,6 +18,7 @@ from harness.raw_http import send
 from harness.signing import plain, sha256_hex
 from harness.steady_load import COUNTS_PREFIX, MIB, SteadyLoad
 from harness.waiting import wait_until
+from harness.webhook import Webhook, notify, queue
 from test_faults import mount, unmount
 from test_healing import endangered_blobs, wait_until_healed
 from test_metadata_nodes import wait_for_three_voters
@@ -364,6 +366,30 @@ def test_a_restore_under_a_wrong_name_is_reported_and_can_be_repeated(own_cluste
     assert not removed.exists()
     cluster.start_processes([first, *cluster.processes("storage"), *cluster.processes("gateway")])
     cluster.s3().head_bucket(Bucket=BUCKET)
+
+
+def test_waiting_events_and_a_journal_go_on_after_a_restore(own_server):
+    own_server.disk_count = 2
+    s3 = own_server.start().s3()
+    for bucket in (BUCKET, "logs"):
+        s3.create_bucket(Bucket=bucket)
+    allow_logs(s3, "logs")
+    set_logging(own_server, BUCKET, "logs", JOURNAL + HOURLY)
+    with Webhook() as hook:
+        notify(s3, BUCKET, queue(hook.add_to(own_server).arn))
+        hook.answer = lambda _: 503
+        s3.put_object(Bucket=BUCKET, Key="waiting")
+        runbook(own_server, "Take a backup")
+        s3.put_object(Bucket=BUCKET, Key="undone")
+        own_server.kill()
+        lose_metadata(own_server.disks())
+        restore_server(own_server)
+        hook.answer = lambda _: 200
+        (s3 := own_server.s3()).put_object(Bucket=BUCKET, Key="new")
+        assert hook.histories(2) == {"waiting": ["ObjectCreated:Put"], "new": ["ObjectCreated:Put"]}
+    flush(own_server, BUCKET)
+    missing, *changes = lines_in(s3, "logs")
+    assert (missing.operation, [line.key for line in changes]) == ("JOURNAL.MISSING.CHANGES", ["waiting", "new"])
 
 
 def test_a_server_without_any_metadata_points_to_the_restore(own_server):

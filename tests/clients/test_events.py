@@ -93,7 +93,7 @@ def test_each_operation_gives_its_event(store, s3, bucket, hook):
     s3.abort_multipart_upload(**parts, UploadId=upload)
     complete_upload(s3, parts, begin_upload(s3, parts, [b"part"]))
     s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "two"}, {"Key": "absent"}]})
-    form = store.s3(signature_version="s3v4").generate_presigned_post(bucket, "form")
+    form = store.s3().generate_presigned_post(bucket, "form")
     assert urllib3.request("POST", form["url"], fields={**form["fields"], "file": ("f", b"x")}).status == 204
     set_versioning(s3, bucket)
     s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})

@@ -142,6 +142,15 @@ def test_the_events_of_each_key_are_delivered_in_order(server, kind, request):
     check_delivery(server, request.getfixturevalue(kind))
 
 
+def test_buckets_of_one_name_in_two_namespaces_have_different_keys_at_the_broker(server, redis):
+    arn = target(server, "add", "twins", *redis.flags("twins"), "--format", "namespace", "--account", "*")["arn"]
+    for s3 in (server.s3(), AdminCli(server).account("team", "--namespace", "team").client(server)):
+        subscribe(s3, "twin", arn)
+        s3.put_object(Bucket="twin", Key="key")
+    wait_until(lambda: redis.call("HLEN", "twins") == 2, "both events have arrived")
+    assert sorted(redis.call("HKEYS", "twins")) == ["team:twin/key", "twin/key"]
+
+
 def test_jetstream_must_store_the_message_and_plain_nats_need_not(server, nats):
     assert "no stream has the subject nowhere" in probe(server, *nats.flags("nowhere"))
     assert probe(server, *[flag for flag in nats.flags("nowhere") if flag != "--jetstream"]) == ""

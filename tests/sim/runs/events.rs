@@ -197,6 +197,19 @@ fn detects_a_write_that_is_missed_just_after_its_rule() {
 }
 
 #[test]
+fn a_rule_gets_its_reader_back_after_a_recovery() {
+    simulate_on(SHAPE, 2803, |fixture| async move {
+        let webhook = fixture.start_webhook().await;
+        fixture.set_notification_rules(RULE).await;
+        fixture.lose_reader(ReaderKind::Notification).await;
+        fixture.recover_from_one_member().await;
+        assert_eq!(status_of(fixture.s3.put(0, BUCKET, "key", body(1, 1)).await), 200);
+        sleep(15).await;
+        webhook.lock().check(&[("key".to_owned(), 1)].into());
+    });
+}
+
+#[test]
 fn the_backlog_of_a_deleted_bucket_for_a_dead_url_is_dropped() {
     simulate_on(Shape { replicators: 1, ..SHAPE }, 2802, |fixture| async move {
         fixture

@@ -200,23 +200,22 @@ fn a_cut_feed_leaves_a_line_that_counts_the_missing_changes() {
 
 #[test]
 fn a_journal_reports_a_recovery_and_goes_on() {
-    simulate_on(SHAPE, 1, |fixture| async move {
-        set_journal(&fixture, TARGET).await;
-        put(&fixture, "key").await;
-        sleep(10).await;
-        for index in [1, 2] {
-            fixture.cluster.destroy_metadata(index).await;
-        }
-        fixture.cluster.crash_metadata(0).await;
-        fixture.cluster.recover_metadata(0).await;
-        fixture.cluster.start_metadata(0).await;
-        sleep(60).await;
-        put(&fixture, "key").await;
-        sleep(15).await;
-        let mut lines = lines_in(&fixture, TARGET).await;
-        assert_eq!(lines.remove(1).operation, MISSING);
-        check(&fixture, lines).await;
-    });
+    for loses_reader in [false, true] {
+        simulate_on(SHAPE, 1, |fixture| async move {
+            set_journal(&fixture, TARGET).await;
+            put(&fixture, "key").await;
+            sleep(10).await;
+            if loses_reader {
+                fixture.lose_reader(ReaderKind::Journal).await;
+            }
+            fixture.recover_from_one_member().await;
+            put(&fixture, "key").await;
+            sleep(15).await;
+            let mut lines = lines_in(&fixture, TARGET).await;
+            assert_eq!(lines.remove(1).operation, MISSING);
+            check(&fixture, lines).await;
+        });
+    }
 }
 
 #[test]

@@ -20,12 +20,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_catalog::command::RemoveReader;
+use cairn_catalog::rows::ReaderKind;
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit, TaskHandle};
 use futures::FutureExt;
 
 use crate::client::{Answer, NoAnswer, S3Client};
-use crate::cluster::{Shape, SimCluster};
+use crate::cluster::{Shape, SimCluster, deadline};
 use crate::log_watch::LogWatch;
 
 /// The bucket that all tests in this module use.
@@ -62,6 +64,25 @@ fn simulate_on<F: Future<Output = ()>>(shape: Shape, seed: u64, play: impl FnOnc
 }
 
 impl Fixture {
+    /// Removes the only reader of a kind and leaves its rule, like a data shard that goes back further than the root.
+    async fn lose_reader(&self, kind: ReaderKind) {
+        let catalog = &self.cluster.catalog;
+        let (_, reader) = catalog.readers_of_kind(kind, None, deadline()).await.expect("the shards answer").remove(0);
+        let remove = RemoveReader { bucket: reader.bucket, reader: reader.id, unused_in: reader.config_version };
+        catalog.remove_reader(remove, deadline()).await.expect("the shards answer");
+        assert_eq!(catalog.readers_of_kind(kind, None, deadline()).await.expect("the shards answer"), []);
+    }
+
+    async fn recover_from_one_member(&self) {
+        for index in [1, 2] {
+            self.cluster.destroy_metadata(index).await;
+        }
+        self.cluster.crash_metadata(0).await;
+        self.cluster.recover_metadata(0).await;
+        self.cluster.start_metadata(0).await;
+        sleep(60).await;
+    }
+
     /// Sends a request in a task of its own.
     fn begin<F>(&self, send: impl FnOnce(Arc<S3Client>) -> F) -> TaskHandle<Result<Answer, NoAnswer>>
     where
