@@ -202,6 +202,14 @@ groups:
           summary: "Events for the target {{ $labels.target }} are lost, because a feed outgrew its space."
           runbook_url: docs/operate/runbooks.md#cairneventslost
 
+      - alert: CairnJournalIncomplete
+        expr: increase(cairn_journal_missing_changes_total[1h]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A journal lacks changes. The log of {{ $labels.instance }} names the bucket."
+          runbook_url: docs/operate/runbooks.md#cairnjournalincomplete
+
       - alert: CairnTierLostObject
         expr: increase(cairn_tier_lost_objects_total[1h]) > 0
         for: 1m

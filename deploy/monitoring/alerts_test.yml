@@ -411,3 +411,17 @@ tests:
             exp_annotations:
               summary: A change has not reached the region west within 60 s.
               runbook_url: docs/operate/runbooks.md#cairnreplicationlate
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_journal_missing_changes_total{job="cairn-good",instance="a"}', values: '0x9'}
+      - {series: 'cairn_journal_missing_changes_total{job="cairn-bad",instance="a"}', values: '0 1x9'}
+    alert_rule_test:
+      - {alertname: CairnJournalIncomplete, eval_time: 0m, exp_alerts: []}
+      - alertname: CairnJournalIncomplete
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: critical, instance: a}
+            exp_annotations:
+              summary: A journal lacks changes. The log of a names the bucket.
+              runbook_url: docs/operate/runbooks.md#cairnjournalincomplete

@@ -212,7 +212,10 @@ impl<'a> Journal<'a> {
         };
         if key.is_some() {
             self.state = next;
-            metrics::counter!("cairn_journal_missing_changes_total").increment(missing_changes);
+            if missing_changes > 0 {
+                tracing::warn!(bucket = label(&self.source), missing_changes, "a journal lacks changes of a cut feed");
+                metrics::counter!("cairn_journal_missing_changes_total").increment(missing_changes);
+            }
         }
         Ok(key)
     }
