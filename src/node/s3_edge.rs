@@ -170,17 +170,9 @@ pub(super) async fn start_edge(
     let settings = gateway_settings(&edge.region, &edge.settings)?
         .with_entrance(listeners.entrance)
         .with_access_log(listeners.access_log.clone().map(|log| log as _));
+    let model_settings = edge.model_settings(listeners.s3.local_address()?);
     let components =
         Components { context: context.clone(), cluster: edge.cluster, objects, cluster_key: edge.cluster_key };
-    let model_settings = ModelSettings {
-        region: edge.region.clone(),
-        encrypt_all: edge.settings.data_path.encrypt_all,
-        lifecycle_day: edge.settings.data_path.lifecycle_day,
-        bucket_log_interval: edge.settings.data_path.bucket_log_interval,
-        outbound_allow: edge.settings.outbound_allow.clone(),
-        own_addresses: own_addresses(listeners.s3.local_address()?),
-        finish_upgrade_after: edge.finish_upgrade_after,
-    };
     let model = Model::new(components, model_settings, http_link);
     let regions = LinkedRegions::new(model.clone());
     let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
@@ -250,6 +242,18 @@ impl Edge {
             release: cairn_directories::release::own(),
         };
         open_data_path(process, self.client.clone(), owner, services, &self.settings.data_path).await
+    }
+
+    fn model_settings(&self, s3_address: SocketAddr) -> ModelSettings {
+        ModelSettings {
+            region: self.region.clone(),
+            encrypt_all: self.settings.data_path.encrypt_all,
+            lifecycle_day: self.settings.data_path.lifecycle_day,
+            bucket_log_interval: self.settings.data_path.bucket_log_interval,
+            outbound_allow: self.settings.outbound_allow.clone(),
+            own_addresses: own_addresses(s3_address),
+            finish_upgrade_after: self.finish_upgrade_after,
+        }
     }
 
     fn cluster_status(&self, process: &Process) -> Arc<ClusterStatus> {
