@@ -95,8 +95,8 @@ impl Change {
         }
     }
 
-    /// Returns true for a change of versioning, replication, lifecycle or inventory: each region sets these itself.
-    /// Everything else may be changed only in the home region of the bucket's owner; other regions copy it.
+    /// Returns true for a change of versioning, replication, lifecycle, inventory or notifications: each region sets
+    /// these itself. Everything else may be changed only in the home region of the bucket's owner; other regions copy it.
     fn is_allowed_in_every_region(&self) -> bool {
         match self.document {
             DocumentChange::SettingsOnly => false,
