@@ -1,6 +1,5 @@
 //! Operations on accounts.
 
-use async_trait::async_trait;
 use cairn_catalog::command::{self, PutAccount, VersionCheck};
 use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
@@ -10,6 +9,7 @@ use cairn_model::admin::{
     NamespaceName, Perform,
 };
 use cairn_model::failover::note_deletion;
+use cairn_runtime::boxed;
 use cairn_types::{AccountId, CanonicalId};
 use serde::{Deserialize, Serialize};
 
@@ -113,7 +113,6 @@ impl AccountInfo {
     }
 }
 
-#[async_trait]
 impl Perform for CreateAccount {
     type Answer = AccountCreated;
 
@@ -125,6 +124,7 @@ impl Perform for CreateAccount {
         Some(&answer.access_key)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountCreated, AdminError> {
         let context = by.model.context();
         let id = CanonicalId { digits: hex::encode(context.entropy.bytes::<32>()) };
@@ -170,7 +170,6 @@ async fn put_new(
     Err(AdminError::Taken(AliasKind::Number))
 }
 
-#[async_trait]
 impl Perform for ListAccounts {
     type Answer = AccountList;
 
@@ -178,6 +177,7 @@ impl Perform for ListAccounts {
         "accounts".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountList, AdminError> {
         let list = query::ListAccounts { after: self.after, max: LISTED_MAX, ..query::ListAccounts::default() };
         let page = by.ask(list).await.map_err(AdminError::Catalog)?;
@@ -185,7 +185,6 @@ impl Perform for ListAccounts {
     }
 }
 
-#[async_trait]
 impl Perform for ShowAccount {
     type Answer = AccountInfo;
 
@@ -193,12 +192,12 @@ impl Perform for ShowAccount {
         Entity::Account(self.account.to_string()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
         by.account(Some(&self.account)).await.map(AccountInfo::of)
     }
 }
 
-#[async_trait]
 impl Perform for SetAccountState {
     type Answer = AccountInfo;
 
@@ -206,6 +205,7 @@ impl Perform for SetAccountState {
         format!("{}: {}", Entity::Account(self.account.to_string()), self.state.word())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
         let mut found = by.account_to_change(Some(&self.account)).await?;
         if found.row.administrator && self.state == EnabledState::Disabled {
@@ -223,7 +223,6 @@ impl Perform for SetAccountState {
     }
 }
 
-#[async_trait]
 impl Perform for DeleteAccount {
     type Answer = Done;
 
@@ -231,6 +230,7 @@ impl Perform for DeleteAccount {
         Entity::Account(self.account.to_string()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let found = by.account_to_change(Some(&self.account)).await?;
         if found.row.administrator {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::{GetOpenSessions, GetTiers};
 use cairn_catalog::rows::TierState;
@@ -11,6 +10,7 @@ use cairn_model::admin::{AdminError, Administrator, Done, Perform};
 use cairn_placement::limits::MAP_AGE_MAX;
 use cairn_placement::{ClassRequest, ClusterMap, PlacementGroup, PoolRefusal, disks_text};
 use cairn_repair::change_map;
+use cairn_runtime::boxed;
 use cairn_types::s3::StorageClass;
 use cairn_types::{Geometry, GroupCount, size_text};
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,6 @@ pub struct ClassLine {
     pub blobs_to_move: u64,
 }
 
-#[async_trait]
 impl Perform for SetClass {
     type Answer = ClassSettings;
 
@@ -87,6 +86,7 @@ impl Perform for SetClass {
         format!("class {class:?}: geometry {geometry:?}, disks {disks:?}, tier {tier:?}, smallest {smallest_object:?}")
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ClassSettings, AdminError> {
         let (class, request) = (parse_class(&self.class)?, self.request()?);
         require_pools(by).await?;
@@ -133,7 +133,6 @@ impl SetClass {
     }
 }
 
-#[async_trait]
 impl Perform for UnsetClass {
     type Answer = Done;
 
@@ -141,6 +140,7 @@ impl Perform for UnsetClass {
         format!("class {:?}", self.class)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let class = parse_class(&self.class)?;
         require_pools(by).await?;
@@ -149,7 +149,6 @@ impl Perform for UnsetClass {
     }
 }
 
-#[async_trait]
 impl Perform for ListClasses {
     type Answer = ClassList;
 
@@ -157,6 +156,7 @@ impl Perform for ListClasses {
         "storage classes".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ClassList, AdminError> {
         let usage = cluster_usage(by.model.metadata(), deadline(by)).await?;
         let counts = by.model.metadata().all_group_counts(deadline(by)).await?;

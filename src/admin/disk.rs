@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use async_trait::async_trait;
 use cairn_catalog::command::SetDiskState;
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::DiskState;
 use cairn_metadata::DiskHealth;
 use cairn_model::admin::{AdminError, Administrator, DiskAction, DiskOrder, Done, Entity, Perform};
 use cairn_placement::{ClusterMap, Narrowing};
+use cairn_runtime::boxed;
 use cairn_types::{DiskId, NodeState};
 use serde::{Deserialize, Serialize};
 
@@ -98,7 +98,6 @@ pub struct DiskReplaced {
     pub left_bytes: Option<u64>,
 }
 
-#[async_trait]
 impl Perform for AddDisk {
     type Answer = DiskAdded;
 
@@ -106,6 +105,7 @@ impl Perform for AddDisk {
         format!("directory {:?} of node {}", self.directory, self.node)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<DiskAdded, AdminError> {
         let members = redundancy::members(by).await?;
         let site = Site::new(by, &members, self.node, &self.directory)?;
@@ -128,7 +128,6 @@ impl Perform for AddDisk {
     }
 }
 
-#[async_trait]
 impl Perform for ReplaceDisk {
     type Answer = DiskReplaced;
 
@@ -136,6 +135,7 @@ impl Perform for ReplaceDisk {
         format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<DiskReplaced, AdminError> {
         let members = redundancy::members(by).await?;
         let old = find(&members, self.disk)?;
@@ -155,7 +155,6 @@ impl Perform for ReplaceDisk {
     }
 }
 
-#[async_trait]
 impl Perform for RemoveDisk {
     type Answer = Done;
 
@@ -163,6 +162,7 @@ impl Perform for RemoveDisk {
         format!("{}, may lose {} blobs", entity(self.disk), self.lose)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let members = redundancy::members(by).await?;
         let disk = find(&members, self.disk)?;
@@ -198,7 +198,6 @@ impl Perform for RemoveDisk {
     }
 }
 
-#[async_trait]
 impl Perform for DrainDisk {
     type Answer = Done;
 
@@ -206,6 +205,7 @@ impl Perform for DrainDisk {
         entity(self.disk).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let members = redundancy::members(by).await?;
         let disk = find(&members, self.disk)?;
@@ -229,7 +229,6 @@ impl Perform for DrainDisk {
     }
 }
 
-#[async_trait]
 impl Perform for AdmitDisk {
     type Answer = Done;
 
@@ -237,6 +236,7 @@ impl Perform for AdmitDisk {
         entity(self.disk).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let members = redundancy::members(by).await?;
         let disk = find(&members, self.disk)?;
@@ -249,7 +249,6 @@ impl Perform for AdmitDisk {
     }
 }
 
-#[async_trait]
 impl Perform for LabelDisks {
     type Answer = Done;
 
@@ -257,6 +256,7 @@ impl Perform for LabelDisks {
         format!("disks {:?}, label {:?}", self.disks, self.label)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         require_pools(by).await?;
         let disks: Vec<DiskId> = self.disks.iter().copied().map(DiskId).collect();

@@ -1,12 +1,12 @@
 //! Operations on domains: host names that lead to a bucket, on the website port and on the S3 port.
 
-use async_trait::async_trait;
 use cairn_catalog::command::PutRegionDocument;
 use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_model::admin::{AdminError, Administrator, Done, Entity, HostName, Perform};
 use cairn_model::buckets::QualifiedName;
 use cairn_model::domains::{DOCUMENT, Domain, DomainList};
 use cairn_model::limits::{CATALOG_WAIT_MAX, DOMAIN_CHANGE_ATTEMPTS_MAX, DOMAINS_MAX};
+use cairn_runtime::boxed;
 use cairn_types::CanonicalId;
 use cairn_types::record::Record;
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,6 @@ pub enum DomainState {
     OtherOwner,
 }
 
-#[async_trait]
 impl Perform for AddDomain {
     type Answer = DomainInfo;
 
@@ -64,6 +63,7 @@ impl Perform for AddDomain {
         format!("{}, {}", entity(&self.host), bucket_entity(&self.bucket))
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<DomainInfo, AdminError> {
         by.require_format(EVENTS_FORMAT, "domains").await?;
         let owner =
@@ -85,7 +85,6 @@ impl Perform for AddDomain {
     }
 }
 
-#[async_trait]
 impl Perform for RemoveDomain {
     type Answer = Done;
 
@@ -93,6 +92,7 @@ impl Perform for RemoveDomain {
         entity(&self.host).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let remove = |list: &mut DomainList| {
             list.by_host.remove(&key_of(&self.host)).map(drop).ok_or_else(|| AdminError::NotFound(entity(&self.host)))
@@ -101,7 +101,6 @@ impl Perform for RemoveDomain {
     }
 }
 
-#[async_trait]
 impl Perform for ListDomains {
     type Answer = ListedDomains;
 
@@ -109,6 +108,7 @@ impl Perform for ListDomains {
         String::new()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ListedDomains, AdminError> {
         let (list, _) = by.model.domains().stored().await?;
         let mut domains = Vec::new();

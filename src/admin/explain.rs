@@ -1,12 +1,12 @@
 //! Tells why a request would be allowed or denied.
 
-use async_trait::async_trait;
 use cairn_iam::explain::{S3Arn, Simulation, parse_action, resource_statement};
 use cairn_iam::store::{Transaction, find_role};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Entity, GroupName, Perform, RoleName, UserName};
 use cairn_model::buckets::QualifiedName;
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_policy::{AccessedResource, Action, ActionScope, Allowed, BucketAccess, Decision, Denied};
+use cairn_runtime::boxed;
 use cairn_s3::address::Namespace;
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +39,6 @@ pub struct ExplainPolicy {
     pub context: Vec<(String, String)>,
 }
 
-#[async_trait]
 impl Perform for ExplainPolicy {
     type Answer = Explanation;
 
@@ -47,6 +46,7 @@ impl Perform for ExplainPolicy {
         self.action.clone()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Explanation, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         let (kind, name) = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref())?;

@@ -1,10 +1,10 @@
 //! Operations on groups.
 
-use async_trait::async_trait;
 use cairn_iam::store::HolderKind::{Group, User};
 use cairn_iam::store::{Holder, Transaction};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, GroupName, Perform, UserName, UserPath};
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::{all, to_change, to_read};
@@ -56,7 +56,6 @@ pub struct CreateGroup {
     pub path: UserPath,
 }
 
-#[async_trait]
 impl Perform for CreateGroup {
     type Answer = GroupInfo;
 
@@ -64,6 +63,7 @@ impl Perform for CreateGroup {
         Group.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<GroupInfo, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         let group = transact!(store, store.create(Group, self.name.as_str(), &self.path).await?);
@@ -77,7 +77,6 @@ pub struct ListGroups {
     pub account: Option<AccountReference>,
 }
 
-#[async_trait]
 impl Perform for ListGroups {
     type Answer = GroupList;
 
@@ -85,6 +84,7 @@ impl Perform for ListGroups {
         Group.entity("*").of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<GroupList, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         Ok(GroupList { groups: all(&store, Group, |group| HolderLine::of(&store, group)).await? })
@@ -98,7 +98,6 @@ pub struct ShowGroup {
     pub name: GroupName,
 }
 
-#[async_trait]
 impl Perform for ShowGroup {
     type Answer = GroupInfo;
 
@@ -106,6 +105,7 @@ impl Perform for ShowGroup {
         Group.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<GroupInfo, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         let group = store.holder(Group, self.name.as_str()).await?;
@@ -120,7 +120,6 @@ pub struct DeleteGroup {
     pub name: GroupName,
 }
 
-#[async_trait]
 impl Perform for DeleteGroup {
     type Answer = Done;
 
@@ -128,6 +127,7 @@ impl Perform for DeleteGroup {
         Group.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         transact!(store, store.delete(&store.holder(Group, self.name.as_str()).await?).await?);
@@ -144,7 +144,6 @@ pub struct SetMembership {
     pub is_member: bool,
 }
 
-#[async_trait]
 impl Perform for SetMembership {
     type Answer = Done;
 
@@ -153,6 +152,7 @@ impl Perform for SetMembership {
         format!("user '{}' {verb} {}", self.user, Group.entity(self.name.as_str()).of(self.account.as_ref()))
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         transact!(store, {

@@ -1,11 +1,11 @@
 //! Operations on access keys.
 
-use async_trait::async_trait;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
 use cairn_iam::store::{HolderKind, Transaction};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, EnabledState, Entity, Perform, UserName};
 use cairn_model::identity::KeyPair;
+use cairn_runtime::boxed;
 use cairn_s3::auth::SecretKey;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -118,7 +118,6 @@ async fn account_of(by: &Administrator, id: &str) -> Result<Transaction, AdminEr
     to_change(by, Some(&AccountReference::parse(&by.key(id).await?.key.account.digits)?)).await
 }
 
-#[async_trait]
 impl Perform for CreateKey {
     type Answer = KeyCreated;
 
@@ -130,6 +129,7 @@ impl Perform for CreateKey {
         Some(&answer.access_key)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KeyCreated, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         let pair = add_key(&mut store, self.user.as_ref().map_or("", UserName::as_str)).await?;
@@ -142,7 +142,6 @@ impl Perform for CreateKey {
     }
 }
 
-#[async_trait]
 impl Perform for ListKeys {
     type Answer = KeyList;
 
@@ -150,6 +149,7 @@ impl Perform for ListKeys {
         owner_of_keys(self.account.as_ref(), self.user.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KeyList, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         if let Some(user) = &self.user {
@@ -160,7 +160,6 @@ impl Perform for ListKeys {
     }
 }
 
-#[async_trait]
 impl Perform for SetKeyState {
     type Answer = KeyInfo;
 
@@ -168,6 +167,7 @@ impl Perform for SetKeyState {
         format!("{}: {}", Entity::Key(self.access_key.clone()), self.state.word())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KeyInfo, AdminError> {
         let mut store = account_of(by, &self.access_key).await?;
         let state = match self.state {
@@ -183,7 +183,6 @@ impl Perform for SetKeyState {
     }
 }
 
-#[async_trait]
 impl Perform for DeleteKey {
     type Answer = Done;
 
@@ -191,6 +190,7 @@ impl Perform for DeleteKey {
         Entity::Key(self.access_key.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = account_of(by, &self.access_key).await?;
         transact!(store, store.delete_key(&self.access_key, &store.key(&self.access_key).await?).await?);

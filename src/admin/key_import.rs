@@ -3,12 +3,12 @@
 //! This is an operation of its own, so that a gateway of an earlier release refuses the request as a whole, and never
 //! answers it with a generated key.
 
-use async_trait::async_trait;
 use cairn_catalog::rows::AccessKeyState;
 use cairn_iam::store::Transaction;
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Perform, UserName};
 use cairn_model::identity::{ChosenPair, KeyPair};
+use cairn_runtime::boxed;
 use cairn_s3::auth::SecretKey;
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +39,6 @@ pub struct KeyImported {
     pub is_new: bool,
 }
 
-#[async_trait]
 impl Perform for ImportKey {
     type Answer = KeyImported;
 
@@ -52,6 +51,7 @@ impl Perform for ImportKey {
         answer.is_new.then_some(&answer.access_key)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KeyImported, AdminError> {
         check(ChosenPair { access_key: &self.access_key, secret_key: self.secret_key.expose() })?;
         let pair = KeyPair { access_key: self.access_key, secret: SecretKey::new(self.secret_key.expose().to_owned()) };

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::rows::{KmsKey, KmsKeyState};
 use cairn_model::admin::{
     AccountReference, AdminError, Administrator, EnabledState, Entity, KmsKeyName, LISTED_MAX, Perform,
 };
 use cairn_model::kms::{FoundKey, KeyId, KeyName, KeySettings};
 use cairn_model::limits::KEY_DELETION_DAYS;
+use cairn_runtime::boxed;
 use cairn_types::UnixMillis;
 use serde::{Deserialize, Serialize};
 
@@ -200,7 +200,6 @@ async fn shown(by: &Administrator, id: &KeyId) -> Result<KmsKeyInfo, AdminError>
     Ok(KmsKeyInfo::of(by, &by.keys().find(id).await?))
 }
 
-#[async_trait]
 impl Perform for CreateKmsKey {
     type Answer = KmsKeyInfo;
 
@@ -208,6 +207,7 @@ impl Perform for CreateKmsKey {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         let transit = match &self.transit {
@@ -225,7 +225,6 @@ impl Perform for CreateKmsKey {
     }
 }
 
-#[async_trait]
 impl Perform for ListKmsKeys {
     type Answer = KmsKeyList;
 
@@ -233,6 +232,7 @@ impl Perform for ListKmsKeys {
         Entity::KmsKey("*".to_owned()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyList, AdminError> {
         let account = by.account(self.account.as_ref()).await?.row.account;
         let page = by.keys().list(account, &self.after, LISTED_MAX).await?;
@@ -240,7 +240,6 @@ impl Perform for ListKmsKeys {
     }
 }
 
-#[async_trait]
 impl Perform for ShowKmsKey {
     type Answer = KmsKeyInfo;
 
@@ -248,12 +247,12 @@ impl Perform for ShowKmsKey {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         shown(by, &key_id(by, self.account.as_ref(), &self.name).await?).await
     }
 }
 
-#[async_trait]
 impl Perform for SetKmsKeyState {
     type Answer = KmsKeyInfo;
 
@@ -261,6 +260,7 @@ impl Perform for SetKmsKeyState {
         format!("{}: {}", Entity::KmsKey(self.name.to_string()).of(self.account.as_ref()), self.state.word())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         let state = match self.state {
@@ -272,7 +272,6 @@ impl Perform for SetKmsKeyState {
     }
 }
 
-#[async_trait]
 impl Perform for RotateKmsKey {
     type Answer = KmsKeyInfo;
 
@@ -280,6 +279,7 @@ impl Perform for RotateKmsKey {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         by.keys().rotate(&id).await?;
@@ -287,7 +287,6 @@ impl Perform for RotateKmsKey {
     }
 }
 
-#[async_trait]
 impl Perform for ShareKmsKey {
     type Answer = KmsKeyInfo;
 
@@ -297,6 +296,7 @@ impl Perform for ShareKmsKey {
         format!("{key}, {verb} with account '{}'", self.with)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         let with = by.account(Some(&self.with)).await?.row.account;
@@ -308,7 +308,6 @@ impl Perform for ShareKmsKey {
     }
 }
 
-#[async_trait]
 impl Perform for DeleteKmsKey {
     type Answer = KmsKeyInfo;
 
@@ -320,6 +319,7 @@ impl Perform for DeleteKmsKey {
         }
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_id(by, self.account.as_ref(), &self.name).await?;
         // An account that exists in two regions can normally be changed only in one of them, its home. The exception: a
@@ -352,7 +352,6 @@ impl Perform for DeleteKmsKey {
     }
 }
 
-#[async_trait]
 impl Perform for CancelKmsKeyDeletion {
     type Answer = KmsKeyInfo;
 
@@ -360,6 +359,7 @@ impl Perform for CancelKmsKeyDeletion {
         Entity::KmsKey(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsKeyInfo, AdminError> {
         let id = key_to_change(by, self.account.as_ref(), &self.name).await?;
         by.keys().schedule_deletion(&id, None).await?;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::format::TRANSIT_FORMAT;
 use cairn_catalog::rows::{TransitKey, TransitLogin, TransitService};
 use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::kms::{FoundKey, FoundService, KeyError, ServiceProbe, TransitError, is_transit_name};
 use cairn_model::limits::{TRANSIT_CACHE_TIMES, TRANSIT_SECRET_BYTES_MAX, TRANSIT_SERVICES_MAX};
+use cairn_runtime::boxed;
 use http::Uri;
 use serde::{Deserialize, Serialize};
 
@@ -252,7 +252,6 @@ pub(crate) async fn transit_key(by: &Administrator, text: &str) -> Result<Transi
     Ok(TransitKey { service, name: name.to_owned(), ..TransitKey::default() })
 }
 
-#[async_trait]
 impl Perform for AddKmsService {
     type Answer = KmsServiceInfo;
 
@@ -260,6 +259,7 @@ impl Perform for AddKmsService {
         Entity::KmsService(self.name.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsServiceInfo, AdminError> {
         by.require_format(TRANSIT_FORMAT, "key services").await?;
         require(is_transit_name(&self.name), format!("the name of a key service has {NAME_RULE}"))?;
@@ -280,7 +280,6 @@ impl Perform for AddKmsService {
     }
 }
 
-#[async_trait]
 impl Perform for SetKmsService {
     type Answer = KmsServiceInfo;
 
@@ -288,6 +287,7 @@ impl Perform for SetKmsService {
         Entity::KmsService(self.name.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsServiceInfo, AdminError> {
         let mut service = find(by, &self.name).await?;
         self.settings.apply_to(&mut service, by)?;
@@ -304,7 +304,6 @@ impl Perform for SetKmsService {
     }
 }
 
-#[async_trait]
 impl Perform for ListKmsServices {
     type Answer = KmsServiceList;
 
@@ -312,6 +311,7 @@ impl Perform for ListKmsServices {
         Entity::KmsService("*".to_owned()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsServiceList, AdminError> {
         Ok(KmsServiceList {
             services: by.keys().services().list().await?.into_iter().map(KmsServiceInfo::of).collect(),
@@ -319,7 +319,6 @@ impl Perform for ListKmsServices {
     }
 }
 
-#[async_trait]
 impl Perform for CheckKmsService {
     type Answer = KmsServiceChecked;
 
@@ -327,12 +326,12 @@ impl Perform for CheckKmsService {
         Entity::KmsService(self.name.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KmsServiceChecked, AdminError> {
         check(by, &find(by, &self.name).await?).await
     }
 }
 
-#[async_trait]
 impl Perform for RemoveKmsService {
     type Answer = Done;
 
@@ -341,6 +340,7 @@ impl Perform for RemoveKmsService {
     }
 
     /// A key that is created at the same moment loses nothing: it works once the service is added again.
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let service = find(by, &self.name).await?;
         if let Some(key) = by.keys().keys_of_service(&self.name).await?.first() {

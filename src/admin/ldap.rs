@@ -1,6 +1,5 @@
 //! Operations on the LDAP directory. A cluster has one, because a sign-in names no account.
 
-use async_trait::async_trait;
 use cairn_iam::store::HolderKind::Ldap;
 use cairn_iam::store::{Transaction, check_authority};
 use cairn_iam::transact;
@@ -9,6 +8,7 @@ use cairn_model::identity::documents::DIRECTORY_KIND;
 use cairn_model::identity::draw_id;
 use cairn_model::ldap::{DirectorySettings, Entry, Inquiry, is_filter};
 use cairn_model::limits::LDAP_RECHECK_MAX;
+use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use http::Uri;
 use serde::{Deserialize, Serialize};
@@ -117,7 +117,6 @@ pub struct SetLdap {
     pub recheck_seconds: u64,
 }
 
-#[async_trait]
 impl Perform for SetLdap {
     type Answer = LdapInfo;
 
@@ -125,6 +124,7 @@ impl Perform for SetLdap {
         ABOUT.to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LdapInfo, AdminError> {
         if let Some(fault) = self.fault() {
             return Err(AdminError::Invalid(fault.to_owned()));
@@ -186,7 +186,6 @@ impl SetLdap {
 #[serde(deny_unknown_fields)]
 pub struct ShowLdap {}
 
-#[async_trait]
 impl Perform for ShowLdap {
     type Answer = LdapInfo;
 
@@ -194,6 +193,7 @@ impl Perform for ShowLdap {
         ABOUT.to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LdapInfo, AdminError> {
         let (settings, store) = directory(by).await?;
         Ok(LdapInfo {
@@ -215,7 +215,6 @@ impl Perform for ShowLdap {
 #[serde(deny_unknown_fields)]
 pub struct UnsetLdap {}
 
-#[async_trait]
 impl Perform for UnsetLdap {
     type Answer = Done;
 
@@ -223,6 +222,7 @@ impl Perform for UnsetLdap {
         ABOUT.to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         store_settings(by, None).await.map(|()| Done {})
     }
@@ -235,7 +235,6 @@ pub struct TestLdap {
     pub user: Option<String>,
 }
 
-#[async_trait]
 impl Perform for TestLdap {
     type Answer = LdapEntry;
 
@@ -243,6 +242,7 @@ impl Perform for TestLdap {
         ABOUT.to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LdapEntry, AdminError> {
         let (settings, store) = directory(by).await?;
         let entry = match &self.user {
@@ -267,7 +267,6 @@ pub struct AttachLdapPolicy {
     pub dn: String,
 }
 
-#[async_trait]
 impl Perform for AttachLdapPolicy {
     type Answer = Done;
 
@@ -275,6 +274,7 @@ impl Perform for AttachLdapPolicy {
         format!("policy '{}', {}", self.policy, Ldap.entity(&self.dn))
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (settings, mut store) = directory(by).await?;
         let dn = find(by, &settings, Inquiry::Name(&self.dn)).await?.dn;
@@ -301,7 +301,6 @@ pub struct DetachLdapPolicy {
     pub dn: String,
 }
 
-#[async_trait]
 impl Perform for DetachLdapPolicy {
     type Answer = Done;
 
@@ -309,6 +308,7 @@ impl Perform for DetachLdapPolicy {
         format!("policy '{}', {}", self.policy, Ldap.entity(&self.dn))
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store =
             if self.account.is_some() { to_change(by, self.account.as_ref()).await? } else { directory(by).await?.1 };

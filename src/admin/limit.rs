@@ -1,6 +1,5 @@
 //! Sets and shows the rate limits of accounts. Limits belong to one region, so the copy of an account can have its own.
 
-use async_trait::async_trait;
 use cairn_catalog::command::SetRateLimit;
 use cairn_catalog::format::METERING_FORMAT;
 use cairn_catalog::limits::{ENTRIES_PER_QUERY_MAX, RATE_LIMITS_MAX};
@@ -9,6 +8,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AccountRow, RateLimits};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Entity, Perform};
 use cairn_model::limits::BYTES_PER_SECOND_MIN;
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -41,7 +41,6 @@ pub struct AccountLimit {
     pub bytes_per_second: Option<u64>,
 }
 
-#[async_trait]
 impl Perform for SetLimit {
     type Answer = AccountLimit;
 
@@ -49,6 +48,7 @@ impl Perform for SetLimit {
         Entity::Account(self.account.to_string()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountLimit, AdminError> {
         let Self { account, requests_per_second, bytes_per_second } = self;
         if bytes_per_second.is_some_and(|bytes| (1..BYTES_PER_SECOND_MIN).contains(&bytes)) {
@@ -68,7 +68,6 @@ impl Perform for SetLimit {
     }
 }
 
-#[async_trait]
 impl Perform for ShowLimits {
     type Answer = LimitList;
 
@@ -76,6 +75,7 @@ impl Perform for ShowLimits {
         "rate limits".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LimitList, AdminError> {
         by.require_format(METERING_FORMAT, "rate limits").await?;
         let all = by.ask(GetRateLimits::default()).await?;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use cairn_catalog::format::METERING_FORMAT;
 use cairn_catalog::rows::{Hour, Usage, UsageCount, UsageLine};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Perform};
 use cairn_model::usage::{read_storage, read_usage};
+use cairn_runtime::boxed;
 use cairn_s3::header::parse_iso_date;
 use cairn_types::{CanonicalId, UnixMillis};
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,6 @@ pub struct BucketStorage {
     pub part_bytes: u64,
 }
 
-#[async_trait]
 impl Perform for ListUsage {
     type Answer = UsageList;
 
@@ -89,6 +88,7 @@ impl Perform for ListUsage {
         "usage".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<UsageList, AdminError> {
         let now = Hour::of(by.model.context().clock.wall());
         let to = self.to.as_deref().map_or(Ok(now.plus(1)), parse_hour)?;
@@ -120,7 +120,6 @@ impl Perform for ListUsage {
     }
 }
 
-#[async_trait]
 impl Perform for ListStorage {
     type Answer = UsageList;
 
@@ -128,6 +127,7 @@ impl Perform for ListStorage {
         "storage".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<UsageList, AdminError> {
         let only = match &self.account {
             Some(account) => Some(by.account(Some(account)).await?),

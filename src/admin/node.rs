@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{self, SetNodeState};
 use cairn_catalog::query::MemberNode;
 use cairn_catalog::rows::DiskState;
 use cairn_metadata::{DiskHealth, Health};
 use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
+use cairn_runtime::boxed;
 use cairn_types::{DiskId, NodeId, NodeState, UnixMillis};
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +53,6 @@ pub struct RemoveNode {
     pub lose: u64,
 }
 
-#[async_trait]
 impl Perform for HoldNode {
     type Answer = Done;
 
@@ -61,6 +60,7 @@ impl Perform for HoldNode {
         format!("{} for {} s", entity(self.node), self.seconds)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         if self.seconds > HOLD_MAX.as_secs() {
             return Err(AdminError::Refused(format!(
@@ -76,7 +76,6 @@ impl Perform for HoldNode {
     }
 }
 
-#[async_trait]
 impl Perform for DrainNode {
     type Answer = Done;
 
@@ -84,6 +83,7 @@ impl Perform for DrainNode {
         entity(self.node).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (health, member) = find(by, self.node).await?;
         match member.row.state {
@@ -110,7 +110,6 @@ impl Perform for DrainNode {
     }
 }
 
-#[async_trait]
 impl Perform for AdmitNode {
     type Answer = Done;
 
@@ -118,6 +117,7 @@ impl Perform for AdmitNode {
         entity(self.node).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (_, member) = find(by, self.node).await?;
         match member.row.state {
@@ -131,7 +131,6 @@ impl Perform for AdmitNode {
     }
 }
 
-#[async_trait]
 impl Perform for RemoveNode {
     type Answer = Done;
 
@@ -139,6 +138,7 @@ impl Perform for RemoveNode {
         format!("{}, may lose {} blobs", entity(self.node), self.lose)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (health, member) = find(by, self.node).await?;
         if member.row.state == NodeState::Removed {

@@ -1,7 +1,6 @@
 //! Operations on identity policies. An identity policy is a named document that belongs to an account and can be
 //! attached to the account's users, groups and roles.
 
-use async_trait::async_trait;
 use cairn_catalog::query::ListIdentityDocuments;
 use cairn_catalog::rows::{IdentityDocumentRow, POLICY_KIND};
 use cairn_iam::store::{HolderKind, Transaction};
@@ -12,6 +11,7 @@ use cairn_model::admin::{
 };
 use cairn_model::refusal_by_format;
 use cairn_policy::IdentityPolicy;
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::{to_change, to_read};
@@ -136,7 +136,6 @@ pub fn named_holder<'a>(
     }
 }
 
-#[async_trait]
 impl Perform for CreatePolicy {
     type Answer = PolicyLine;
 
@@ -144,6 +143,7 @@ impl Perform for CreatePolicy {
         entity(&self.name).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<PolicyLine, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         IdentityPolicy::parse(self.document.as_bytes()).map_err(AdminError::BadPolicy)?;
@@ -160,7 +160,6 @@ impl Perform for CreatePolicy {
     }
 }
 
-#[async_trait]
 impl Perform for ListPolicies {
     type Answer = PolicyList;
 
@@ -168,6 +167,7 @@ impl Perform for ListPolicies {
         Entity::Policy("*".to_owned()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<PolicyList, AdminError> {
         let account = by.account(self.account.as_ref()).await?.id;
         let list = ListIdentityDocuments {
@@ -185,7 +185,6 @@ impl Perform for ListPolicies {
     }
 }
 
-#[async_trait]
 impl Perform for ShowPolicy {
     type Answer = PolicyInfo;
 
@@ -193,6 +192,7 @@ impl Perform for ShowPolicy {
         entity(&self.name).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<PolicyInfo, AdminError> {
         let row = find(&to_read(by, self.account.as_ref()).await?, &self.name).await?;
         Ok(PolicyInfo {
@@ -204,7 +204,6 @@ impl Perform for ShowPolicy {
     }
 }
 
-#[async_trait]
 impl Perform for DeletePolicy {
     type Answer = Done;
 
@@ -212,6 +211,7 @@ impl Perform for DeletePolicy {
         entity(&self.name).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         transact!(store, store.delete_policy(&store.policy(self.name.as_str()).await?).await?);
@@ -219,7 +219,6 @@ impl Perform for DeletePolicy {
     }
 }
 
-#[async_trait]
 impl Perform for AttachPolicy {
     type Answer = Done;
 
@@ -229,6 +228,7 @@ impl Perform for AttachPolicy {
         format!("{}, {}", entity(&self.name), holder.unwrap_or_default())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (kind, name) = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref())?;
         let mut store = to_change(by, self.account.as_ref()).await?;
@@ -242,7 +242,6 @@ impl Perform for AttachPolicy {
     }
 }
 
-#[async_trait]
 impl Perform for DetachPolicy {
     type Answer = Done;
 
@@ -252,6 +251,7 @@ impl Perform for DetachPolicy {
         format!("{}, {}", entity(&self.name), holder.unwrap_or_default())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (kind, name) = named_holder(self.user.as_ref(), self.group.as_ref(), self.role.as_ref())?;
         let mut store = to_change(by, self.account.as_ref()).await?;

@@ -3,11 +3,11 @@
 //! Every account can add the same provider, but a call without a role names no account. So only an administrator sets
 //! the default role, and the account `root` stores it.
 
-use async_trait::async_trait;
 use cairn_iam::store::{Cursor, HolderKind, Transaction, provider_name};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::identity::documents::{DEFAULT_ROLE_KIND, PROVIDER_KIND};
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::{to_change, to_read};
@@ -64,7 +64,6 @@ pub struct SetProvider {
     pub default_role: Option<String>,
 }
 
-#[async_trait]
 impl Perform for SetProvider {
     type Answer = ProviderInfo;
 
@@ -72,6 +71,7 @@ impl Perform for SetProvider {
         Entity::Named(PROVIDER_KIND, self.url.clone()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ProviderInfo, AdminError> {
         // The default role belongs to this region, so it can be set for the copy of a carried account too.
         let mut store = to_read(by, self.account.as_ref()).await?;
@@ -109,7 +109,6 @@ pub struct ListProviders {
     pub account: Option<AccountReference>,
 }
 
-#[async_trait]
 impl Perform for ListProviders {
     type Answer = ProviderList;
 
@@ -117,6 +116,7 @@ impl Perform for ListProviders {
         Entity::Named(PROVIDER_KIND, "*".to_owned()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ProviderList, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         let (mut names, mut providers) = (Cursor::new(PROVIDER_KIND, ""), Vec::new());
@@ -135,7 +135,6 @@ pub struct DeleteProvider {
     pub url: String,
 }
 
-#[async_trait]
 impl Perform for DeleteProvider {
     type Answer = Done;
 
@@ -143,6 +142,7 @@ impl Perform for DeleteProvider {
         Entity::Named(PROVIDER_KIND, self.url.clone()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         set_default_role(&store, &self.url, None).await?;

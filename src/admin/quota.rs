@@ -1,9 +1,9 @@
 //! Operations on the quotas of buckets and accounts.
 
-use async_trait::async_trait;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::QualifiedName;
 use cairn_model::quota::{QuotaChange, QuotaUse, account_quota, bucket_quota, set_account_quota, set_bucket_quota};
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -58,7 +58,6 @@ pub struct BoundInfo {
     pub quota: Option<u64>,
 }
 
-#[async_trait]
 impl Perform for SetQuota {
     type Answer = QuotaInfo;
 
@@ -71,6 +70,7 @@ impl Perform for SetQuota {
             .join(", ")
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<QuotaInfo, AdminError> {
         let Self { bucket, account, bytes, objects, buckets } = self;
         if bytes.or(objects).or(buckets).is_none() {
@@ -85,7 +85,6 @@ impl Perform for SetQuota {
     }
 }
 
-#[async_trait]
 impl Perform for UnsetQuota {
     type Answer = QuotaInfo;
 
@@ -98,6 +97,7 @@ impl Perform for UnsetQuota {
             .join(", ")
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<QuotaInfo, AdminError> {
         let Self { bucket, account, bytes, objects, buckets } = self;
         let all = !(bytes || objects || buckets);
@@ -110,7 +110,6 @@ impl Perform for UnsetQuota {
     }
 }
 
-#[async_trait]
 impl Perform for ShowQuota {
     type Answer = QuotaInfo;
 
@@ -118,6 +117,7 @@ impl Perform for ShowQuota {
         about(self.bucket.as_deref(), self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<QuotaInfo, AdminError> {
         Target::parse(self.bucket, self.account)?.show(by).await
     }

@@ -1,10 +1,10 @@
 //! Operations on roles.
 
-use async_trait::async_trait;
 use cairn_iam::store::HolderKind::Role;
 use cairn_iam::store::{Holder, Transaction};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Perform, RoleName, UserPath};
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::group::HolderLine;
@@ -51,7 +51,6 @@ pub struct CreateRole {
     pub replace: bool,
 }
 
-#[async_trait]
 impl Perform for CreateRole {
     type Answer = RoleInfo;
 
@@ -59,6 +58,7 @@ impl Perform for CreateRole {
         Role.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RoleInfo, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         let role = transact!(store, {
@@ -81,7 +81,6 @@ pub struct ListRoles {
     pub account: Option<AccountReference>,
 }
 
-#[async_trait]
 impl Perform for ListRoles {
     type Answer = RoleList;
 
@@ -89,6 +88,7 @@ impl Perform for ListRoles {
         Role.entity("*").of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RoleList, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         Ok(RoleList { roles: all(&store, Role, |role| HolderLine::of(&store, role)).await? })
@@ -102,7 +102,6 @@ pub struct ShowRole {
     pub name: RoleName,
 }
 
-#[async_trait]
 impl Perform for ShowRole {
     type Answer = RoleInfo;
 
@@ -110,6 +109,7 @@ impl Perform for ShowRole {
         Role.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RoleInfo, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         RoleInfo::of(&store, store.holder(Role, self.name.as_str()).await?)
@@ -123,7 +123,6 @@ pub struct DeleteRole {
     pub name: RoleName,
 }
 
-#[async_trait]
 impl Perform for DeleteRole {
     type Answer = Done;
 
@@ -131,6 +130,7 @@ impl Perform for DeleteRole {
         Role.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         transact!(store, store.delete(&store.holder(Role, self.name.as_str()).await?).await?);
@@ -146,7 +146,6 @@ pub struct RevokeRole {
     pub name: RoleName,
 }
 
-#[async_trait]
 impl Perform for RevokeRole {
     type Answer = Done;
 
@@ -154,6 +153,7 @@ impl Perform for RevokeRole {
         Role.entity(self.name.as_str()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         transact!(store, {

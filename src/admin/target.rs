@@ -1,6 +1,5 @@
 //! The admin operations that define the targets of events. No answer contains a secret.
 
-use async_trait::async_trait;
 use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_catalog::query::FindAccount;
 use cairn_catalog::reply::Refusal;
@@ -8,6 +7,7 @@ use cairn_metadata::MetadataError;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::limits::{TARGET_ACCOUNTS_MAX, TARGET_CACHE_TIME, TARGET_NAME_BYTES_MAX, TARGETS_MAX};
 use cairn_model::targets::{StoredTarget, TargetRow, is_target_name};
+use cairn_runtime::boxed;
 use cairn_targets::{Effect, Message, Secret, Settings};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -212,7 +212,6 @@ async fn outlast_caches(by: &Administrator) {
     by.model.context().clock.sleep(TARGET_CACHE_TIME).await;
 }
 
-#[async_trait]
 impl Perform for AddTarget {
     type Answer = TargetInfo;
 
@@ -220,6 +219,7 @@ impl Perform for AddTarget {
         entity(&self.name).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TargetInfo, AdminError> {
         by.require_format(EVENTS_FORMAT, "targets").await?;
         if !is_target_name(&self.name) {
@@ -241,7 +241,6 @@ impl Perform for AddTarget {
     }
 }
 
-#[async_trait]
 impl Perform for SetTarget {
     type Answer = TargetInfo;
 
@@ -249,6 +248,7 @@ impl Perform for SetTarget {
         entity(&self.name).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TargetInfo, AdminError> {
         let mut target = find(by, &self.name).await?;
         let before = by.model.targets().settings(&target);
@@ -259,7 +259,6 @@ impl Perform for SetTarget {
     }
 }
 
-#[async_trait]
 impl Perform for ListTargets {
     type Answer = TargetList;
 
@@ -267,6 +266,7 @@ impl Perform for ListTargets {
         entity("*").to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TargetList, AdminError> {
         let mut targets = Vec::new();
         for target in by.model.targets().list().await? {
@@ -276,7 +276,6 @@ impl Perform for ListTargets {
     }
 }
 
-#[async_trait]
 impl Perform for TestTarget {
     type Answer = Done;
 
@@ -285,6 +284,7 @@ impl Perform for TestTarget {
     }
 
     /// Uses a new connection, because an open one would outlive a revoked password.
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (context, target) = (by.model.context(), find(by, &self.name).await?);
         let failed = |reason| AdminError::Refused(format!("{} did not take the test event: {reason}", self.about()));
@@ -301,7 +301,6 @@ impl Perform for TestTarget {
     }
 }
 
-#[async_trait]
 impl Perform for RemoveTarget {
     type Answer = Done;
 
@@ -309,6 +308,7 @@ impl Perform for RemoveTarget {
         entity(&self.name).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (targets, target) = (by.model.targets(), find(by, &self.name).await?);
         let users = if self.force { Vec::new() } else { targets.buckets_using(&self.name, BUCKETS_SHOWN_MAX).await? };

@@ -1,6 +1,5 @@
 //! Operations on users.
 
-use async_trait::async_trait;
 use cairn_catalog::query::{ListAccountUsers, ListIdentityDocuments};
 use cairn_iam::store::HolderKind::User;
 use cairn_iam::store::{Holder, Transaction};
@@ -8,6 +7,7 @@ use cairn_iam::transact;
 use cairn_model::admin::{
     AccountReference, AdminError, Administrator, Done, Entity, LISTED_MAX, Perform, UserName, UserPath,
 };
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::{to_change, to_read};
@@ -93,7 +93,6 @@ impl UserInfo {
     }
 }
 
-#[async_trait]
 impl Perform for CreateUser {
     type Answer = UserInfo;
 
@@ -101,6 +100,7 @@ impl Perform for CreateUser {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<UserInfo, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         let user = transact!(store, store.create(User, self.name.as_str(), &self.path).await?);
@@ -108,7 +108,6 @@ impl Perform for CreateUser {
     }
 }
 
-#[async_trait]
 impl Perform for ListUsers {
     type Answer = UserList;
 
@@ -116,6 +115,7 @@ impl Perform for ListUsers {
         Entity::User("*".to_owned()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<UserList, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         let list = ListIdentityDocuments {
@@ -132,7 +132,6 @@ impl Perform for ListUsers {
     }
 }
 
-#[async_trait]
 impl Perform for ShowUser {
     type Answer = UserInfo;
 
@@ -140,13 +139,13 @@ impl Perform for ShowUser {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<UserInfo, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
         UserInfo::of(&store, store.holder(User, self.name.as_str()).await?).await
     }
 }
 
-#[async_trait]
 impl Perform for DeleteUser {
     type Answer = Done;
 
@@ -154,6 +153,7 @@ impl Perform for DeleteUser {
         Entity::User(self.name.to_string()).of(self.account.as_ref())
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         transact!(store, store.delete(&store.holder(User, self.name.as_str()).await?).await?);

@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{AdvanceReader, CursorMove};
 use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::{Hold, ReaderKind, lane_of};
 use cairn_model::admin::{AdminError, Administrator, Perform};
+use cairn_runtime::boxed;
 use cairn_types::ShardId;
 use serde::{Deserialize, Serialize};
 
@@ -81,7 +81,6 @@ pub struct SkippedEvents {
     pub changes: u64,
 }
 
-#[async_trait]
 impl Perform for ShowBacklogs {
     type Answer = EventBacklogs;
 
@@ -89,6 +88,7 @@ impl Perform for ShowBacklogs {
         "waiting events".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<EventBacklogs, AdminError> {
         let mut readers = readers_of(by, self.name.as_deref()).await?;
         readers.sort_by_key(|(_, reader)| {
@@ -116,7 +116,6 @@ impl Perform for ShowBacklogs {
     }
 }
 
-#[async_trait]
 impl Perform for SkipEvent {
     type Answer = SkippedEvents;
 
@@ -124,6 +123,7 @@ impl Perform for SkipEvent {
         format!("event {:?} of the target {:?}", self.event, self.name)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<SkippedEvents, AdminError> {
         for (shard, reader) in readers_of(by, Some(&self.name)).await? {
             let Some(hold) = reader.row.holds.iter().find(|hold| id_of(shard, &reader, hold) == self.event) else {

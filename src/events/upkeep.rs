@@ -5,7 +5,6 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{AdvanceReader, RemoveReader};
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{FollowFeed, ListedReader};
@@ -14,7 +13,7 @@ use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_metadata::{MetadataError, record_configuration};
 use cairn_model::Model;
 use cairn_replication::limits::UNUSED_READER_WAIT;
-use cairn_runtime::{Instant, gauges};
+use cairn_runtime::{Instant, boxed, gauges};
 use cairn_s3::notification::NotificationRules;
 use cairn_types::{BucketId, ConfigVersion, ShardId};
 use parking_lot::Mutex;
@@ -42,7 +41,6 @@ struct Backlog {
     lost: u64,
 }
 
-#[async_trait]
 impl Job for UpkeepJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -56,6 +54,7 @@ impl Job for UpkeepJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         let (client, mut found) = (self.model.metadata(), Ok(false));
         for shard in client.data_shards(deadline(&self.model)).await? {
@@ -67,6 +66,7 @@ impl Job for UpkeepJob {
         Ok(found?)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let mut readers = self.readers(None).await?;
         self.note_backlogs(&readers);

@@ -49,7 +49,7 @@ impl Iam {
 
     /// Authorises and answers a call to IAM or STS.
     #[boxed]
-    pub async fn answer<'a>(&'a self, api: QueryApi, call: QueryCall<'a>) -> Result<QueryOutput, S3Error> {
+    pub async fn answer(&self, api: QueryApi, call: QueryCall<'_>) -> Result<QueryOutput, S3Error> {
         let (action, result) = match api {
             QueryApi::Iam => Box::pin(api::answer(&self.model, call)).await?,
             QueryApi::Sts => Box::pin(sts::answer(self, call)).await?,

@@ -4,23 +4,24 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use cairn_runtime::boxed;
 
 use crate::Pass;
 
 /// Background work. Creating a job must start nothing: gateways create every job in order to list it.
-#[async_trait]
 pub trait Job: Send + Sync + 'static {
     fn plan(&self) -> Plan;
 
     /// Returns whether the cluster needs the job. Only then can the job be overdue, and only then does a replicator
     /// join the roster for it. A replicator asks again whenever the root shard has changed, so the call must be cheap.
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError>;
 
     /// Runs one pass.
     ///
     /// # Cancel safety
     /// Must be cancel-safe. The future is dropped at a pause, at a change of the roster, and at shutdown.
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError>;
 }
 

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{JobOrder, OrderJob, ReportReplicator};
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::ListJobReports;
 use cairn_metadata::Route;
-use cairn_runtime::Tasks;
 use cairn_runtime::sim::SimWorld;
+use cairn_runtime::{Tasks, boxed};
 use cairn_test_cluster::{StoreSizes, TestCluster};
 use cairn_types::{BucketId, MIB};
 use parking_lot::Mutex;
@@ -38,17 +37,18 @@ struct ProbeState {
     requested: Vec<u64>,
 }
 
-#[async_trait]
 impl Job for Probe {
     fn plan(&self) -> Plan {
         let (pause, overdue_after, runs_on) = (Duration::from_secs(15), Duration::from_secs(60), self.runs_on);
         Plan { name: NAME, runs_on, first_pause: pause, pause, retry_pause: pause, overdue_after, busy_percent: 100 }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(!self.state.lock().is_unused)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let length = self.state.lock().length;
         for _ in 0..length {

@@ -7,13 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_bucket_logs::BucketLogs;
 use cairn_inventory::Inventory;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, any_bucket_has_rules};
 use cairn_model::Model;
 use cairn_model::other_regions::OtherRegions;
-use cairn_runtime::gauges;
+use cairn_runtime::{boxed, gauges};
 use cairn_types::BucketId;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -114,7 +113,6 @@ impl WalkJob {
     }
 }
 
-#[async_trait]
 impl Job for WalkJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -128,6 +126,7 @@ impl Job for WalkJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         let has_work =
             any_bucket_has_rules(self.model.metadata()).await? || !classes_of_tiers(&self.model).await?.is_empty();
@@ -138,6 +137,7 @@ impl Job for WalkJob {
         Ok(has_work)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         self.gauge.call_once(|| self.show_in_metrics());
         self.schedule.lock().begin_pass();

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use async_trait::async_trait;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use cairn_catalog::format::LIFECYCLE_FORMAT;
@@ -14,7 +13,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::VersioningMode;
 use cairn_metadata::MetadataError;
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
-use cairn_runtime::Clock;
+use cairn_runtime::{Clock, boxed};
 use cairn_s3::lifecycle::{Action, Lifecycle, LifecycleConfiguration, Step};
 use cairn_types::record::{Record, record};
 use cairn_types::{BucketId, ConfigVersion, ObjectKey, UnixMillis};
@@ -87,7 +86,6 @@ record! {
     }
 }
 
-#[async_trait]
 impl Perform for PreviewLifecycle {
     type Answer = LifecyclePreview;
 
@@ -95,6 +93,7 @@ impl Perform for PreviewLifecycle {
         Entity::Bucket(self.bucket.escape_debug().to_string()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LifecyclePreview, AdminError> {
         by.require_format(LIFECYCLE_FORMAT, "lifecycle rules").await?;
         let (namespace, name) = self.bucket.split_once(':').unwrap_or(("", &self.bucket));

@@ -14,7 +14,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use cairn_catalog::query::{ListRuns, ListedRun, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
@@ -22,6 +21,7 @@ use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_metadata::{MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
+use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, GroupId, HasKind, Label, ShardId};
 use futures::StreamExt;
 
@@ -32,7 +32,6 @@ use crate::objects::Objects;
 
 struct ReencodeJob(Objects);
 
-#[async_trait]
 impl Job for ReencodeJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -46,10 +45,12 @@ impl Job for ReencodeJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(true)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         self.0.reencode_outdated(pass).await
     }

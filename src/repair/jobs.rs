@@ -10,9 +10,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::command::SWEEP_JOB;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_runtime::boxed;
 use cairn_types::NodeId;
 use futures::lock::Mutex;
 
@@ -45,16 +45,17 @@ struct GarbageJob {
     snapshot: Mutex<Option<GarbageSnapshot>>,
 }
 
-#[async_trait]
 impl Job for GarbageJob {
     fn plan(&self) -> Plan {
         self.collector.plan("collect", RunsOn::OldestGateway, GARBAGE_TURN_MAX)
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(true)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let (core, mut snapshot) = (&self.collector.0, self.snapshot.lock().await);
         // A turn deletes only the garbage that an earlier turn has seen. The operator means all garbage of this moment.
@@ -76,16 +77,17 @@ struct SweepJob {
     disks: Mutex<OwnDisks>,
 }
 
-#[async_trait]
 impl Job for SweepJob {
     fn plan(&self) -> Plan {
         self.collector.plan(SWEEP_JOB, RunsOn::EachStorageNode, SWEEP_TURN_MAX)
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(true)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let mut disks = self.disks.lock().await;
         if pass.request().is_some() {

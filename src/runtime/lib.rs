@@ -32,12 +32,7 @@ pub mod trace;
 pub mod watch;
 pub mod write_watch;
 
-/// Makes an `async fn` return a boxed future, so that its own crate compiles it. Without the box, every crate that
-/// awaits the function compiles it again, with everything that it awaits. Put `#[boxed]` on each public `async fn` that
-/// is more than a few lines of work. A call then costs one allocation.
-///
-/// Generic functions gain nothing. A parameter such as `Route<'_>` needs a `BoxFuture` written by hand.
-pub use async_recursion::async_recursion as boxed;
+pub use cairn_boxed::boxed;
 pub use clock::{Clock, Elapsed, Instant};
 pub use context::Context;
 pub use entropy::Entropy;

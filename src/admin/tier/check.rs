@@ -1,6 +1,5 @@
 //! Tests the server of a tier, and looks for the objects that it has lost.
 
-use async_trait::async_trait;
 use cairn_catalog::query::{BodyRange, FindBucket, LookupTarget};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{TierRow, TierState};
@@ -8,6 +7,7 @@ use cairn_metadata::MetadataError;
 use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_model::buckets::Bucket;
 use cairn_objects::{ObjectError, ReadRequest};
+use cairn_runtime::boxed;
 use cairn_tiers::{LostObject, TierError, VerifyDepth};
 use cairn_types::{ObjectKey, TierObjectId};
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,6 @@ pub struct LostOnTier {
     pub problem: String,
 }
 
-#[async_trait]
 impl Perform for CheckTier {
     type Answer = TierChecked;
 
@@ -55,6 +54,7 @@ impl Perform for CheckTier {
         about(&self.name)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TierChecked, AdminError> {
         let row = Edit::begin(by, &self.name).await?.row;
         let bad_place = || AdminError::Refused("`after` must be the `next` of an earlier step".to_owned());

@@ -7,7 +7,6 @@
 mod check;
 mod settings;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{AdvanceTierObject, DeleteTier, PutTier, TierStep};
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::limits::TIERS_MAX;
@@ -15,6 +14,7 @@ use cairn_catalog::query::{GetTiers, ListTierObjects};
 use cairn_catalog::rows::{TierList, TierObjectState, TierRow, TierState};
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 pub use self::check::{CheckTier, LostOnTier, TierChecked};
@@ -60,7 +60,6 @@ pub struct AddTier {
     pub settings: TierSettings,
 }
 
-#[async_trait]
 impl Perform for AddTier {
     type Answer = TierInfo;
 
@@ -68,6 +67,7 @@ impl Perform for AddTier {
         about(&self.name)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TierInfo, AdminError> {
         let list = read_list(by).await?;
         if list.find(&self.name).is_some() {
@@ -99,7 +99,6 @@ pub struct TiersListed {
     pub tiers: Vec<TierInfo>,
 }
 
-#[async_trait]
 impl Perform for ListTiers {
     type Answer = TiersListed;
 
@@ -107,6 +106,7 @@ impl Perform for ListTiers {
         "all tiers".to_owned()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TiersListed, AdminError> {
         let mut tiers = Vec::new();
         for row in read_list(by).await?.tiers {
@@ -130,7 +130,6 @@ pub struct SetTier {
     pub lose: u64,
 }
 
-#[async_trait]
 impl Perform for SetTier {
     type Answer = TierInfo;
 
@@ -138,6 +137,7 @@ impl Perform for SetTier {
         about(&self.name)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TierInfo, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
         let mut row = self.settings.applied_to(edit.row.clone(), by.model.tier_store())?;
@@ -171,7 +171,6 @@ pub struct RecallTier {
     pub name: String,
 }
 
-#[async_trait]
 impl Perform for RecallTier {
     type Answer = TierInfo;
 
@@ -179,6 +178,7 @@ impl Perform for RecallTier {
         about(&self.name)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TierInfo, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
         require_no_class(&describe(by, edit.row.clone()).await?)?;
@@ -193,7 +193,6 @@ pub struct RemoveTier {
     pub name: String,
 }
 
-#[async_trait]
 impl Perform for RemoveTier {
     type Answer = Done;
 
@@ -201,6 +200,7 @@ impl Perform for RemoveTier {
         about(&self.name)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
         if by.model.metadata().has_unfinished_restore(deadline(by)).await? {

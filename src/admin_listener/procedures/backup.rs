@@ -9,6 +9,7 @@ use cairn_catalog::command;
 use cairn_catalog::rows::BlobPlace;
 use cairn_metadata::{BackupHeader, BackupSource, Route, ServiceError};
 use cairn_repair::{BlobStore, LostObject};
+use cairn_runtime::boxed;
 use cairn_tiers::{CheckPosition, LostVersion};
 use cairn_types::{ErrorKind, HasKind as _, Label, NodeId, ShardId, TierObjectId};
 use serde::{Deserialize, Serialize};
@@ -90,13 +91,13 @@ pub struct FinishedRestore {
     pub was_under_way: bool,
 }
 
-#[async_trait]
 impl Procedure for ReadBackup {
     type Answer = BackupBytes;
 
     /// Begins a backup, or returns the next piece of each unfinished shard. Each call reads from all these shards,
     /// instead of finishing one shard first. The reason is that a node drops its snapshot of a shard if nobody reads
     /// from it for some time.
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<BackupBytes, ProcedureError> {
         let Some(backup) = &self.backup else { return begin_backup(parts).await };
         let invalid = |error| ProcedureError::invalid(format!("the id of the backup is not valid: {error}"));
@@ -129,10 +130,10 @@ async fn begin_backup(parts: &ProcessParts) -> Result<BackupBytes, ProcedureErro
     Ok(BackupBytes { base64: BASE64_STANDARD.encode(parts.encoder.header(&header)), next })
 }
 
-#[async_trait]
 impl Procedure for CheckRestore {
     type Answer = RestoreReport;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<RestoreReport, ProcedureError> {
         // The tiers come first: a version that is found there has no fragments that could count as lost.
         if let Some(from) = self.tier_position()?
@@ -193,10 +194,10 @@ async fn check_tiers(parts: &ProcessParts, from: CheckPosition) -> Result<Option
     }))
 }
 
-#[async_trait]
 impl Procedure for FinishRestore {
     type Answer = FinishedRestore;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<FinishedRestore, ProcedureError> {
         let cluster = parts.client.cluster_row(parts.context.clock.now() + ANSWER_WAIT_MAX).await?;
         let was_under_way = cluster.is_some_and(|row| row.unfinished_restore().is_some());

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use cairn_repair::{CollectError, CollectionReport};
-use cairn_runtime::OnExit;
+use cairn_runtime::{OnExit, boxed};
 use cairn_types::ErrorKind;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +14,6 @@ use crate::limits::COLLECT_WAIT_MAX;
 #[derive(Serialize, Deserialize)]
 pub struct CollectNow {}
 
-#[async_trait]
 impl Procedure for CollectNow {
     type Answer = BTreeMap<String, u64>;
 
@@ -24,6 +22,7 @@ impl Procedure for CollectNow {
         Ok(Self {})
     }
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<Self::Answer, ProcedureError> {
         let (collector, deadline) = (parts.collector.clone(), parts.context.clock.now() + COLLECT_WAIT_MAX);
         // Collect in a separate task, so that the work finishes even if the client disconnects.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{JobOrder, OrderJob};
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_jobs::{JobState, JobStatus, RunsOn};
 use cairn_metadata::Route;
 use cairn_model::unfinished_upgrade;
+use cairn_runtime::boxed;
 use cairn_types::ErrorKind;
 use serde::{Deserialize, Serialize};
 
@@ -98,10 +98,10 @@ fn state_name(state: JobState) -> &'static str {
     }
 }
 
-#[async_trait]
 impl Procedure for ListJobs {
     type Answer = JobList;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<JobList, ProcedureError> {
         Ok(JobList { jobs: list(parts).await? })
     }
@@ -114,10 +114,10 @@ pub struct RunJob {
     pub name: String,
 }
 
-#[async_trait]
 impl Procedure for RunJob {
     type Answer = JobLine;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<JobLine, ProcedureError> {
         give_order(parts, &self.name, JobOrder::Run).await
     }
@@ -130,10 +130,10 @@ pub struct PauseJob {
     pub name: String,
 }
 
-#[async_trait]
 impl Procedure for PauseJob {
     type Answer = JobLine;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<JobLine, ProcedureError> {
         give_order(parts, &self.name, JobOrder::Pause).await
     }
@@ -146,10 +146,10 @@ pub struct ResumeJob {
     pub name: String,
 }
 
-#[async_trait]
 impl Procedure for ResumeJob {
     type Answer = JobLine;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<JobLine, ProcedureError> {
         give_order(parts, &self.name, JobOrder::Resume).await
     }

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use cairn_catalog::query::GetMembers;
 use cairn_metadata::{Route, remove_member};
 use cairn_model::admin::Done;
+use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -35,10 +36,10 @@ pub struct RemoveMetadataNode {
     pub node: u64,
 }
 
-#[async_trait]
 impl Procedure for AddMetadataNode {
     type Answer = AddedNode;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<AddedNode, ProcedureError> {
         match &parts.metadata {
             MetadataPlace::Nodes(nodes) => Ok(AddedNode { node: nodes.add(&self.address).await?.0 }),
@@ -49,10 +50,10 @@ impl Procedure for AddMetadataNode {
     }
 }
 
-#[async_trait]
 impl Procedure for RemoveMetadataNode {
     type Answer = Done;
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<Done, ProcedureError> {
         let (node, deadline) = (NodeId(self.node), parts.context.clock.now() + MOVE_WAIT_MAX);
         let unreadable = |error| ProcedureError::from(error).context("cannot read the registered nodes and disks");

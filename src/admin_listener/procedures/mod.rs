@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use cairn_jobs::{Overview, Runner};
 use cairn_metadata::MetadataClient;
 use cairn_model::Model;
 use cairn_objects::Objects;
 use cairn_repair::Collector;
-use cairn_runtime::Context;
+use cairn_runtime::{Context, boxed};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -30,7 +29,6 @@ pub use verify::Verify;
 
 /// The server's side of a procedure. The implementing type holds the parameters. A procedure can take hours, so the
 /// log gets a line when it begins. That line has the request's whole body, which must not contain a secret.
-#[async_trait]
 pub trait Procedure: DeserializeOwned + Send {
     type Answer: Serialize + DeserializeOwned + Send;
 
@@ -38,6 +36,7 @@ pub trait Procedure: DeserializeOwned + Send {
         serde_json::from_slice(body)
     }
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<Self::Answer, ProcedureError>;
 }
 

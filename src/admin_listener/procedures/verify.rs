@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cairn_repair::CheckPosition;
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use super::{Procedure, ProcedureError, ProcessParts};
@@ -43,7 +43,6 @@ pub struct Verified {
     pub next: Option<Verify>,
 }
 
-#[async_trait]
 impl Procedure for Verify {
     type Answer = Verified;
 
@@ -52,6 +51,7 @@ impl Procedure for Verify {
         if body.is_empty() { Ok(Self::default()) } else { serde_json::from_slice(body) }
     }
 
+    #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<Verified, ProcedureError> {
         let ProcessParts { context, client, collector, model, .. } = parts;
         let deadline = context.clock.now() + if self.read { READ_STEP_MAX } else { VERIFY_WAIT_MAX };

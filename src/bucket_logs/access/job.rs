@@ -1,8 +1,8 @@
 //! The job `log-targets`: names the buckets whose logs cannot be delivered. Each gateway has its own lines, so one
 //! gateway asks the targets on behalf of all.
 
-use async_trait::async_trait;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, buckets_with_logs};
+use cairn_runtime::boxed;
 use cairn_s3::logging::DOCUMENT;
 
 use crate::BucketLogs;
@@ -12,7 +12,6 @@ use crate::target::Target;
 
 pub(crate) struct TargetCheckJob(pub(crate) BucketLogs);
 
-#[async_trait]
 impl Job for TargetCheckJob {
     fn plan(&self) -> Plan {
         let pause = self.0.model().settings().bucket_log_interval.min(CHECK_PAUSE);
@@ -27,10 +26,12 @@ impl Job for TargetCheckJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(!buckets_with_logs(self.0.model().metadata()).await?.is_empty())
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let logs = &self.0;
         let buckets = buckets_with_logs(logs.model().metadata()).await?;

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::ReaderKind;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, buckets_with_logs};
 use cairn_metadata::MetadataError;
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ConfigVersion};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
@@ -100,7 +99,6 @@ impl JournalJob {
     }
 }
 
-#[async_trait]
 impl Job for JournalJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -114,10 +112,12 @@ impl Job for JournalJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(!self.journals().await?.is_empty() || !self.readers().await?.is_empty())
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let mut journals = self.journals().await?;
         journals.retain(|bucket, _| pass.owns(*bucket));

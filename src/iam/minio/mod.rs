@@ -118,7 +118,7 @@ impl Derivations {
 
 impl Iam {
     #[boxed]
-    pub async fn answer_minio<'a>(&'a self, call: AdminCall<'a>) -> Result<(StatusCode, Vec<u8>), S3Error> {
+    pub async fn answer_minio(&self, call: AdminCall<'_>) -> Result<(StatusCode, Vec<u8>), S3Error> {
         let AdminCall { route, administrator, query, body } = call;
         let query: Vec<_> = pairs(query).collect::<Option<_>>().ok_or(S3ErrorCode::InvalidURI)?;
         let mut store = Transaction::of_root(&self.model).await?;

@@ -1,6 +1,6 @@
 //! The trait of an operation, and the types that several operations share.
 
-use async_trait::async_trait;
+use cairn_runtime::boxed;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,6 @@ use super::error::AdminError;
 
 /// An administrative operation. The implementing type holds the parameters. A row in `src/admin_listener/table.rs`
 /// gives the operation its route.
-#[async_trait]
 pub trait Perform: DeserializeOwned + Send {
     type Answer: Serialize + DeserializeOwned + Send;
 
@@ -21,6 +20,7 @@ pub trait Perform: DeserializeOwned + Send {
         None
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Self::Answer, AdminError>;
 }
 

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{FindIdentityDocument, ListIdentityDocuments};
 use cairn_catalog::reply::Refusal;
@@ -424,7 +423,6 @@ fn named(error: KeyError, id: &KeyId) -> KeyError {
 /// Removes the keys that are due for deletion. Several gateways may do so at once.
 pub(crate) struct KeyDeletionJob(pub(crate) Arc<KeyCatalog>);
 
-#[async_trait]
 impl Job for KeyDeletionJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -438,10 +436,12 @@ impl Job for KeyDeletionJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(true)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         Ok(delete_once(&self.0, pass).await?)
     }

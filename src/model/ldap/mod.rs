@@ -107,10 +107,10 @@ impl Directory {
 
     /// Calls the directory over a new connection. Returns `None` if there is no such entry, or the password is wrong.
     #[boxed]
-    pub async fn ask<'a>(
-        &'a self,
+    pub async fn ask(
+        &self,
         settings: &DirectorySettings,
-        inquiry: Inquiry<'a>,
+        inquiry: Inquiry<'_>,
     ) -> Result<Option<Entry>, DirectoryError> {
         let password = self.0.key.unwrap(&password_context(settings), &settings.wrapped_password);
         let password = password.map_err(|error| DirectoryError(error.to_string()))?;

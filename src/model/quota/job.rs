@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use cairn_catalog::format::QUOTA_FORMAT;
 use cairn_catalog::query::{ListAccounts, ListBuckets};
 use cairn_catalog::rows::{Quota, QuotaHolder};
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_metadata::{MetadataError, Route, quota};
+use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, HasKind, ShardId};
 
 use super::deadline;
@@ -19,7 +19,6 @@ use crate::limits::{BUCKETS_PER_QUERY, QUOTA_ACCOUNTS_PER_QUERY, QUOTA_CHECK_OVE
 
 pub struct QuotaJob(pub Model);
 
-#[async_trait]
 impl Job for QuotaJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -33,10 +32,12 @@ impl Job for QuotaJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(true)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         if self.0.metadata().format(ShardId::ROOT, deadline(&self.0)).await?.format < QUOTA_FORMAT {
             return Ok(());

@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{AddUsage, DropUsage, RecordStorage, SealUsage};
 use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
 use cairn_catalog::query::{GetUsagePeriods, ListUsageLines};
@@ -14,6 +13,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{Hour, PendingPeriod, UsageLine, UsagePeriod};
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
 use cairn_metadata::{MetadataError, Route};
+use cairn_runtime::boxed;
 
 use super::archive::Archive;
 use super::{MeteringFormat, deadline, read_storage};
@@ -25,7 +25,6 @@ pub struct UsageJob {
     format: MeteringFormat,
 }
 
-#[async_trait]
 impl Job for UsageJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -39,10 +38,12 @@ impl Job for UsageJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(self.format.is_reached(self.model.metadata(), deadline(self.model.metadata())).await?)
     }
 
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         if !self.has_work().await? {
             return Ok(());

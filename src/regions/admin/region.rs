@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_model::Model;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_replication::link::{LinkError, empty_body};
 use cairn_replication::regions::{Contact, Links, Region};
+use cairn_runtime::boxed;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -128,7 +128,6 @@ pub struct RemoveRegion {
     pub name: String,
 }
 
-#[async_trait]
 impl Perform for InviteRegion {
     type Answer = RegionInvited;
 
@@ -136,6 +135,7 @@ impl Perform for InviteRegion {
         self.name.clone().map(|name| Entity::Region(name).to_string()).unwrap_or_default()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RegionInvited, AdminError> {
         self.name.as_deref().map(check_name).transpose()?;
         let lifetime = Duration::from_secs(self.valid_for_seconds);
@@ -149,7 +149,6 @@ impl Perform for InviteRegion {
     }
 }
 
-#[async_trait]
 impl Perform for JoinRegion {
     type Answer = RegionJoined;
 
@@ -157,6 +156,7 @@ impl Perform for JoinRegion {
         Entity::Region(self.name.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RegionJoined, AdminError> {
         check_name(&self.name)?;
         let damaged = "this is not a whole token: copy it again from the output of `cairn admin region invite`";
@@ -183,7 +183,6 @@ impl Perform for JoinRegion {
     }
 }
 
-#[async_trait]
 impl Perform for ListRegions {
     type Answer = RegionList;
 
@@ -191,6 +190,7 @@ impl Perform for ListRegions {
         String::new()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RegionList, AdminError> {
         let replication = by.model.replication();
         let all = replication.regions.all_now().await?;
@@ -202,7 +202,6 @@ impl Perform for ListRegions {
     }
 }
 
-#[async_trait]
 impl Perform for SetRegion {
     type Answer = RegionInfo;
 
@@ -210,6 +209,7 @@ impl Perform for SetRegion {
         Entity::Region(self.name.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RegionInfo, AdminError> {
         let (regions, session) = (&by.model.replication().regions, by.model.objects().session());
         let region = regions.change(session, |links| self.apply(links)).await?;
@@ -243,7 +243,6 @@ impl SetRegion {
     }
 }
 
-#[async_trait]
 impl Perform for RemoveRegion {
     type Answer = Done;
 
@@ -251,6 +250,7 @@ impl Perform for RemoveRegion {
         Entity::Region(self.name.clone()).to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let remove = |links: &mut Links| {
             let index = position_of(links, &self.name)?;

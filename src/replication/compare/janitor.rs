@@ -9,7 +9,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
 use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
@@ -31,7 +30,6 @@ use crate::site::{LocalBucket, SiteError, reason};
 /// Runs the janitor once in each period.
 pub struct JanitorJob(pub Replication);
 
-#[async_trait]
 impl Job for JanitorJob {
     /// The first pass runs soon after the start, because a replicator may be restarted more often than once a day.
     fn plan(&self) -> Plan {
@@ -46,10 +44,12 @@ impl Job for JanitorJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(is_in_use(&self.0).await?)
     }
 
+    #[boxed]
     async fn run(&self, _: &Pass) -> Result<(), JobError> {
         // The replicator may be on the roster only for another job.
         if self.has_work().await? {

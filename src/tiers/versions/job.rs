@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
-use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
@@ -77,7 +76,6 @@ impl TierChore {
     }
 }
 
-#[async_trait]
 impl Job for TierJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -91,11 +89,13 @@ impl Job for TierJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(!self.mover.store.refresh().await?.is_empty())
     }
 
     /// Starts the chores as they become due, until none is running.
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
         let mut tiers = self.own_tiers(pass).await?;

@@ -18,7 +18,8 @@ use crate::{clients, compile, packages};
 
 /// The packages and targets of all builds for tests. With another choice, cargo would choose other features and compile
 /// the crates again.
-pub(super) const TARGETS: [&str; 4] = ["--workspace", "--lib", "--bins", "--tests"];
+/// The macro of `cairn-boxed` has no tests, and an empty test program would compile `syn` once more.
+pub(super) const TARGETS: [&str; 5] = ["--workspace", "--exclude=cairn-boxed", "--lib", "--bins", "--tests"];
 
 pub(super) struct Built {
     pub rocksdb: RocksDb,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_runtime::boxed;
 use futures::future::join_all;
 
 use crate::kms::KeyCatalog;
@@ -13,7 +13,6 @@ use crate::limits::{TRANSIT_CHECK_OVERDUE_AFTER, TRANSIT_CHECK_PAUSE};
 /// expire, and the caches would hide an outage from the operator until requests fail.
 pub(crate) struct ServiceCheckJob(pub(crate) Arc<KeyCatalog>);
 
-#[async_trait]
 impl Job for ServiceCheckJob {
     fn plan(&self) -> Plan {
         Plan {
@@ -27,10 +26,12 @@ impl Job for ServiceCheckJob {
         }
     }
 
+    #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(!self.0.services().list().await?.is_empty())
     }
 
+    #[boxed]
     async fn run(&self, _: &Pass) -> Result<(), JobError> {
         let services = self.0.services();
         let all = services.list().await?;

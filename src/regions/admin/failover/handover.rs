@@ -8,11 +8,10 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_replication::homes::{Homes, Move};
 use cairn_replication::status::{RouteState, RouteStatus, route_status};
-use cairn_runtime::Instant;
+use cairn_runtime::{Instant, boxed};
 use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +68,6 @@ pub struct HandedOver {
     pub regional_configurations: Vec<String>,
 }
 
-#[async_trait]
 impl Perform for HandOver {
     type Answer = HandedOver;
 
@@ -77,6 +75,7 @@ impl Perform for HandOver {
         about_region(&self.region)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<HandedOver, AdminError> {
         let failover = failover(by, &self.region).await?;
         Box::pin(failover.hand_over(Duration::from_secs(self.wait_seconds.into()), self.accept.unwrap_or(0))).await
@@ -90,7 +89,6 @@ pub struct CancelHandover {
     pub region: String,
 }
 
-#[async_trait]
 impl Perform for CancelHandover {
     type Answer = HomeList;
 
@@ -98,6 +96,7 @@ impl Perform for CancelHandover {
         about_region(&self.region)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<HomeList, AdminError> {
         let failover = failover(by, &self.region).await?;
         failover.reopen(None).await?;

@@ -4,10 +4,10 @@
 //! bucket has a copy in the other region, and a failover changes which of the two takes the writes. A planned failover
 //! is a *handover*. A failover after the loss of a region is a *takeover*.
 
-use async_trait::async_trait;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, LISTED_MAX, Perform};
 use cairn_replication::coverage::skipped_replicas;
 use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
+use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use super::{Failover, Holdings, Undelivered, about_region, address_name, bucket_name, carry_accounts, failover};
@@ -22,7 +22,6 @@ pub struct CarryAccounts {
     pub accounts: Vec<AccountReference>,
 }
 
-#[async_trait]
 impl Perform for CarryAccounts {
     type Answer = HomeList;
 
@@ -31,6 +30,7 @@ impl Perform for CarryAccounts {
         format!("{}: {}", about_region(&self.region), accounts.join(", "))
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<HomeList, AdminError> {
         let failover = failover(by, &self.region).await?;
         carry_accounts(by, &failover.region, &self.accounts).await?;
@@ -69,7 +69,6 @@ pub struct HomeLine {
     pub region: Option<String>,
 }
 
-#[async_trait]
 impl Perform for ShowHomes {
     type Answer = HomeList;
 
@@ -77,6 +76,7 @@ impl Perform for ShowHomes {
         about_region(&self.region)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<HomeList, AdminError> {
         failover(by, &self.region).await?.list().await
     }

@@ -5,9 +5,9 @@
 //! *paired* bucket has a copy in the other region, and a failover changes which of the two takes the writes. Each
 //! failover is stored as a `Move`.
 
-use async_trait::async_trait;
 use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_replication::homes::{Homes, Move};
+use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,6 @@ pub struct TookOver {
     pub regional_configurations: Vec<String>,
 }
 
-#[async_trait]
 impl Perform for TakeOver {
     type Answer = TookOver;
 
@@ -46,6 +45,7 @@ impl Perform for TakeOver {
         about_region(&self.region)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TookOver, AdminError> {
         Box::pin(failover(by, &self.region).await?.take_over()).await
     }
@@ -115,7 +115,6 @@ pub struct StrandedLine {
     pub latest: bool,
 }
 
-#[async_trait]
 impl Perform for ListStranded {
     type Answer = StrandedList;
 
@@ -123,6 +122,7 @@ impl Perform for ListStranded {
         about_region(&self.region)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<StrandedList, AdminError> {
         let after = hex::decode(&self.after).ok().and_then(|bytes| StrandedPosition::decode(bytes).ok());
         let after = after.ok_or_else(|| {

@@ -1,9 +1,9 @@
 //! Implements `cairn admin replication accept`.
 
-use async_trait::async_trait;
 use cairn_model::admin::{AdminError, Administrator, Done, Perform};
 use cairn_replication::rules::Rules;
 use cairn_replication::site::Acceptance;
+use cairn_runtime::boxed;
 
 use super::AcceptReplication;
 use super::enable::other_address;
@@ -12,7 +12,6 @@ use crate::pairs::consent::{change_source, free_creation, list_source, owner_of,
 use crate::pairs::places::{Pair, named_bucket};
 use crate::pairs::rules::change_rules;
 
-#[async_trait]
 impl Perform for AcceptReplication {
     type Answer = Done;
 
@@ -20,6 +19,7 @@ impl Perform for AcceptReplication {
         format!("{}: {}", self.route, if self.allow { "accepted" } else { "revoked" })
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let model = &by.model;
         let bucket = named_bucket(model, &self.route.bucket).await?;

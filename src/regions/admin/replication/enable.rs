@@ -7,7 +7,6 @@
 //! # Crash
 //! Every step can be repeated, and rules are written last. So an interrupted `enable` is finished by running it again.
 
-use async_trait::async_trait;
 use cairn_catalog::query::NamedAccount;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration};
@@ -19,6 +18,7 @@ use cairn_replication::coverage::skipped_replicas;
 use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
 use cairn_replication::rules::Rules;
 use cairn_replication::site::{Acceptance, AcceptedSource, AcceptedSources, LocalBucket, SOURCES_DOCUMENT};
+use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use cairn_types::s3::ObjectOwnership;
 use cairn_types::{BucketName, CanonicalId};
@@ -48,7 +48,6 @@ pub(super) struct Preparation {
     two_way: bool,
 }
 
-#[async_trait]
 impl Perform for EnableReplication {
     type Answer = ReplicationEnabled;
 
@@ -56,6 +55,7 @@ impl Perform for EnableReplication {
         format!("{}: {:?}", self.route, self.mode)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ReplicationEnabled, AdminError> {
         let (model, Self { route, mode, options }) = (&by.model, self);
         let source = named_bucket(model, &route.bucket).await?;

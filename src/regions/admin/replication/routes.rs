@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use cairn_catalog::command::{OpenGap, SetAsideChange};
 use cairn_catalog::query::{Exported, ListSetAside};
 use cairn_catalog::rows::{BucketAddress, GapCause, SetAsideReason, VersionName};
@@ -12,6 +11,7 @@ use cairn_model::admin::{AdminError, Administrator, LISTED_MAX, Perform};
 use cairn_replication::rules::Rules;
 use cairn_replication::site::{LocalBucket, SiteError};
 use cairn_replication::status::route_status;
+use cairn_runtime::boxed;
 use cairn_types::{BucketId, ConfigVersion, VersionId, VersionOrder};
 
 use super::enable::withdraw_consent;
@@ -23,7 +23,6 @@ use crate::failover;
 use crate::pairs::places::{BucketReference, Pair, deadline, existing_bucket, named_bucket};
 use crate::pairs::rules::change_rules;
 
-#[async_trait]
 impl Perform for ShowReplication {
     type Answer = RouteList;
 
@@ -31,6 +30,7 @@ impl Perform for ShowReplication {
         format!("bucket '{}'", self.bucket.as_deref().unwrap_or("*"))
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RouteList, AdminError> {
         let model = &by.model;
         if let Some(name) = &self.bucket {
@@ -70,7 +70,6 @@ async fn routes_of(model: &Model, bucket: &LocalBucket) -> Result<RouteList, Adm
     Ok(RouteList { routes, next: None })
 }
 
-#[async_trait]
 impl Perform for ChangeReplication {
     type Answer = RouteList;
 
@@ -78,6 +77,7 @@ impl Perform for ChangeReplication {
         format!("{}: {:?}", self.routes, self.action)
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RouteList, AdminError> {
         let model = &by.model;
         let bucket = named_bucket(model, &self.routes.bucket).await?;
@@ -130,7 +130,6 @@ async fn act(
     }
 }
 
-#[async_trait]
 impl Perform for ListReplicationFailures {
     type Answer = ReplicationFailureList;
 
@@ -141,6 +140,7 @@ impl Perform for ListReplicationFailures {
     /// Returns one page of set-aside changes, starting at `self.after`. These are changes that the replicator retries
     /// separately, because they were slow or refused. Each shard has one feed reader for each destination. A page
     /// covers only one reader: the next one that has set-aside changes.
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ReplicationFailureList, AdminError> {
         let (model, start) = (&by.model, self.after.unwrap_or_default());
         let bucket = named_bucket(model, &self.routes.bucket).await?;

@@ -4,13 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use cairn_catalog::rows::BucketAddress;
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Perform};
 use cairn_replication::compare::{Comparison, ComparisonOptions, Progress, Tally};
 use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
+use cairn_runtime::boxed;
 
 use super::coverage::{carried_owner_problem, enabled_destinations, excluded_keys, left_out, lost_originals};
 use super::peer::{Task, ask};
@@ -29,7 +29,6 @@ fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
     destinations(bucket).into_iter().chain(bucket.sources().sources.into_iter().map(|source| source.bucket)).collect()
 }
 
-#[async_trait]
 impl Perform for ListDirections {
     type Answer = Vec<ListedDirection>;
 
@@ -37,6 +36,7 @@ impl Perform for ListDirections {
         self.routes.to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Vec<ListedDirection>, AdminError> {
         let model = &by.model;
         let bucket = named_bucket(model, &self.routes.bucket).await?;
@@ -66,7 +66,6 @@ async fn is_within_reach(model: &Model, address: &BucketAddress) -> Result<bool,
     Ok(region.is_some() || address.cluster == replication.cluster)
 }
 
-#[async_trait]
 impl Perform for VerifyReplication {
     type Answer = Option<Progress>;
 
@@ -75,6 +74,7 @@ impl Perform for VerifyReplication {
         format!("{source} to {destination}{}", if self.options.repair { ", with repair" } else { "" })
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Option<Progress>, AdminError> {
         let source = self.direction.source.address(&by.model).await?;
         let destination = self.direction.destination.address(&by.model).await?;
@@ -156,7 +156,6 @@ pub(super) async fn step(
     }
 }
 
-#[async_trait]
 impl Perform for VerifyIdentities {
     type Answer = Vec<String>;
 
@@ -164,6 +163,7 @@ impl Perform for VerifyIdentities {
         self.routes.to_string()
     }
 
+    #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Vec<String>, AdminError> {
         let model = &by.model;
         let bucket = named_bucket(model, &self.routes.bucket).await?;
