@@ -18,6 +18,7 @@ FILES_WITH_MANY_CLIENTS = ["test_lifecycle.py", "test_sdks.py"]
 
 # The tests that use parameters which came after boto3 1.34.
 TOO_NEW = [
+    "test_an_abort_can_name_the_time_at_which_the_upload_began",
     "test_a_bucket_can_be_created_with_tags",
     "test_delete_objects_evaluates_conditions_for_each_key",
     "test_buckets_are_listed_by_pages_and_prefix",
