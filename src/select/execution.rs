@@ -8,7 +8,7 @@ use crate::host::{Job, Room};
 use crate::input::{Record, VisitField};
 use crate::limits::FLUSH_EVERY_RECORDS;
 use crate::output::Output;
-use crate::sql::{Expression, Query};
+use crate::sql::Query;
 use crate::value::Value;
 
 pub(crate) struct Execution<'a> {
@@ -27,7 +27,7 @@ pub(crate) struct Execution<'a> {
 impl<'a> Execution<'a> {
     pub(crate) fn new(job: &'a Job<'a>, query: &'a Query, request: &'a SelectRequest) -> Result<Self> {
         let accumulators = query.aggregates.iter().map(|(aggregate, argument)| {
-            let is_untyped = matches!((&request.input, argument), (InputFormat::Csv(_), Expression::Column { .. }));
+            let is_untyped = matches!(request.input, InputFormat::Csv(_)) && argument.passes_on_a_column();
             Ok(Accumulator::new(*aggregate, is_untyped, job.room(0)?))
         });
         Ok(Self {

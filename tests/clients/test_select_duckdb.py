@@ -208,3 +208,10 @@ def test_only_the_named_columns_of_parquet_are_fetched(s3, upload):
 def test_other_codecs_of_parquet_are_refused(s3, upload):
     with refused(400, "ParquetUnsupportedCompressionCodec"):
         select(s3, ALL, PARQUET, **upload(ALL, "FORMAT parquet, COMPRESSION zstd"))
+
+
+def test_a_variant_is_refused_and_the_other_columns_are_read(s3, upload):
+    at = upload("SELECT 7 AS n, {'a': 1}::VARIANT AS v", "FORMAT parquet")
+    assert select(s3, "SELECT n FROM S3Object", PARQUET, **at) == "7\n"
+    with refused(400, "ParquetParsingError"):
+        select(s3, ALL, PARQUET, **at)

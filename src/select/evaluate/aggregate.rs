@@ -16,7 +16,7 @@ pub(crate) struct Accumulator<'a> {
     extreme: Value<'static>,
     /// The same by numeric order, while all values are numbers or texts of numbers. In a CSV column, 10 is above 9.
     extreme_number: Option<Number>,
-    /// Whether the argument is a bare CSV column, whose text may stand for numbers.
+    /// Whether the argument comes from an uncast CSV column, whose text may stand for numbers.
     is_untyped: bool,
     room: Room<'a>,
 }

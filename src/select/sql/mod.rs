@@ -84,6 +84,20 @@ pub(crate) enum Expression {
     Call(Function, Vec<Self>),
 }
 
+impl Expression {
+    /// Returns whether the value can come from a column without a cast, as in `NULLIF(TRIM(price), 'N/A')`.
+    pub(crate) fn passes_on_a_column(&self) -> bool {
+        match self {
+            Self::Column { .. } => true,
+            Self::Call(Function::Case | Function::Coalesce | Function::NullIf | Function::Text(_), arguments) => {
+                arguments.iter().any(Self::passes_on_a_column)
+            }
+            Self::Call(Function::CaseOf, arguments) => arguments[1..].iter().any(Self::passes_on_a_column),
+            Self::Call(..) | Self::Literal(_) | Self::Aggregate(_) | Self::Arithmetic(..) => false,
+        }
+    }
+}
+
 /// A function or an operator. The comments give the arguments where their order differs from SQL.
 #[derive(Clone, Copy)]
 pub(crate) enum Function {

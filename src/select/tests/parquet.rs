@@ -208,3 +208,12 @@ fn a_wide_decimal_is_exact_or_refused() {
         assert_eq!(read(annotation, 10_i128.pow(30) + 1), Err(Fault::Cast));
     }
 }
+
+#[test]
+fn a_decimal_of_256_bits_loses_only_its_zeros() {
+    let query = request(InputFormat::Parquet, "SELECT CAST(a AS DECIMAL(9, 1)) AS b FROM S3Object");
+    let read = |digits: &str| answer(&query, repeating("DECIMAL(76, 38)", &hex::decode(digits).unwrap(), 1));
+    assert_eq!(read("0003ac653e386b9497f5773eac2000000000").unwrap(), r#"{"b":12.5}"#);
+    assert_eq!(read("fffc539ac1c7946b680a88c153e000000000").unwrap(), r#"{"b":-12.5}"#);
+    assert_eq!(read("0003ac653e386b9497f5773eac2000000001"), Err(Fault::Cast));
+}

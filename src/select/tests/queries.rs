@@ -89,3 +89,13 @@ fn strings_keep_their_order_and_their_zeros_in_min_and_max() {
     let json = as_csv(request(InputFormat::JsonLines, "SELECT MIN(z), MAX(z) FROM S3Object"));
     assert_eq!(answer(&json, r#"{"z":"007"} {"z":"10"} {"z":"9"}"#).unwrap(), "007,9");
 }
+
+#[test]
+fn the_numbers_of_a_csv_column_keep_their_order_through_functions() {
+    for argument in
+        ["TRIM(p)", "COALESCE(p, 0)", "NULLIF(p, 'N/A')", "CASE WHEN p > 0 THEN p END", "CASE 1 WHEN 1 THEN p END"]
+    {
+        let query = as_csv(request(csv(), &format!("SELECT MIN({argument}), MAX({argument}) FROM S3Object")));
+        assert_eq!(answer(&query, "p\n9\n100\n25\n").unwrap(), "9,100", "{argument}");
+    }
+}

@@ -76,7 +76,7 @@ pub(super) enum Meaning {
         unit: i64,
     },
     Uuid,
-    /// Intervals and floats of 16 bits.
+    /// Intervals, variants, and floats of 16 bits.
     Unsupported,
 }
 
@@ -110,6 +110,9 @@ impl<'a> Schema<'a> {
             let length = if physical == Type::FIXED_LEN_BYTE_ARRAY { length? } else { 0 };
             self.leaves.push(Leaf { physical, length, meaning, levels });
         }
+        if meaning == Meaning::Unsupported {
+            self.leaves[first_leaf..].iter_mut().for_each(|leaf| leaf.meaning = meaning);
+        }
         let leaves = first_leaf..self.leaves.len();
         Some(Field { name: element.text(NAME)?, meaning, is_repeated, levels, children, leaves })
     }
@@ -133,7 +136,7 @@ fn logical_meaning(element: Struct<'_>) -> Option<Meaning> {
         8 => Meaning::Timestamp { unit: unit()? },
         10 if details.is_false(2) => Meaning::Unsigned,
         14 => Meaning::Uuid,
-        15 => Meaning::Unsupported,
+        15 | 16 => Meaning::Unsupported,
         _ => return None,
     })
 }

@@ -58,17 +58,31 @@ fn of_integer(value: i64, meaning: Meaning) -> Option<Value<'static>> {
 
 fn of_bytes(bytes: &[u8], meaning: Meaning) -> Option<Value<'static>> {
     let text = match meaning {
-        Meaning::Decimal { .. } if bytes.len() > DECIMAL_BYTES_MAX => return None,
-        Meaning::Decimal { scale } => {
-            let sign = -i128::from(bytes.first().is_some_and(|byte| *byte >= 0x80));
-            let mantissa =
-                bytes.iter().try_fold(sign, |high, byte| Some(high.checked_mul(256)? | i128::from(*byte)))?;
-            return Some(Value::Number(Number::exact(mantissa, scale as u32)?));
-        }
+        Meaning::Decimal { scale } => return decimal_of(bytes, scale as u32).map(Value::Number),
         Meaning::Uuid if bytes.len() == 16 => {
             [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| hex::encode(&bytes[group])).join("-")
         }
         _ => std::str::from_utf8(bytes).map_or_else(|_| hex::encode(bytes), str::to_owned),
     };
     Some(Value::Text(text.into()))
+}
+
+/// Reads a mantissa in big-endian two's complement. Drops its final zeros until it fits: BigQuery pads to 38 places.
+fn decimal_of(bytes: &[u8], mut scale: u32) -> Option<Number> {
+    let mut buffer = [0; DECIMAL_BYTES_MAX];
+    let wide = buffer.get_mut(..bytes.len())?;
+    wide.copy_from_slice(bytes);
+    let sign = -i16::from(bytes.first().is_some_and(|byte| *byte >= 0x80));
+    loop {
+        let fold = |high: i128, byte: &u8| Some(high.checked_mul(256)? | i128::from(*byte));
+        if let Some(mantissa) = wide.iter().try_fold(sign.into(), fold) {
+            return Number::exact(mantissa, scale);
+        }
+        let mut remainder = sign.rem_euclid(10);
+        for byte in &mut *wide {
+            let dividend = remainder * 256 + i16::from(*byte);
+            (*byte, remainder) = ((dividend / 10) as u8, dividend % 10);
+        }
+        scale = scale.checked_sub(1).filter(|_| remainder == 0)?;
+    }
 }

@@ -40,7 +40,7 @@ pub(super) struct Decoder<'a> {
 impl<'a> Decoder<'a> {
     pub(super) fn new(job: &'a Job<'a>, leaf: Leaf) -> Result<Self> {
         if leaf.meaning == Meaning::Unsupported {
-            return Err(Fault::Parquet.because("The types INTERVAL and FLOAT16 are not supported. Name other columns."));
+            return Err(Fault::Parquet.because("INTERVAL, VARIANT and FLOAT16 are not supported. Name other columns."));
         }
         let room = job.room(COLUMN_BYTES)?;
         let column = PrimitiveTypeBuilder::new("", leaf.physical).with_length(leaf.length as i32).build();
