@@ -13,6 +13,8 @@ const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Au
 
 /// A query parameter holds a secret if its name has one of these parts.
 const SECRET_NAMES: [&str; 5] = ["signature", "token", "customer-key", "password", "authorization"];
+/// Inside a key or a value, only the secrets of presigned URLs count, because `token=ETH/` is an ordinary folder.
+const PRESIGNED_NAME_ENDS: [&str; 3] = ["x-amz-signature", "-security-token", "-customer-key"];
 
 /// A line that is being appended to a text. An empty or absent field becomes `-`.
 pub(crate) struct Line<'a>(&'a mut String);
@@ -97,7 +99,26 @@ impl<'a> Line<'a> {
 /// A parameter can stand anywhere, for example in an encoded URL inside another URL. Only a plain `&` ends a secret,
 /// because `%26` may be a part of it.
 pub(crate) fn masked(url: &[u8]) -> Option<Vec<u8>> {
-    let parts = || url.split(|byte| *byte == b'&');
+    let (path, query) = url.split_at(url.iter().position(|byte| *byte == b'?').unwrap_or(url.len()));
+    match (mask(path, nested_secret_start), mask(query, parameter_secret_start)) {
+        (None, None) => None,
+        (new_path, new_query) => {
+            Some([new_path.as_deref().unwrap_or(path), new_query.as_deref().unwrap_or(query)].concat())
+        }
+    }
+}
+
+/// Masks a key that holds a query, because a client has encoded the `?` of a presigned URL. Returns `None` for other
+/// keys.
+pub fn masked_key(key: &str) -> Option<String> {
+    if !key.contains(['?', '&', '%']) {
+        return None;
+    }
+    mask(key.as_bytes(), nested_secret_start).map(|shown| String::from_utf8_lossy(&shown).into_owned())
+}
+
+fn mask(text: &[u8], secret_start: fn(&[u8]) -> Option<usize>) -> Option<Vec<u8>> {
+    let parts = || text.split(|byte| *byte == b'&');
     parts().find_map(secret_start)?;
     let shown = parts().map(|part| match secret_start(part) {
         Some(at) => [&part[..at], b"XXXX"].concat(),
@@ -106,29 +127,20 @@ pub(crate) fn masked(url: &[u8]) -> Option<Vec<u8>> {
     Some(shown.collect::<Vec<_>>().join(&b'&'))
 }
 
-/// Masks a key that holds a query, because a client has encoded the `?` of a presigned URL. Returns `None` for other
-/// keys, such as `token=ETH/part-1`.
-pub fn masked_key(key: &str) -> Option<String> {
-    if !key.contains(['?', '&', '%']) {
-        return None;
-    }
-    masked(key.as_bytes()).map(|shown| String::from_utf8_lossy(&shown).into_owned())
+/// Returns the position of the first secret in one `name=value` of a query.
+fn parameter_secret_start(parameter: &[u8]) -> Option<usize> {
+    let name_start = usize::from(parameter.starts_with(b"?"));
+    let sign = parameter.iter().position(|byte| *byte == b'=').filter(|at| is_secret(&parameter[name_start..*at]));
+    sign.map(|at| at + 1).into_iter().chain(nested_secret_start(parameter)).min()
 }
 
-/// Returns the position of the first value that has a secret name.
-fn secret_start(text: &[u8]) -> Option<usize> {
-    let mut name_start = 0;
-    for (at, byte) in text.iter().enumerate() {
-        if matches!(byte, b'/' | b'?') {
-            name_start = at + 1;
-        } else if let Some(length) = equals_sign_length(&text[at..]) {
-            if is_secret(&text[name_start..at]) {
-                return Some(at + length);
-            }
-            name_start = at + length;
-        }
-    }
-    None
+/// Returns the position of the first secret of a presigned URL, however often that URL was encoded.
+fn nested_secret_start(text: &[u8]) -> Option<usize> {
+    (0..text.len()).find_map(|at| {
+        let value_start = at + equals_sign_length(&text[at..])?;
+        let follows = |name: &str| text[at.saturating_sub(name.len())..at].eq_ignore_ascii_case(name.as_bytes());
+        (text[..at].ends_with(b"Signature") || PRESIGNED_NAME_ENDS.into_iter().any(follows)).then_some(value_start)
+    })
 }
 
 /// Returns the length of a leading `=`, `%3D`, `%253D` and so on, or of its escape in JSON.
@@ -177,9 +189,20 @@ mod tests {
             r"/k?a\u003d1\u0026Signature\u003d",
         ] {
             assert_eq!(masked_key(&format!("{start}s/%26s&b=2")), Some(format!("{start}XXXX&b=2")));
+            assert_eq!(masked(format!("{start}s/%26s&b=2").as_bytes()), Some(format!("{start}XXXX&b=2").into()));
         }
-        assert_eq!(masked(b"/token/k?prefix=token&a=%25"), None);
-        assert_eq!(masked_key("token=ETH/part-1"), None);
+    }
+
+    #[test]
+    fn ordinary_keys_and_prefixes_stay_whole() {
+        for url in
+            ["/token/k?prefix=token&a=%25", "/b/R%26D/token%3DETH/1", "/b?continuation-token=c&prefix=tokens%2Fa%3D1"]
+        {
+            assert_eq!(masked(url.as_bytes()), None, "{url}");
+        }
+        for key in ["token=ETH/part-1", "R&D/token=ETH/1", "ts=10%3A00/token_id=5/p", "sale 50%_size=L/a.jpg"] {
+            assert_eq!(masked_key(key), None);
+        }
     }
 
     #[test]
