@@ -216,13 +216,14 @@ def test_an_added_domain_wins_over_a_bucket_of_that_name_and_works_on_the_s3_por
     Site(server, name=host).put("index.html", "by name")
     site.put("index.html", "added")
     assert site.sees("/", host="WWW.Shop.test.:80") == (200, "by name")
-    for spelling in ("WWW.shop.test.", host, DOMAIN):
+    for spelling in ("WWW.shop.test.", host, DOMAIN, f"{host}.{DOMAIN}"):
         admin.text("domain", "add", spelling, "--bucket", site.name)
     assert site.sees("/", host=host) == (200, "added")
     assert send(server.address, server.signer().sign(plain("PUT", "/a/b", host, body=b"1"))).status == 200
     assert site.s3.get_object(**site.at, Key="a/b")["Body"].read() == b"1"
     assert send(server.address, plain("GET", "/a/b", host)).error_code() == "AccessDenied"
     assert send(server.address, plain("GET", f"/{host}/index.html", DOMAIN)).body == b"by name"
+    assert send(server.address, plain("GET", "/index.html", f"{host}.{DOMAIN}")).body == b"by name"
     admin.text("domain", "remove", host)
     assert site.sees("/", host=host) == (200, "by name")
     assert send(server.address, plain("GET", "/index.html", host)).error_code() == "NoSuchBucket"

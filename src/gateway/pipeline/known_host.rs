@@ -10,9 +10,9 @@ use crate::gateway::Gateway;
 
 /// Notes the bucket of a request to the S3 port, if the host is an added domain.
 pub(super) async fn note_s3_host(gateway: &Gateway, parts: &mut Parts) {
-    // A domain that was added by mistake must not turn the endpoint of all clients into one bucket.
+    // A domain that was added by mistake must not capture the endpoint of all clients, or another bucket's host.
     if let Ok(host) = host_name(&RequestHead::of(parts))
-        && !gateway.settings().addressing.has_domain(&host)
+        && !gateway.settings().addressing.covers(&host)
         && let Some(known) = added_domain(gateway, &host).await
     {
         parts.extensions.insert(known);

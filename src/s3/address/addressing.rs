@@ -87,8 +87,9 @@ impl Addressing {
         }
     }
 
-    pub fn has_domain(&self, host: &str) -> bool {
-        self.domains.iter().any(|domain| domain == host)
+    /// Returns whether `host` is one of the domains, or names a bucket below one.
+    pub fn covers(&self, host: &str) -> bool {
+        self.domains.iter().any(|domain| domain == host) || self.subdomain(host).is_some()
     }
 
     fn subdomain<'h>(&self, host: &'h str) -> Option<&'h str> {
