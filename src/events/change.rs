@@ -1,7 +1,8 @@
 //! Says which event a row of the feed stands for.
 
-use cairn_catalog::rows::{FeedEvent, FeedRow, LifecycleCause};
+use cairn_catalog::rows::{FeedEvent, FeedRow, LifecycleCause, VersionRow};
 use cairn_s3::notification::Event;
+use cairn_types::ObjectKey;
 
 /// Returns `None` for a change that has no event, such as a legal hold, or a part that a gateway stores for itself.
 pub(crate) fn event_of(row: &FeedRow) -> Option<Event> {
@@ -30,4 +31,17 @@ pub(crate) fn event_of(row: &FeedRow) -> Option<Event> {
         (FeedEvent::RestoreCompleted, _) => Event::RestoreCompleted,
         (FeedEvent::RestoreEnded, _) => Event::RestoreEnded,
     })
+}
+
+/// Describes a version for an event that has no row in the feed.
+pub(crate) fn row_of(key: &ObjectKey, version: &VersionRow) -> FeedRow {
+    FeedRow {
+        key: key.clone(),
+        order: version.order,
+        null: version.null,
+        reserved_id: version.reserved_id,
+        size: version.facts.size,
+        etag: version.facts.etag.clone(),
+        ..FeedRow::default()
+    }
 }

@@ -8,6 +8,13 @@ pub(crate) const METADATA_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Present and ended rules of one bucket. A rule has at most 6 KiB, and their document at most 4 MiB.
 pub(crate) const STORED_RULES_MAX: usize = 400;
 
+/// Time after which a batch begins no further call, so that the progress with a slow webhook is stored.
+pub(crate) const BATCH_TIME: Duration = Duration::from_millis(500);
+/// Longest wait for a place in a target's window. The lane then asks again, and so notices a changed target.
+pub(crate) const PLACE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Pause between two warnings about one target.
+pub(crate) const WARNING_PAUSE: Duration = Duration::from_secs(60);
+
 /// Pause between two passes of the job `events`. Its metrics are this old at most.
 pub(crate) const UPKEEP_PAUSE: Duration = Duration::from_secs(5);
 /// A replicator stops showing the metrics of its last pass after this time, because the job may have moved.

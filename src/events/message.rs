@@ -31,6 +31,7 @@ struct Spelling<'a> {
     name: &'a str,
     rule_id: &'a str,
     key: &'a str,
+    has_fields_of_minio: bool,
 }
 
 impl Notice<'_> {
@@ -42,10 +43,11 @@ impl Notice<'_> {
             format!(
                 r#"{{"EventName":"{name}","Key":{},"Records":[{}]}}"#,
                 json(&key),
-                self.record(Spelling { name, rule_id, key: &encoded })
+                self.record(Spelling { name, rule_id, key: &encoded.replace('/', "%2F"), has_fields_of_minio: true })
             )
         } else {
-            let spelling = Spelling { name: name.trim_start_matches("s3:"), rule_id, key: &encoded };
+            let spelling =
+                Spelling { name: name.trim_start_matches("s3:"), rule_id, key: &encoded, has_fields_of_minio: false };
             let record = Notice { meta: None, ..*self }.record(spelling);
             format!(r#"{{"Records":[{record}]}}"#)
         };
@@ -59,30 +61,46 @@ impl Notice<'_> {
 
     /// Returns the line for a watching client. As in MinIO, its rule is called `Config`, and its key is not encoded.
     pub(crate) fn line(&self) -> Bytes {
-        let spelling = Spelling { name: self.event.in_minio().as_str(), rule_id: "Config", key: self.row.key.as_str() };
+        let spelling = Spelling {
+            name: self.event.in_minio().as_str(),
+            rule_id: "Config",
+            key: self.row.key.as_str(),
+            has_fields_of_minio: true,
+        };
         format!("{{\"Records\":[{}]}}\n", self.record(spelling)).into()
     }
 
-    fn record(&self, Spelling { name, rule_id, key }: Spelling<'_>) -> String {
+    fn record(&self, Spelling { name, rule_id, key, has_fields_of_minio }: Spelling<'_>) -> String {
         // AWS names itself as the sender of the changes that no client has made.
         const SERVICE: &str = "s3.amazonaws.com";
         let requester = self.row.requester.as_deref();
         let principal =
             requester.map_or(SERVICE, |by| if by.principal.is_empty() { "Anonymous" } else { &by.principal });
+        let [principal, address, region] =
+            [principal, requester.map_or(SERVICE, |by| &by.address), &self.source.region].map(json);
+        let (parameters, source) = match has_fields_of_minio {
+            true => (
+                format!(r#""principalId":{principal},"region":{region},"#),
+                format!(r#""source":{{"host":{address},"port":"","userAgent":""}},"#),
+            ),
+            false => Default::default(),
+        };
         format!(
             concat!(
                 r#"{{"eventVersion":"2.3","eventSource":"aws:s3","awsRegion":{region},"eventTime":"{time}","#,
                 r#""eventName":"{name}","userIdentity":{{"principalId":{principal}}},"#,
-                r#""requestParameters":{{"sourceIPAddress":{address}}},"#,
+                r#""requestParameters":{{{parameters}"sourceIPAddress":{address}}},{source}"#,
                 r#""responseElements":{{"x-amz-request-id":{request_id},"x-amz-id-2":{host_id}}},"#,
                 r#""s3":{{"s3SchemaVersion":"1.0","configurationId":{rule_id},"bucket":{{"name":"{bucket}","#,
                 r#""ownerIdentity":{{"principalId":{owner}}},"arn":"arn:aws:s3:::{bucket}"}},"object":{{{object}}}}}}}"#,
             ),
-            region = json(&self.source.region),
+            region = region,
             time = self.row.time,
             name = name,
-            principal = json(principal),
-            address = json(requester.map_or(SERVICE, |by| &by.address)),
+            principal = principal,
+            address = address,
+            parameters = parameters,
+            source = source,
             request_id = json(requester.map_or("", |by| &by.request_id)),
             host_id = json(requester.map_or("", |by| &by.host_id)),
             rule_id = json(rule_id),

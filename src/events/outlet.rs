@@ -1,45 +1,61 @@
 //! Judges the changes that the replicator reads, and sends their events.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use cairn_catalog::query::{FollowedChange, ListedReader};
-use cairn_catalog::rows::FeedRow;
+use cairn_catalog::rows::{FeedEvent, FeedRow};
 use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::targets::Target;
-use cairn_replication::limits::{EVENT_BATCH_QUICK, HELD_LOOK_PAUSE, NEWS_MEMORY_MAX};
+use cairn_replication::limits::{HELD_LOOK_PAUSE, NEWS_MEMORY_MAX};
 use cairn_replication::replicator::{NotTaken, Outlet, Outlets};
+use cairn_runtime::Instant;
 use cairn_s3::notification::{DatedRule, Event, EventFilter};
 use cairn_targets::Message;
 use cairn_types::{BucketId, ConfigVersion};
 use futures::future::try_join_all;
+use parking_lot::Mutex;
 
-use crate::change::event_of;
+use crate::change::{event_of, row_of};
+use crate::limits::{BATCH_TIME, PLACE_WAIT_MAX, WARNING_PAUSE};
 use crate::message::Notice;
 use crate::rules::{add_readers, readers_for};
 use crate::source::Source;
 use crate::target::{self, DIRECT};
 
-pub struct TargetOutlets(pub Model);
+pub struct TargetOutlets {
+    model: Model,
+    warned: Warned,
+}
+
+/// The targets with a recent warning, and its time.
+type Warned = Arc<Mutex<BTreeMap<String, Instant>>>;
+
+impl TargetOutlets {
+    pub fn new(model: Model) -> Self {
+        Self { model, warned: Warned::default() }
+    }
+}
 
 #[async_trait]
 impl Outlets for TargetOutlets {
     async fn open(&self, reader: &ListedReader) -> Result<Option<Arc<dyn Outlet>>, MetadataError> {
-        let (model, name) = (self.0.clone(), reader.row.name.clone());
+        let (model, name) = (self.model.clone(), reader.row.name.clone());
         let source = Source::of_reader(&model, reader).await?;
         let Some(rules) = source.rules() else { return Ok(None) };
         let rules = rules.rules.into_iter().filter(|rule| rule.sends_to(&name)).map(|rule| (rule.rule.filter(), rule));
         let rules = rules.collect();
         let settings = target::find(&model, &name, &source.owner).await?.map_or(0, |target| target.fingerprint());
-        Ok(Some(Arc::new(TargetOutlet { model, source, name, rules, settings })))
+        Ok(Some(Arc::new(TargetOutlet { model, source, name, rules, settings, warned: Arc::clone(&self.warned) })))
     }
 
     async fn add_lost_readers(&self, bucket: BucketId) -> Result<(), MetadataError> {
-        let Some(source) = Source::find(&self.0, bucket).await? else { return Ok(()) };
+        let Some(source) = Source::find(&self.model, bucket).await? else { return Ok(()) };
         let rules = source.rules().unwrap_or_default();
-        add_readers(&self.0, readers_for(&source, &rules, rules.present_targets())).await
+        add_readers(&self.model, readers_for(&source, &rules, rules.present_targets())).await
     }
 }
 
@@ -49,6 +65,7 @@ struct TargetOutlet {
     name: String,
     rules: Vec<(EventFilter, DatedRule)>,
     settings: u64,
+    warned: Warned,
 }
 
 impl TargetOutlet {
@@ -68,22 +85,45 @@ impl TargetOutlet {
             target::count(&self.name, "dropped", changes.len());
             return Ok(changes.len());
         };
+        let Ok(place) = self.model.context().clock.within(PLACE_WAIT_MAX, target.window.enter()).await else {
+            return Ok(0);
+        };
         let changes = if target.takes_batches() { changes } else { &changes[..1] };
         let messages = try_join_all(changes.iter().map(|change| self.message(target, change))).await.map_err(unread)?;
-        let result = target.publisher.publish(&messages).await;
+        let result = place.call(target.publisher.publish(&messages)).await;
         target::count(&self.name, "delivered", result.as_ref().map_or_else(|error| error.taken, |()| messages.len()));
         result.map(|()| messages.len()).map_err(|error| {
             target::count(&self.name, "failed", 1);
+            self.warn(&error.reason);
             NotTaken { index: error.taken, reason: error.reason }
         })
+    }
+
+    fn warn(&self, reason: &str) {
+        let (mut warned, now) = (self.warned.lock(), self.model.context().clock.now());
+        warned.retain(|_, at| now < *at + WARNING_PAUSE);
+        let name = target::shown_name(&self.name);
+        if !warned.contains_key(name) {
+            warned.insert(name.to_owned(), now);
+            tracing::warn!(reason, "the target {name} has not taken an event: see `cairn admin target status {name}`");
+        }
     }
 
     async fn message(&self, target: &Target, change: &FollowedChange) -> Result<Message, MetadataError> {
         let (source, row) = (&self.source, &change.row);
         let (event, rule) = self.judge(row).expect("only wanted changes are sent");
+        let position = Some(change.position);
+        // A key can outlive the removal of one version, and comes back when its delete marker is removed.
+        if target.mirrors_keys
+            && row.event == FeedEvent::Removed
+            && let Some(current) = Box::pin(source.current_object(&self.model, &row.key)).await?
+        {
+            let row = &FeedRow { time: row.time, requester: row.requester.clone(), ..row_of(&row.key, &current) };
+            let notice = Notice { source, event: Event::Put, row, position, meta: Some(&current.meta) };
+            return Ok(notice.message(target, &rule.rule.id));
+        }
         let meta = if target.minio_envelope { Box::pin(source.meta_of(&self.model, row)).await? } else { None };
-        Ok(Notice { source, event, row, position: Some(change.position), meta: meta.as_ref() }
-            .message(target, &rule.rule.id))
+        Ok(Notice { source, event, row, position, meta: meta.as_ref() }.message(target, &rule.rule.id))
     }
 }
 
@@ -113,8 +153,8 @@ impl Outlet for TargetOutlet {
 
     async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
         let clock = &self.model.context().clock;
-        let (end, mut taken) = (clock.now() + EVENT_BATCH_QUICK, 0);
-        while taken == 0 || (taken < changes.len() && clock.now() < end) {
+        let (end, mut taken) = (clock.now() + BATCH_TIME, 0);
+        while taken < changes.len() && clock.now() < end {
             let sent = self.call_once(&changes[taken..]).await;
             taken += sent.map_err(|refusal| NotTaken { index: taken + refusal.index, ..refusal })?;
         }

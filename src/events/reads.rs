@@ -13,6 +13,7 @@ use cairn_s3::notification::{DatedRule, Event};
 use cairn_types::{ObjectKey, UnixMillis};
 use parking_lot::Mutex;
 
+use crate::change::row_of;
 use crate::limits::{READ_QUEUES_MAX, READS_PER_TARGET_MAX};
 use crate::message::Notice;
 use crate::source::Source;
@@ -35,17 +36,7 @@ impl Read {
         requester: Requester,
         time: UnixMillis,
     ) -> Self {
-        let row = FeedRow {
-            key: key.clone(),
-            order: version.order,
-            null: version.null,
-            reserved_id: version.reserved_id,
-            size: version.facts.size,
-            etag: version.facts.etag.clone(),
-            requester: Some(Box::new(requester)),
-            time,
-            ..FeedRow::default()
-        };
+        let row = FeedRow { requester: Some(Box::new(requester)), time, ..row_of(key, version) };
         Self { source: Source::of(bucket), event, row, meta: version.meta.clone() }
     }
 
@@ -72,10 +63,12 @@ impl ReadQueues {
         Self { model, queues: Arc::default() }
     }
 
-    /// Queues the event for the targets of a rule that selects it. Never waits.
-    pub fn push(&self, read: &Arc<Read>, rule: &DatedRule) {
-        let mut queues = self.queues.lock();
-        for name in &rule.targets {
+    /// Queues the event once for each target of the rules that select it. Never waits.
+    pub fn push(&self, read: &Arc<Read>, rules: &[&DatedRule]) {
+        // The first rule of a target wins, as it does for changes.
+        let pairs = rules.iter().rev().flat_map(|rule| rule.targets.iter().map(move |name| (name, rule)));
+        let (targets, mut queues) = (pairs.collect::<BTreeMap<_, _>>(), self.queues.lock());
+        for (name, rule) in targets {
             if !queues.contains_key(name) && queues.len() < READ_QUEUES_MAX {
                 queues.insert(name.clone(), VecDeque::new());
                 let (this, name) = (self.clone(), name.clone());

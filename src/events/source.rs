@@ -4,13 +4,13 @@ use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
 use cairn_catalog::query::{FindBucket, ListedReader, LookupTarget, LookupVersion};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{FeedEvent, FeedPosition, FeedRow, ObjectMeta};
+use cairn_catalog::rows::{FeedEvent, FeedPosition, FeedRow, ObjectMeta, VersionRow};
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::Model;
 use cairn_model::buckets::Bucket;
 use cairn_s3::notification::{DOCUMENT, NotificationRules};
 use cairn_types::record::{Record, record};
-use cairn_types::{BucketId, CanonicalId, ConfigVersion, UnixMillis};
+use cairn_types::{BucketId, CanonicalId, ConfigVersion, ObjectKey, UnixMillis};
 
 use crate::deadline;
 
@@ -110,11 +110,28 @@ impl Source {
         if row.marker || row.upload.is_some() || row.event == FeedEvent::Removed {
             return Ok(None);
         }
-        let scope =
-            KeyScope { bucket: self.id, key: row.key.clone(), config_version: ANY_CONFIGURATION, requester: None };
-        let query = LookupVersion { scope, target: LookupTarget::Exact(row.order), ..LookupVersion::default() };
-        match model.metadata().query(Route::Key(self.id, row.key.as_bytes()), query, deadline(model)).await {
-            Ok(found) => Ok(Some(found.version.meta)),
+        Ok(self.version(model, &row.key, LookupTarget::Exact(row.order)).await?.map(|version| version.meta))
+    }
+
+    /// Returns the version that a GET of the key would read now.
+    pub(crate) async fn current_object(
+        &self,
+        model: &Model,
+        key: &ObjectKey,
+    ) -> Result<Option<VersionRow>, MetadataError> {
+        Ok(self.version(model, key, LookupTarget::Latest).await?.filter(|version| !version.is_marker()))
+    }
+
+    async fn version(
+        &self,
+        model: &Model,
+        key: &ObjectKey,
+        target: LookupTarget,
+    ) -> Result<Option<VersionRow>, MetadataError> {
+        let scope = KeyScope { bucket: self.id, key: key.clone(), config_version: ANY_CONFIGURATION, requester: None };
+        let query = LookupVersion { scope, target, ..LookupVersion::default() };
+        match model.metadata().query(Route::Key(self.id, key.as_bytes()), query, deadline(model)).await {
+            Ok(found) => Ok(Some(found.version)),
             Err(MetadataError::Refused(_)) => Ok(None),
             Err(error) => Err(error),
         }

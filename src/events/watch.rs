@@ -255,6 +255,10 @@ impl Watch {
         let Some(event) = event_of(row).filter(|event| !self.watchers_of(*event, &row.key).is_empty()) else {
             return Ok(None);
         };
+        // `mc mirror --remove` ignores version ids, so the end of an old version would delete its copy of the object.
+        if event == Event::Expired && source.current_object(&self.model, &row.key).await?.is_some() {
+            return Ok(None);
+        }
         let meta = source.meta_of(&self.model, row).await?;
         Ok(Some((event, Notice { source, event, row, position: Some(change.position), meta: meta.as_ref() }.line())))
     }

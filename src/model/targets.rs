@@ -15,7 +15,7 @@ use cairn_encryption::WrappingKey;
 use cairn_http_client::OutboundAllow;
 use cairn_metadata::{MetadataError, Route, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
-use cairn_targets::{Kind, Message, PublishError, Publisher, Settings};
+use cairn_targets::{Kind, Message, PublishError, Publisher, RedisFormat, Settings, Window};
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, Digest128, ShardId};
 use parking_lot::Mutex;
@@ -51,7 +51,11 @@ pub struct Target {
     pub name: String,
     pub minio_envelope: bool,
     pub wants_test_event: bool,
+    /// Whether the target keeps one entry for each key, instead of a list of events.
+    pub mirrors_keys: bool,
     pub publisher: Arc<dyn Publisher>,
+    /// Paces the events of feeds. Test events and reads pass it by.
+    pub window: Window,
     row: TargetRow,
 }
 
@@ -143,7 +147,15 @@ impl Targets {
             None => {
                 let publisher = cairn_targets::guarded_webhook(&self.context, url, self.outbound_allow.clone())?;
                 let row = TargetRow { allows_all_accounts: true, ..TargetRow::default() };
-                Arc::new(Target { name, minio_envelope: false, wants_test_event: true, publisher, row })
+                Arc::new(Target {
+                    name,
+                    minio_envelope: false,
+                    wants_test_event: true,
+                    mirrors_keys: false,
+                    publisher,
+                    window: Window::new(self.context.clock.clone()),
+                    row,
+                })
             }
         };
         Ok(self.direct.keep(target, self.context.clock.now()))
@@ -162,12 +174,17 @@ impl Targets {
         if let Some(kept) = self.stored.get(&stored.name).filter(|kept| kept.target.row == stored.row) {
             return self.stored.keep(kept.target, since);
         }
-        let made = self.settings(&stored).and_then(|settings| cairn_targets::publisher(&self.context, &settings));
+        let settings = self.settings(&stored);
+        let mirrors_keys =
+            settings.as_ref().is_ok_and(|own| own.kind == Kind::Redis && own.redis_format == RedisFormat::Namespace);
+        let made = settings.and_then(|settings| cairn_targets::publisher(&self.context, &settings));
         let is_usable = made.is_ok();
         let target = Arc::new(Target {
             minio_envelope: stored.row.minio_envelope,
             wants_test_event: !stored.is_from_variables(),
             publisher: made.unwrap_or_else(|reason| Arc::new(Unusable(reason))),
+            window: Window::new(self.context.clock.clone()),
+            mirrors_keys,
             name: stored.name,
             row: stored.row,
         });

@@ -11,6 +11,7 @@ use cairn_admin_listener::{AdminAnswer, DiskLine, HealthCheck, NodeLine, Readine
 use cairn_catalog::query::{GetMembers, Members};
 use cairn_gateway::{MinioPage, MinioPages};
 use cairn_metadata::{MetadataClient, Route};
+use cairn_model::Model;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::NodeId;
 use http::{Response, StatusCode};
@@ -25,6 +26,7 @@ const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
 pub(super) struct ProcessPages {
     pub(super) clock: Clock,
     pub(super) client: MetadataClient,
+    pub(super) model: Model,
     pub(super) readiness: Readiness,
     /// The source of the cluster's status. The lock lets only one `mc admin info` run at a time, because each one scans
     /// the cluster.
@@ -75,8 +77,11 @@ impl ProcessPages {
             Ok(totals) => (totals, String::new()),
             Err(error) => (ClusterUsage::default(), format!("{:#}", anyhow::Error::from(error))),
         };
+        let targets = self.model.targets().list().await?;
+        let of_variables = targets.iter().filter(|target| target.is_from_variables());
         Ok(json!({
             "mode": "online",
+            "sqsARN": of_variables.map(|target| format!("arn:minio:sqs::{}", target.name)).collect::<Vec<_>>(),
             "region": status.region,
             "deploymentID": status.cluster,
             "servers": processes.map(|node| self.server(node, &status.disks, &members)).collect::<Vec<_>>(),

@@ -61,7 +61,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let jobs = ReplicatorJobs {
         runner: Runner::new(client.clone()),
         jobs: replicator_jobs(&model, &logs),
-        outlets: Some(Arc::new(TargetOutlets(model.clone()))),
+        outlets: Some(Arc::new(TargetOutlets::new(model.clone()))),
     };
     let stop_replicator = start_replicator(&context, regions, jobs);
 

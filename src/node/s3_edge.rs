@@ -164,7 +164,6 @@ pub(super) async fn start_edge(
     let session = objects.session().clone();
     let collector = Collector::new(context.clone(), edge.client.clone(), services, edge.settings.collector);
     let status = edge.cluster_status(process);
-    let pages = edge.minio_pages(process, &status);
     let orders = edge.order_sender(process, &status);
 
     let settings = gateway_settings(&edge.region, &edge.settings)?
@@ -176,7 +175,7 @@ pub(super) async fn start_edge(
     let model = Model::new(components, model_settings, http_link);
     let regions = LinkedRegions::new(model.clone());
     let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
-    gateway.show_minio_pages(pages);
+    gateway.show_minio_pages(minio_pages(process, &model, edge.node, &status));
     start_metering(&model).await?;
     follow_domains(&model).await?;
     let logs = gateway.bucket_logs();
@@ -188,7 +187,8 @@ pub(super) async fn start_edge(
     own_jobs.into_iter().for_each(|job| runner.start(&context.tasks, Seat::Gateway(session.clone()), job));
     // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
     // processes, the replicator is a separate process.
-    let jobs = ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets(model.clone()))) };
+    let jobs =
+        ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets::new(model.clone()))) };
     let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions, jobs));
     let replicator_purpose = if edge.local.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
     let overview = Arc::new(Overview::new(edge.client.clone(), all_jobs, replicator_purpose));
@@ -261,18 +261,6 @@ impl Edge {
         Arc::new(ClusterStatus::new(process, self.client.clone(), local))
     }
 
-    /// Returns the health checks and the status pages that MinIO's tools expect on the S3 port.
-    fn minio_pages(&self, process: &Process, status: &Arc<ClusterStatus>) -> ProcessPages {
-        ProcessPages {
-            clock: process.context.clock.clone(),
-            client: self.client.clone(),
-            readiness: process.readiness.clone(),
-            status: Arc::clone(status).into(),
-            node: self.node,
-            started: process.context.clock.now(),
-        }
-    }
-
     /// Returns the component that sends `cairn admin disk` orders to the process that owns the disk.
     fn order_sender(&self, process: &Process, status: &Arc<ClusterStatus>) -> OrderSender {
         OrderSender {
@@ -281,6 +269,19 @@ impl Edge {
             security: process.security(),
             local: self.local.clone(),
         }
+    }
+}
+
+/// Returns the health checks and the status pages that MinIO's tools expect on the S3 port.
+fn minio_pages(process: &Process, model: &Model, node: NodeId, status: &Arc<ClusterStatus>) -> ProcessPages {
+    ProcessPages {
+        clock: process.context.clock.clone(),
+        client: model.metadata().clone(),
+        model: model.clone(),
+        readiness: process.readiness.clone(),
+        status: Arc::clone(status).into(),
+        node,
+        started: process.context.clock.now(),
     }
 }
 

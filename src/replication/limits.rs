@@ -101,8 +101,6 @@ pub const FEEDS_PER_TARGET_MAX: usize = 16;
 pub const EVENTS_PER_LANE_MAX: usize = 64;
 /// Events in one call to a target.
 pub const EVENT_BATCH_MAX: usize = 64;
-/// The batches of a lane grow while the target takes each within this time.
-pub const EVENT_BATCH_QUICK: std::time::Duration = std::time::Duration::from_millis(500);
 /// The first and the longest pause before a refused event is sent again. Up to a quarter is taken off at random.
 pub const EVENT_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
     std::time::Duration::from_secs(1)..std::time::Duration::from_secs(300);

@@ -18,6 +18,7 @@ mod nats;
 mod redis;
 mod settings;
 mod webhook;
+mod window;
 
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ use self::broker::Broker;
 use self::limits::{ACKNOWLEDGEMENT_WAIT_MAX, REASON_CHARACTERS_MAX};
 pub use self::settings::{AmqpSettings, Kind, RedisFormat, SaslMechanism, Secret, Settings};
 use self::webhook::Webhook;
+pub use self::window::{Place, Window};
 
 #[derive(Clone, Debug)]
 pub struct Message {

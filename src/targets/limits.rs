@@ -6,6 +6,13 @@ use cairn_types::{KIB, MIB};
 
 /// Longest wait for the acknowledgement of one POST, or of one batch at a broker. It includes connecting.
 pub const ACKNOWLEDGEMENT_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Calls that a process has on their way to a target before it knows the target's pace: the lanes of one bucket.
+pub(crate) const WINDOW_FIRST_CALLS: usize = 8;
+/// An acknowledgement within this time allows one call more. The window thus doubles with each round of calls, so the
+/// next round takes at most half of [`ACKNOWLEDGEMENT_WAIT_MAX`].
+pub(crate) const QUICK_ANSWER: Duration = Duration::from_millis(2_500);
+/// Rounds of slower acknowledgements that allow one call more. A target can be slow without being busy.
+pub(crate) const SLOW_ROUNDS_BEFORE_GROWTH: usize = 8;
 /// Longest time to connect and log in at one of several servers, so that a dead one leaves time for the next.
 pub(crate) const SERVER_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Longest wait for the body of a webhook's answer. The body is read only to keep the connection.

@@ -1,6 +1,8 @@
 """Notification rules: every change gets its event, in order, whatever the webhook does."""
 
 import tempfile
+import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
@@ -16,6 +18,7 @@ from harness.regions import admin_environment
 from harness.tiers import add_tier, counter, small_server, wait_for_counts
 from harness.waiting import wait_until
 from harness.webhook import HANG, Webhook, backlogs, held_events, notify, queue, wait_until_drained
+from test_watch import next_event, watch
 
 PUT, DELETE, MARKER = "ObjectCreated:Put", "ObjectRemoved:Delete", "ObjectRemoved:DeleteMarkerCreated"
 FAMILIES = "ObjectCreated ObjectRemoved ObjectTagging ObjectAcl ObjectRetention MultipartUpload LifecycleExpiration"
@@ -117,7 +120,7 @@ def test_each_operation_gives_its_event(store, s3, bucket, hook):
 def test_reads_give_events_and_the_envelope_of_minio_has_the_metadata(store, s3, bucket, hook):
     store.admin.command("target", "set", hook.name, "--minio-envelope")
     notify(s3, bucket, queue(hook.arn, PUT, "ObjectAccessed:*"))
-    at = {"Bucket": bucket, "Key": "a b"}
+    at = {"Bucket": bucket, "Key": "d/a b"}
     s3.put_object(**at, ContentType="text/plain", Metadata={"taken-by": "me"})
     s3.head_object(**at)
     s3.get_object(**at)
@@ -126,8 +129,20 @@ def test_reads_give_events_and_the_envelope_of_minio_has_the_metadata(store, s3,
     assert {message["EventName"] for message in hook.messages[1:]} == names
     for message in hook.messages[1:]:
         shown = message["Records"][0]["s3"]["object"]
-        assert (message["Key"], shown["contentType"]) == (f"{bucket}/a b", "text/plain")
+        assert (message["Key"], shown["contentType"]) == (f"{bucket}/d/a b", "text/plain")
+        assert (shown["key"], message["Records"][0]["source"]["host"]) == ("d%2Fa+b", "127.0.0.1")
         assert shown["userMetadata"]["X-Amz-Meta-Taken-By"] == "me"
+
+
+def test_overlapping_rules_of_minio_send_each_event_once(store, s3, bucket, hook):
+    arn, head = f"arn:minio:sqs::{hook.name}:webhook", "ObjectAccessed:Head"
+    notify(s3, bucket, queue(arn, PUT, head, prefix="a/"), queue(arn, PUT, head, suffix="*.jpg"))
+    for key in ("none", "a/both.jpg", "second.jpg"):
+        s3.put_object(Bucket=bucket, Key=key)
+        s3.head_object(Bucket=bucket, Key=key)
+    wait_until_drained(store, hook.name)
+    arrived = {key: sorted(names) for key, names in hook.histories(4).items()}
+    assert arrived == {"a/both.jpg": [head, PUT], "second.jpg": [head, PUT]}
 
 
 def test_a_query_gives_the_event_of_a_download(s3, bucket, hook):
@@ -168,6 +183,19 @@ def test_an_expiration_is_a_removal_only_for_the_arns_of_minio(server):
         hook.records(3)
         wait_until_drained(server, hook.name)
         assert hook.histories() == {"aws": [PUT], "minio": [PUT, DELETE]}
+
+
+def test_a_watcher_sees_no_expiration_while_the_key_has_an_object(server):
+    s3 = server.s3()
+    s3.create_bucket(Bucket="mirrored")
+    set_versioning(s3, "mirrored")
+    for _ in range(2):
+        s3.put_object(Bucket="mirrored", Key="kept")
+    with watch(server, "mirrored", query="&events=s3%3AObjectRemoved%3A%2A") as events:
+        set_rules(s3, "mirrored", rule("old", NoncurrentVersionExpiration={"NoncurrentDays": 1}))
+        wait_until(lambda: len(s3.list_object_versions(Bucket="mirrored")["Versions"]) == 1, "a version has expired")
+        s3.delete_object(Bucket="mirrored", Key="other")
+        assert next_event(events) == (f"s3:{MARKER}", "other")
 
 
 @pytest.mark.faults
@@ -218,6 +246,28 @@ def test_a_webhook_that_hangs_delays_no_other_target(server):
         hung.closed.set()
         server.admin.command("target", "skip", "NS:", held_events(server, "NS:")[0]["id"], "--whole-backlog")
         wait_until_drained(server, "NS:")
+
+
+@pytest.mark.heavy
+def test_a_webhook_with_one_worker_takes_the_backlog_of_many_buckets(own_server):
+    s3, worker = own_server.start().s3(), threading.Lock()
+
+    def work(_):
+        with worker:
+            time.sleep(0.15)
+        return 200
+
+    with Webhook() as down, Webhook() as slow:
+        down.add_to(own_server)
+        down.answer, slow.answer = lambda _: 503, work
+        for name in (f"bucket-{number}" for number in range(16)):
+            s3.create_bucket(Bucket=name)
+            notify(s3, name, queue(down.arn), SkipDestinationValidation=True)
+            for number in range(16):
+                s3.put_object(Bucket=name, Key=str(number))
+        own_server.admin.command("target", "set", down.name, "--webhook", slow.url)
+        wait_until_drained(own_server, down.name)
+        assert len(slow.messages) == len(slow.records()) == 256
 
 
 def test_a_refused_event_holds_only_its_lane_until_it_is_skipped(store, s3, bucket, hook):
@@ -284,6 +334,7 @@ def test_a_cut_feed_counts_its_lost_events_and_goes_on(server):
         lost = wait_until(lambda: backlogs(server, hook.name)[0]["lost"], "the feed is cut")
         hook.answer = lambda _: 200
         wait_until_drained(server, hook.name)
+        assert f"the target {hook.name} has not taken an event" in server.daemon.log_path.read_text()
         assert lost["changes"] + len(hook.records()) == 70
         assert lost["from"] <= lost["to"] <= max(record["eventTime"] for record in hook.records())
         server.admin.command("job", "run", "events", "--wait", check=False)

@@ -86,6 +86,13 @@ def test_mc_adds_lists_and_removes_rules_whose_events_are_delivered(hooked, prog
     event(f"rm {place} {WEBHOOK} --event put --suffix .jpg")
     event(f"rm {place}", fails=True)
     assert rules() == expected[1:]
+    event(f"add {place} {WEBHOOK} --suffix .txt --ignore-existing")
+    event(f"add {place} arn:aws:sqs:::other --ignore-existing", fails=True)
+    assert rules() == [expected[1], (WEBHOOK, usual, "", ".txt")]
+    if program == "real":
+        assert (
+            WEBHOOK in json.loads(run([mc, "--json", "admin", "info", "local"], environment).stdout)["info"]["sqsARN"]
+        )
     event(f"rm {place} --force")
     assert rules() == []
 

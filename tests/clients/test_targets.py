@@ -14,9 +14,11 @@ from harness.accounts import AdminCli, Refused, random_name
 from harness.brokers import PASSWORD, Certificates, Nats, Redis, running
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
+from harness.lifecycle import set_versioning
 from harness.processes import free_port
 from harness.tiers import small_server
 from harness.waiting import wait_until
+from harness.webhook import wait_until_drained
 
 pytestmark = pytest.mark.xdist_group("targets")
 
@@ -149,6 +151,21 @@ def test_buckets_of_one_name_in_two_namespaces_have_different_keys_at_the_broker
         s3.put_object(Bucket="twin", Key="key")
     wait_until(lambda: redis.call("HLEN", "twins") == 2, "both events have arrived")
     assert sorted(redis.call("HKEYS", "twins")) == ["team:twin/key", "twin/key"]
+
+
+def test_the_hash_of_redis_follows_the_listing_when_versions_are_removed(server, redis):
+    s3, at = server.s3(), {"Bucket": "mirrored"}
+    subscribe(s3, "mirrored", target(server, "add", "mirror", *redis.flags("mirror"), "--format", "namespace")["arn"])
+    set_versioning(s3, "mirrored")
+    for key, removed in {"old": [0], "new": [1], "both": [0, 1], "unmarked": [2], "marked": [0]}.items():
+        versions = [s3.put_object(**at, Key=key, Body=bytes(size)) for size in (1, 2)]
+        if "marked" in key:
+            versions.append(s3.delete_object(**at, Key=key))
+        for index in removed:
+            s3.delete_object(**at, Key=key, VersionId=versions[index]["VersionId"])
+    wait_until_drained(server, "mirror")
+    records = [json.loads(value)["Records"][0] for value in redis.call("HVALS", "mirror")]
+    assert sizes_by_key(records) == {"old": [2], "new": [1], "unmarked": [2]}
 
 
 def test_jetstream_must_store_the_message_and_plain_nats_need_not(server, nats):

@@ -12,9 +12,9 @@ use crate::request::Exchange;
 
 pub(crate) fn report_read(exchange: &Exchange, bucket: &Bucket, event: Event, key: &ObjectKey, version: &VersionRow) {
     let gateway = &exchange.gateway;
-    let mut rules =
-        bucket.notification_rules().iter().filter(|(filter, _)| filter.selects(event, key.as_str())).peekable();
-    if rules.peek().is_some() || gateway.watches().is_watched(bucket) {
+    let selecting = bucket.notification_rules().iter().filter(|(filter, _)| filter.selects(event, key.as_str()));
+    let rules: Vec<_> = selecting.map(|(_, rule)| rule).collect();
+    if !rules.is_empty() || gateway.watches().is_watched(bucket) {
         let read = Arc::new(Read::new(
             bucket,
             event,
@@ -24,6 +24,6 @@ pub(crate) fn report_read(exchange: &Exchange, bucket: &Bucket, event: Event, ke
             gateway.context().clock.wall(),
         ));
         gateway.watches().show(&read);
-        rules.for_each(|(_, rule)| gateway.read_queues().push(&read, rule));
+        gateway.read_queues().push(&read, &rules);
     }
 }

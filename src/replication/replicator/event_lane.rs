@@ -7,7 +7,6 @@
 //! - A lane whose event was refused is *held*. It keeps nothing in memory, and reads the event again for each attempt.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::time::Duration;
 
 use cairn_catalog::query::FollowedChange;
 use cairn_catalog::rows::{FeedPosition, FeedRow, Hold};
@@ -15,7 +14,7 @@ use cairn_types::UnixMillis;
 use cairn_types::planted::Bug;
 
 use super::outlet::NotTaken;
-use crate::limits::{EVENT_BATCH_MAX, EVENT_BATCH_QUICK, EVENTS_PER_LANE_MAX};
+use crate::limits::{EVENT_BATCH_MAX, EVENTS_PER_LANE_MAX};
 
 pub(super) struct EventLane {
     /// The lane was read up to this position.
@@ -24,7 +23,7 @@ pub(super) struct EventLane {
     waiting: VecDeque<FollowedChange>,
     /// For each event of the batch and of `waiting`, the position that the cursor may take while this event is open.
     cursors: VecDeque<FeedPosition>,
-    /// Grows while the target is quick. The progress with a slow target is thus stored after each event.
+    /// Begins at one, so that a refused event is sent alone.
     batch_max: usize,
     hold: Option<Hold>,
 }
@@ -87,13 +86,14 @@ impl EventLane {
     }
 
     /// Notes that the target has taken the batch, except for the `unsent` events at its end.
-    pub(super) fn taken(&mut self, unsent: &[FollowedChange], duration: Duration) {
+    pub(super) fn taken(&mut self, unsent: &[FollowedChange]) {
         unsent.iter().rev().for_each(|change| self.waiting.push_front(change.clone()));
         let count = self.cursors.len() - self.waiting.len();
         self.cursors.drain(..count);
-        self.batch_max =
-            if duration < EVENT_BATCH_QUICK { (4 * count).min(EVENT_BATCH_MAX) } else { count.div_ceil(2) };
-        self.hold = None;
+        if count > 0 {
+            self.batch_max = (4 * count).min(EVENT_BATCH_MAX);
+            self.hold = None;
+        }
     }
 
     /// Holds the lane at the refused event of `batch`. The caller sets the time of the next attempt.
@@ -122,7 +122,7 @@ impl EventLane {
 mod tests {
     use cairn_types::ObjectKey;
 
-    use super::{Duration, EventLane, FeedPosition, FeedRow, FollowedChange, NotTaken};
+    use super::{EventLane, FeedPosition, FeedRow, FollowedChange, NotTaken};
 
     /// Reads one change for each letter. The key `-` gives no event.
     fn read(lane: &mut EventLane, keys: &str) {
@@ -144,7 +144,7 @@ mod tests {
         for (batch, cursor) in [("a", 1), ("bc", 2), ("bd", 5)] {
             assert_eq!(keys(&lane.next_batch().unwrap()), batch);
             assert_eq!((lane.next_batch(), lane.cursor().sequence), (None, cursor));
-            lane.taken(&[], Duration::ZERO);
+            lane.taken(&[]);
         }
         assert_eq!(lane.cursor().sequence, 8);
     }
@@ -155,7 +155,7 @@ mod tests {
         read(&mut lane, "abcdef");
         for (expected, cursor) in [("a", 1), ("bcde", 2), ("cdef", 3)] {
             let batch = lane.next_batch().unwrap();
-            lane.taken(&batch[1..], Duration::ZERO);
+            lane.taken(&batch[1..]);
             assert_eq!((keys(&batch).as_str(), lane.cursor().sequence), (expected, cursor));
         }
     }
@@ -165,8 +165,11 @@ mod tests {
         let mut lane = EventLane::new(FeedPosition::default(), None);
         read(&mut lane, "abcd");
         lane.next_batch();
-        lane.taken(&[], Duration::ZERO);
+        lane.taken(&[]);
         for (expected, index, attempts) in [("bcd", 1, 1), ("c", 0, 2)] {
+            // A batch that finds no place at the target is no attempt.
+            let unsent = lane.next_batch().unwrap();
+            lane.taken(&unsent);
             let batch = lane.next_batch().unwrap();
             assert_eq!(keys(&batch), expected);
             let hold = lane.refused(&batch, NotTaken { index, reason: String::new() });

@@ -37,8 +37,8 @@ pub trait Outlet: Send + Sync {
     /// Returns how often a held lane must check whether its event was skipped or its target has changed.
     fn look_pause(&self) -> Duration;
 
-    /// Sends the events of wanted changes, which have distinct object keys. Returns how many the target has taken: at
-    /// least one, and all unless it is slow. Safe to cancel.
+    /// Sends the events of wanted changes, which have distinct object keys. Returns how many the target has taken:
+    /// all, unless it is slow or busy. Safe to cancel.
     async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken>;
 }
 

@@ -105,11 +105,24 @@ pub struct EventFilter {
     pub events: EventSet,
     pub prefix: String,
     pub suffix: String,
+    /// Whether `*` in the prefix and the suffix stands for any text, as in MinIO.
+    pub has_wildcards: bool,
 }
 
 impl EventFilter {
     pub fn selects(&self, event: Event, key: &str) -> bool {
-        self.events.contains(event) && key.starts_with(&self.prefix) && key.ends_with(&self.suffix)
+        self.events.contains(event)
+            && match self.has_wildcards {
+                true => self.after_pattern(key).is_some(),
+                false => key.starts_with(&self.prefix) && key.ends_with(&self.suffix),
+            }
+    }
+
+    /// Matches `key` against `PREFIX*SUFFIX`. Returns the text that the last `*` stands for.
+    fn after_pattern<'k>(&self, key: &'k str) -> Option<&'k str> {
+        let mut pieces = self.prefix.split('*').chain(self.suffix.split('*'));
+        let middle = key.strip_prefix(pieces.next()?)?.strip_suffix(pieces.next_back()?)?;
+        pieces.try_fold(middle, |rest, piece| Some(rest.split_once(piece)?.1))
     }
 
     /// Returns whether some event would pass both filters.

@@ -6,6 +6,10 @@ use super::{EventFilter, EventSet};
 use crate::error::S3Error;
 use crate::limits::{DIRECT_WEBHOOKS_MAX, NOTIFICATION_TEXT_BYTES_MAX};
 
+/// `mc event add --ignore-existing` reports a success for a refusal with these words. So only a repeated rule gets them.
+const REPEAT_FOR_MC: &str = " An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, \
+                             or overlapping combinations of prefixes and suffixes for the same event types is not allowed.";
+
 record_enum! {
     /// The element in which the client has sent a rule. Each can name any target.
     pub enum DestinationKind {
@@ -36,6 +40,7 @@ impl NotificationRule {
             events: events.fold(EventSet::default(), EventSet::union),
             prefix: value("prefix"),
             suffix: value("suffix"),
+            has_wildcards: self.is_of_minio(),
         }
     }
 
@@ -76,14 +81,12 @@ impl NotificationRule {
             return Err(S3Error::invalid_argument("FilterRule.Name", "", message));
         }
         let filter = self.filter();
-        if let Some(other) = earlier.iter().find(|other| !self.may_overlap(other) && filter.overlaps(&other.filter())) {
-            // `mc event add --ignore-existing` recognises the refusal by the exact words of the second sentence.
-            let message = format!(
-                "Configurations overlap: the rules {} and {} select the same event. An object key name filtering rule \
-                 defined with overlapping prefixes, overlapping suffixes, or overlapping combinations of prefixes and \
-                 suffixes for the same event types is not allowed.",
-                other.id, self.id
-            );
+        let is_repeat = |other: &&Self| other.destination == self.destination && other.filter() == filter;
+        let overlaps = |other: &&Self| !self.may_overlap(other) && filter.overlaps(&other.filter());
+        if let Some(other) = earlier.iter().find(is_repeat).or_else(|| earlier.iter().find(overlaps)) {
+            let more = if is_repeat(&other) { REPEAT_FOR_MC } else { "" };
+            let message =
+                format!("Configurations overlap: the rules {} and {} select the same event.{more}", other.id, self.id);
             return Err(S3Error::invalid_argument("Event", "", message));
         }
         if earlier.iter().any(|other| other.id == self.id) {
@@ -92,8 +95,8 @@ impl NotificationRule {
         Ok(())
     }
 
-    /// MinIO sends one event to several targets, and its users' scripts rely on that.
+    /// MinIO lets rules overlap, and its users' scripts rely on that.
     fn may_overlap(&self, other: &Self) -> bool {
-        self.destination != other.destination && [self, other].iter().all(|rule| rule.is_of_minio())
+        self.is_of_minio() && other.is_of_minio()
     }
 }

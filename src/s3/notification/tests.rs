@@ -25,11 +25,23 @@ fn rules_come_back_as_they_were_sent_unless_they_overlap() {
         (rule("b", "x", &[("prefix", "b/")]), true),
         (rule("b", "x", &[("suffix", ".png")]), true),
         (rule("b", "x", &[("prefix", "a/b"), ("suffix", "g")]), false),
-        (rule("b", "arn:minio:a", &[]), false),
+        (rule("b", "arn:minio:a", &[]), true),
+        (rule("b", "arn:minio:a", &[("suffix", ".jpg"), ("prefix", "a/")]), false),
         (rule("b", "arn:minio:b", &[]), true),
     ] {
         let rules = vec![first.clone(), second];
         assert_eq!(parse_rules(rules_xml(&rules).as_bytes()).ok(), is_valid.then_some(rules));
+    }
+}
+
+#[test]
+fn only_the_filters_of_minio_have_wildcards() {
+    for (prefix, suffix, fits) in
+        [("", "*.jpg", true), ("*", "", true), ("u/*/in/", ".*", true), ("u/*/out/", "", false), ("*in", "1*", false)]
+    {
+        let filters =
+            ["arn:minio:a", "x"].map(|arn| rule("a", arn, &[("prefix", prefix), ("suffix", suffix)]).filter());
+        assert_eq!(filters.map(|filter| filter.selects(Event::AclPut, "u/1/in/a.jpg")), [fits, false], "{prefix}");
     }
 }
 

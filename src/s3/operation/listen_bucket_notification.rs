@@ -34,7 +34,12 @@ impl S3Operation for ListenBucketNotification {
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let text = |name| request.query.get(name).unwrap_or_default().to_owned();
-        let mut filter = EventFilter { events: EventSet::default(), prefix: text("prefix"), suffix: text("suffix") };
+        let mut filter = EventFilter {
+            events: EventSet::default(),
+            prefix: text("prefix"),
+            suffix: text("suffix"),
+            has_wildcards: true,
+        };
         for (_, event) in
             request.query.iter().filter(|(name, event)| *name == "events" && !EVENTS_OF_BUCKETS.contains(event))
         {

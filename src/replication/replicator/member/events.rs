@@ -80,7 +80,6 @@ struct EventCourier {
 struct Sent {
     lane: u8,
     batch: Vec<FollowedChange>,
-    began: Instant,
     result: Result<usize, NotTaken>,
 }
 
@@ -140,20 +139,20 @@ impl Courier for EventCourier {
         None
     }
 
-    fn next_delivery(&mut self, began: Instant) -> Option<BoxFuture<'static, Sent>> {
+    fn next_delivery(&mut self, _: Instant) -> Option<BoxFuture<'static, Sent>> {
         if self.is_ending {
             return None;
         }
         let (lane, batch) = self.lanes.iter_mut().find_map(|(number, lane)| Some((*number, lane.next_batch()?)))?;
         let outlet = Arc::clone(&self.outlet);
-        Some(Box::pin(async move { Sent { result: outlet.send(&batch).await, lane, batch, began } }))
+        Some(Box::pin(async move { Sent { result: outlet.send(&batch).await, lane, batch } }))
     }
 
     fn delivered(&mut self, sent: Sent) -> Option<Ending> {
         let Context { clock, entropy, .. } = &self.context;
         let lane = self.lanes.get_mut(&sent.lane).expect("a batch comes from one of the lanes");
         match sent.result {
-            Ok(count) => lane.taken(&sent.batch[count..], clock.now() - sent.began),
+            Ok(count) => lane.taken(&sent.batch[count..]),
             Err(refusal) => {
                 // The lane goes back to the refused event, so the page that is being read would leave a hole.
                 self.reading.retain(|number| *number != sent.lane);
