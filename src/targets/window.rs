@@ -90,7 +90,8 @@ impl Drop for Place<'_> {
 
 #[cfg(test)]
 mod tests {
-    use cairn_runtime::sim;
+    use cairn_runtime::Context;
+    use cairn_runtime::sim::SimWorld;
     use futures::future::join_all;
 
     use super::{ACKNOWLEDGEMENT_WAIT_MAX, Duration, Mutex, Window};
@@ -101,7 +102,8 @@ mod tests {
     /// Drains a backlog into a receiver that also handles the calls whose caller has left. Checks that this takes at most
     /// `factor` times as long as the work itself.
     fn drain(workers: u32, work: Duration, factor: f64) {
-        sim::run(1, |context| async move {
+        SimWorld::run(1, |world| async move {
+            let context = Context::current();
             let (clock, window) = (&context.clock, Window::new(context.clock.clone()));
             let free_at = Mutex::new(vec![clock.now(); workers as usize]);
             let enqueue = || {
@@ -117,6 +119,7 @@ mod tests {
                 }
             };
             let allowed = (work * LANES * EVENTS_PER_LANE / workers).mul_f64(factor);
+            world.set_time_limit(2 * allowed);
             assert!(clock.within(allowed, join_all((0..LANES).map(lane))).await.is_ok(), "{workers} × {work:?}");
         });
     }

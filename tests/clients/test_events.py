@@ -1,7 +1,6 @@
 """Notification rules: every change gets its event, in order, whatever the webhook does."""
 
 import tempfile
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -250,14 +249,13 @@ def test_a_webhook_that_hangs_delays_no_other_target(server):
 
 @pytest.mark.heavy
 def test_a_webhook_with_one_worker_takes_the_backlog_of_many_buckets(own_server):
-    s3, worker = own_server.start().s3(), threading.Lock()
+    s3 = own_server.start().s3()
 
     def work(_):
-        with worker:
-            time.sleep(0.15)
+        worker.submit(time.sleep, 0.15).result()
         return 200
 
-    with Webhook() as down, Webhook() as slow:
+    with ThreadPoolExecutor(1) as worker, Webhook() as down, Webhook() as slow:
         down.add_to(own_server)
         down.answer, slow.answer = lambda _: 503, work
         for name in (f"bucket-{number}" for number in range(16)):
