@@ -81,13 +81,19 @@ impl TargetOutlet {
     /// Sends as many events as the target takes at once, with its present settings. Returns their number.
     async fn call_once(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
         let unread = |error| NotTaken { index: 0, reason: format!("the metadata cannot be read: {error}") };
-        let Some(target) = &target::find(&self.model, &self.name, &self.source.owner).await.map_err(unread)? else {
+        let find = || target::find(&self.model, &self.name, &self.source.owner);
+        let Some(target) = &find().await.map_err(unread)? else {
             target::count(&self.name, "dropped", changes.len());
             return Ok(changes.len());
         };
         let Ok(place) = self.model.context().clock.within(PLACE_WAIT_MAX, target.window.enter()).await else {
             return Ok(0);
         };
+        // An administrator may have changed or removed the target during the wait.
+        let is_same = |now: Arc<Target>| Arc::ptr_eq(&now, target) || now.fingerprint() == target.fingerprint();
+        if !find().await.map_err(unread)?.is_some_and(is_same) {
+            return Ok(0);
+        }
         let changes = if target.takes_batches() { changes } else { &changes[..1] };
         let messages = try_join_all(changes.iter().map(|change| self.message(target, change))).await.map_err(unread)?;
         let result = place.call(target.publisher.publish(&messages)).await;

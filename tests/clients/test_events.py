@@ -268,6 +268,33 @@ def test_a_webhook_with_one_worker_takes_the_backlog_of_many_buckets(own_server)
         assert len(slow.messages) == len(slow.records()) == 256
 
 
+@pytest.mark.faults
+def test_events_that_wait_behind_slow_calls_go_to_the_new_endpoint(server):
+    s3, calls = server.s3(), []
+
+    def hold(body):
+        calls.append(body)
+        old.closed.wait()
+        return 200
+
+    with Webhook() as old, Webhook() as new:
+        old.add_to(server).answer = hold
+        buckets = [f"moved-{number}" for number in range(16)]
+        for name in buckets:
+            s3.create_bucket(Bucket=name)
+            notify(s3, name, queue(old.arn), SkipDestinationValidation=True)
+        for name in buckets:
+            s3.put_object(Bucket=name, Key="key")
+        wait_until(lambda: len(calls) >= 8, "the window of calls is full")
+        server.admin.command("target", "set", old.name, "--webhook", new.url)
+        time.sleep(2)  # A change takes effect within a second.
+        begun = len(calls)
+        old.closed.set()
+        wait_until_drained(server, old.name)
+        assert len(calls) == begun
+        assert {record["s3"]["bucket"]["name"] for record in old.records() + new.records()} == set(buckets)
+
+
 def test_a_refused_event_holds_only_its_lane_until_it_is_skipped(store, s3, bucket, hook):
     notify(s3, bucket, queue(hook.arn))
     hook.answer = lambda body: 400 if b'"size":13' in body else 200
