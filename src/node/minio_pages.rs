@@ -10,7 +10,7 @@ use cairn_admin::usage::{ClusterUsage, cluster_usage};
 use cairn_admin_listener::{AdminAnswer, DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
 use cairn_catalog::query::{GetMembers, Members};
 use cairn_gateway::{MinioPage, MinioPages};
-use cairn_metadata::{MetadataClient, Route};
+use cairn_metadata::Route;
 use cairn_model::Model;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::NodeId;
@@ -25,7 +25,6 @@ const INFO_WAIT_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct ProcessPages {
     pub(super) clock: Clock,
-    pub(super) client: MetadataClient,
     pub(super) model: Model,
     pub(super) readiness: Readiness,
     /// The source of the cluster's status. The lock lets only one `mc admin info` run at a time, because each one scans
@@ -66,14 +65,14 @@ impl ProcessPages {
     async fn info(&self) -> Result<Value> {
         let source = self.status.lock().await;
         let status = source.status().await;
-        let deadline = self.clock.now() + INFO_WAIT_MAX;
-        let members = self.client.query(Route::ROOT, GetMembers, deadline).await?;
-        let (_, map) = self.client.cluster_map(deadline).await?.context("the cluster has no disks yet")?;
+        let (client, deadline) = (self.model.metadata(), self.clock.now() + INFO_WAIT_MAX);
+        let members = client.query(Route::ROOT, GetMembers, deadline).await?;
+        let (_, map) = client.cluster_map(deadline).await?.context("the cluster has no disks yet")?;
         // The metadata members inside `cairn server` have no address, and are not processes of their own.
         let processes = status.nodes.iter().filter(|node| !node.address.is_empty());
         let online = status.disks.iter().filter(|disk| is_online(disk)).count();
         // If the totals cannot be counted because a shard is down, still show the nodes and disks.
-        let (totals, error) = match cluster_usage(&self.client, deadline).await {
+        let (totals, error) = match cluster_usage(client, deadline).await {
             Ok(totals) => (totals, String::new()),
             Err(error) => (ClusterUsage::default(), format!("{:#}", anyhow::Error::from(error))),
         };

@@ -276,7 +276,6 @@ impl Edge {
 fn minio_pages(process: &Process, model: &Model, node: NodeId, status: &Arc<ClusterStatus>) -> ProcessPages {
     ProcessPages {
         clock: process.context.clock.clone(),
-        client: model.metadata().clone(),
         model: model.clone(),
         readiness: process.readiness.clone(),
         status: Arc::clone(status).into(),
