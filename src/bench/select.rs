@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 use std::process::Command;
+use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
@@ -23,6 +25,9 @@ const QUERY: &str =
 /// The memory is compared with that for a file which is this many times smaller.
 const SIZE_RATIO: usize = 16;
 const ROUNDS: usize = 3;
+/// The first scrub of new disks begins 10 s after a start, and takes memory. Without this wait, only the longer query
+/// would run beside it.
+const START_WAIT: Duration = Duration::from_secs(20);
 
 /// Prints the result of a query as CSV, and then its CPU seconds.
 const DUCKDB: &str = "
@@ -103,6 +108,7 @@ fn measure(server: ServerProcess, key: &str) -> Result<Measured> {
          </SelectObjectContentRequest>"
     ))];
     let (probe, mut events, mut cpu_seconds) = (server.probe()?, String::new(), f64::INFINITY);
+    thread::sleep(START_WAIT);
     probe.reset_peak();
     for _ in 0..ROUNDS {
         let before = probe.snapshot()?;
