@@ -178,20 +178,10 @@ pub(super) async fn start_edge(
     gateway.show_minio_pages(minio_pages(process, &model, edge.node, &status));
     start_metering(&model).await?;
     follow_domains(&model).await?;
-    let logs = gateway.bucket_logs();
-    logs.start();
-    let runner = Runner::new(edge.client.clone());
-    let (own_jobs, jobs) = (gateway_jobs(process, &model, &collector, logs), replicator_jobs(&model, logs));
-    let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(edge.node)], &jobs].concat();
-    all_jobs.sort_by_key(|job| job.plan().name);
-    own_jobs.into_iter().for_each(|job| runner.start(&context.tasks, Seat::Gateway(session.clone()), job));
-    // Start a replicator only in `cairn server`, which is the only caller with local disks. In a cluster of many
-    // processes, the replicator is a separate process.
-    let jobs =
-        ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets::new(model.clone()))) };
-    let stop_replicator = edge.local.is_some().then(|| start_replicator(context, regions, jobs));
-    let replicator_purpose = if edge.local.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
-    let overview = Arc::new(Overview::new(edge.client.clone(), all_jobs, replicator_purpose));
+    gateway.bucket_logs().start();
+    // Only `cairn server`, the one caller with local disks, has a replicator. In a cluster, it is a separate process.
+    let replicator = edge.local.is_some().then_some(regions);
+    let Jobs { runner, overview, stop_replicator } = start_jobs(process, edge.node, &gateway, &collector, replicator);
     status.show_jobs(Arc::clone(&overview));
 
     let parts = ProcessParts {
@@ -270,6 +260,36 @@ impl Edge {
             local: self.local.clone(),
         }
     }
+}
+
+/// The running background work of an edge.
+struct Jobs {
+    runner: Runner,
+    overview: Arc<Overview>,
+    stop_replicator: Option<Stop>,
+}
+
+/// Starts the gateway's jobs. If `replicator` is given, also starts a replicator for these regions.
+fn start_jobs(
+    process: &Process,
+    node: NodeId,
+    gateway: &Gateway,
+    collector: &Collector,
+    replicator: Option<LinkedRegions>,
+) -> Jobs {
+    let (context, model, logs) = (&process.context, gateway.model(), gateway.bucket_logs());
+    let runner = Runner::new(model.metadata().clone());
+    let (own_jobs, jobs) = (gateway_jobs(process, model, collector, logs), replicator_jobs(model, logs));
+    let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(node)], &jobs].concat();
+    all_jobs.sort_by_key(|job| job.plan().name);
+    for job in own_jobs {
+        runner.start(&context.tasks, Seat::Gateway(model.objects().session().clone()), job);
+    }
+    let purpose = if replicator.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
+    let overview = Arc::new(Overview::new(model.metadata().clone(), all_jobs, purpose));
+    let jobs =
+        ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets::new(model.clone()))) };
+    Jobs { runner, overview, stop_replicator: replicator.map(|regions| start_replicator(context, regions, jobs)) }
 }
 
 /// Returns the health checks and the status pages that MinIO's tools expect on the S3 port.
