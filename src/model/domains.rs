@@ -88,7 +88,7 @@ impl Domains {
     #[boxed]
     pub async fn run(&self) {
         loop {
-            self.metadata.context().clock.sleep(DOMAINS_INTERVAL).await;
+            self.metadata.context().clock.sleep_about(DOMAINS_INTERVAL).await;
             if let Err(error) = self.refresh().await {
                 tracing::debug!(%error, "cannot read the domains; retrying");
             }

@@ -94,7 +94,7 @@ impl CatchUp {
                 let reason = checks.obstacle.clone();
                 self.readiness.wait_for(move || reason.clone());
             }
-            clock.sleep(CHECK_INTERVAL).await;
+            clock.sleep_about(CHECK_INTERVAL).await;
             // Begin the checks again if this node cannot reach the root shard, or if this round took very long, for
             // example because the process was paused. In both cases, writes might have gone on without this node.
             if client.is_root_leaderless() || clock.now() >= began + SILENCE_MAX {

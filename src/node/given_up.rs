@@ -91,6 +91,6 @@ async fn store_always(given_up: &GivenUp, credentials: &Credentials, disks: &Loc
                 stored.insert(disk, state);
             }
         }
-        clock.sleep(STORE_INTERVAL).await;
+        clock.sleep_about(STORE_INTERVAL).await;
     }
 }

@@ -41,7 +41,7 @@ impl Registration {
         let watch = async move {
             // Ignore errors: other tasks already log that the root shard does not answer.
             while !self.is_forgotten(&client, clock.now() + CHECK_INTERVAL).await.unwrap_or(false) {
-                clock.sleep(CHECK_INTERVAL).await;
+                clock.sleep_about(CHECK_INTERVAL).await;
             }
             tracing::error!("this process stops because the restored metadata does not know it: start it again");
             // Exiting without an orderly stop is safe, because it has the same effect as a crash.

@@ -103,7 +103,7 @@ impl Credentials {
         context.tasks.spawn("watch the expiry of servers", OnExit::Report, async move {
             let watch = async {
                 loop {
-                    clock.sleep(EXPIRY_CHECK_INTERVAL).await;
+                    clock.sleep_about(EXPIRY_CHECK_INTERVAL).await;
                     credentials.notice_expired_servers(clock.wall());
                 }
             };

@@ -29,7 +29,7 @@ pub(super) async fn run(node: Arc<Node>, call: HelloCall) {
 async fn renew_always(node: &Node, mut call: HelloCall) {
     let (mut renewed_ends, mut has_format) = (Vec::new(), false);
     loop {
-        node.context.clock.sleep(RENEWAL_PAUSE).await;
+        node.context.clock.sleep_about(RENEWAL_PAUSE).await;
         let shards: Vec<Arc<Shard>> = node.shards.read().values().cloned().collect();
         let ends: Vec<_> = shards.iter().map(|shard| shard.log.last()).collect();
         if ends == renewed_ends {
