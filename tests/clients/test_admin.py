@@ -8,6 +8,7 @@ import pytest
 
 from harness.accounts import Keys, Refused, admin_cli, admin_url, new_account, random_name
 from harness.errors import refused
+from harness.files import read_live_files
 from harness.raw_http import send
 from harness.signing import Signer, flip_last, plain
 from harness.waiting import wait_until
@@ -379,12 +380,11 @@ def test_no_secret_is_stored_or_logged(store, admin, bucket_names):
     admin.call("key", "disable", user.access_key)
     secrets = {name: keys.secret_key.encode() for name, keys in (("account", account), ("user", user))}
     secrets["root"] = store.secret_key.encode()
-    searched = 0
-    for path in store.directory.rglob("*"):
-        if path.is_file() and path.name != "root-credentials":
-            content = path.read_bytes()
-            searched += 1
+    searched = set()
+    for path, content in read_live_files(store.directory):
+        if path.name != "root-credentials":
+            searched.add(path)
             assert [name for name, secret in secrets.items() if secret in content] == [], path
-    assert searched > 20
+    assert len(searched) > 20
     s3.delete_object(Bucket=bucket, Key="object")
     s3.delete_bucket(Bucket=bucket)

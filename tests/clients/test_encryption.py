@@ -524,13 +524,18 @@ def files_containing(directory, markers):
     found = {marker: set() for marker in markers}
     texts = [argument for marker in markers for argument in ("--regexp", marker)]
     flags = ["--recursive", "--text", "--fixed-strings", "--only-matching", "--with-filename", "--null"]
-    done = subprocess.run(
-        ["grep", *flags, *texts, directory], capture_output=True, env={**os.environ, "LC_ALL": "C"}, timeout=120, check=False
-    )
-    assert done.returncode in (0, 1), done.stderr
-    for line in done.stdout.decode().splitlines():
-        name, marker = line.split("\0")
-        found[marker].add(name)
+    command = ["grep", *flags, *texts, directory]
+
+    def search():
+        done = subprocess.run(command, capture_output=True, env={**os.environ, "LC_ALL": "C"}, timeout=120, check=False)
+        for line in done.stdout.decode().splitlines():
+            name, marker = line.split("\0")
+            found[marker].add(name)
+        assert all(line.endswith(b"No such file or directory") for line in done.stderr.splitlines()), done.stderr
+        return done.returncode in (0, 1)
+
+    # If a compaction removes a file, its bytes may have moved to a file that was already searched.
+    wait_until(search, "no file vanishes during a search")
     return found
 
 

@@ -11,6 +11,7 @@ from botocore.exceptions import ClientError
 
 from harness import forms, manual
 from harness.devices import Device
+from harness.files import read_live_files
 from harness.processes import cairn_binary, root_environment, run
 from harness.regions import admin_environment, wait_for_object
 from harness.waiting import wait_until
@@ -43,8 +44,8 @@ def read(store, key, **options):
 def holders(store, body):
     """Returns the numbers of the disks whose files contain data of `body`."""
     disks = {disk["disk"]: disk["directory"] for disk in store.admin.status()["disks"] if disk["state"] == "active"}
-    files = ((number, file) for number, folder in disks.items() for file in Path(folder).rglob("segments/*"))
-    found = {number for number, file in files if body[:64] in file.read_bytes()}
+    files = ((number, data) for number, folder in disks.items() for _, data in read_live_files(folder, "segments/*"))
+    found = {number for number, data in files if body[:64] in data}
     assert found
     return found
 

@@ -11,6 +11,7 @@ from conftest import new_bucket_name
 from harness import releases
 from harness.accounts import AdminCli, admin_cli, new_account
 from harness.errors import refused
+from harness.files import read_live_files
 from harness.regions import Regions, SmallServer, administer, versions_of, wait_for_object
 from harness.waiting import wait_until
 from test_replication_admission import wait_for_failures
@@ -163,7 +164,7 @@ def test_a_copy_of_an_encrypted_replica_onto_itself_is_replicated_like_any_encry
 
 
 def holds_mark(store):
-    return any(MARK in file.read_bytes() for disk in store.disks() for file in disk.rglob("*") if file.is_file())
+    return any(MARK in data for disk in store.disks() for _, data in read_live_files(disk))
 
 
 def replicate_into_defaults(regions):

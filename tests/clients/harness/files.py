@@ -1,10 +1,12 @@
 """Helpers for real files: a directory tree to synchronise, large files, and byte-by-byte comparison."""
 
+import contextlib
 import filecmp
 import hashlib
 import os
 import random
 import shutil
+import stat
 from pathlib import Path
 
 SOURCES = (Path("/usr/share"), Path("/usr/lib/python3"), Path("/usr/include"))
@@ -12,6 +14,7 @@ TREE_FILES = 5_000
 TREE_BYTES_MAX = 96 * 1024 * 1024
 FILE_BYTES_MAX = 4 * 1024 * 1024
 BLOCK = 1024 * 1024
+READ_ATTEMPTS = 20
 
 
 def real_tree(target):
@@ -83,6 +86,18 @@ def made_up(target, count):
 def files_of(root):
     """Returns {relative name: path} of every file below a directory."""
     return {str(path.relative_to(root)): path for path in root.rglob("*") if path.is_file()}
+
+
+def read_live_files(root, names="*"):
+    """Yields (path, bytes) for the files of a running server. Begins again if a file vanishes, because a compaction may
+    have moved its bytes to a file that was already read."""
+    for _ in range(READ_ATTEMPTS):
+        with contextlib.suppress(FileNotFoundError):
+            for path in Path(root).rglob(names):
+                if stat.S_ISREG(path.lstat().st_mode):
+                    yield path, path.read_bytes()
+            return
+    raise AssertionError(f"files below {root} vanished in each of {READ_ATTEMPTS} attempts to read them")
 
 
 def assert_same_tree(expected, actual):
