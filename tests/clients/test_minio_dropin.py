@@ -125,8 +125,12 @@ def test_the_usual_command_serves_a_page_on_9001_and_logs_its_warnings(project):
 
 
 def test_a_webhook_in_another_container_gets_the_events_that_mc_has_asked_for(project):
-    assert project.exit_status("subscriber") == 0, project.log("subscriber")
-    assert '"Key":"inbox/index.html"' in project.log("subscriber")
+    def has_event():
+        if '"Key":"inbox/index.html"' in project.log("subscriber"):
+            return True
+        assert project.inspect("subscriber")["State"]["Running"], project.log("subscriber")
+
+    wait_until(has_event, "the subscriber has the event")
 
 
 def test_a_second_container_sets_up_buckets_with_mc(project):

@@ -112,5 +112,5 @@ def test_a_server_with_one_small_object_takes_less_than_200_mib_of_disk(own_serv
     server = own_server.start()
     server.s3().create_bucket(Bucket="photos")
     server.s3().put_object(Bucket="photos", Key="one", Body=b"p" * 5 * MIB)
-    taken = sum(allocated_bytes(disk) for disk in server.disks())
+    taken = wait_until(lambda: sum(map(allocated_bytes, server.disks())), "no file vanishes during a count")
     assert taken < 200 * MIB, f"{taken / MIB:.0f} MiB on disk for a single object of 5 MiB"

@@ -73,7 +73,7 @@ services:
       mc mb store/inbox;
       mc event add store/inbox arn:minio:sqs::PRIMARY:webhook --event put;
       mc cp /site/index.html store/inbox/;
-      sleep 15 | busybox nc -l -p 3000;
+      sleep 600 | busybox nc -l -p 3000;
       "
 
   default-secrets:
