@@ -181,7 +181,9 @@ class Lab:
     def pid_of(self, pod):
         """Returns the id of the process in a pod's container."""
         container = pod["status"]["containerStatuses"][0]["containerID"].rpartition("/")[2]
-        files = (file for root in hierarchies() for file in (root / self.cgroup).glob(f"**/{container}/cgroup.procs"))
+        # Unlike `glob`, `os.walk` skips the group of another container that ends meanwhile.
+        groups = (Path(folder) for root in hierarchies() for folder, _, _ in os.walk(root / self.cgroup))
+        files = (group / "cgroup.procs" for group in groups if group.name == container)
         return int(next(files).read_text().split()[0])
 
     def logs(self):
