@@ -8,6 +8,7 @@ use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::{all, to_change, to_read};
+use crate::role::RoleMark;
 
 /// A group or a role.
 #[derive(Serialize, Deserialize)]
@@ -20,6 +21,9 @@ pub struct HolderLine {
     pub inline_policies: Vec<String>,
     /// The time of creation, in ISO 8601.
     pub created: String,
+    /// Only a role can have a mark.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mark: Option<RoleMark>,
 }
 
 impl HolderLine {
@@ -32,6 +36,7 @@ impl HolderLine {
             policies: row.policies,
             inline_policies: row.inline.into_keys().collect(),
             created: row.created.to_string(),
+            mark: row.role.mark.map(RoleMark::from),
         }
     }
 }

@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 
 /// Hours that are shown if the request names no beginning.
 const DEFAULT_HOURS: u64 = 24;
+/// Pages of hourly lines that one answer with `by_day` covers.
+const PAGES_ADDED_UP_MAX: usize = 16;
 
 #[derive(Serialize, Deserialize, Default)]
 #[serde(deny_unknown_fields)]
@@ -26,6 +28,10 @@ pub struct ListUsage {
     pub account: Option<AccountReference>,
     /// The value `next` of the previous page.
     pub after: Option<String>,
+    /// Whether to add up the lines of each day of UTC within a page. A sum has the hour of its last line, and the last
+    /// measured storage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_day: bool,
 }
 
 #[derive(Serialize, Deserialize, Default)]
@@ -107,13 +113,19 @@ impl Perform for ListUsage {
         if self.after.is_none() {
             by.model.meter().flush().await;
         }
-        let page = read_usage(&by.model, &self.after.unwrap_or_default().max(from.prefix()), to).await?;
+        let mut page = read_usage(&by.model, &self.after.unwrap_or_default().max(from.prefix()), to).await?;
+        for _ in 1..PAGES_ADDED_UP_MAX {
+            let Some(after) = page.next.as_ref().filter(|_| self.by_day) else { break };
+            let more = read_usage(&by.model, after, to).await?;
+            page.lines.extend(more.lines);
+            page.next = more.next;
+        }
         let wanted = page.lines.into_iter().filter(|(line, _)| only.as_ref().is_none_or(|only| only.matches(line)));
         let has_present = (from..to).contains(&now) && !matches!(only, Some(AccountFilter::Deleted(_)));
+        let lines =
+            wanted.map(|(line, closed)| HourlyUsage { closed, ..HourlyUsage::of(line.period.hour.start(), line) });
         Ok(UsageList {
-            usage: wanted
-                .map(|(line, closed)| HourlyUsage { closed, ..HourlyUsage::of(line.period.hour.start(), line) })
-                .collect(),
+            usage: if self.by_day { add_up_days(lines) } else { lines.collect() },
             next: page.next,
             present_hour: has_present.then(|| now.start().to_string()),
         })
@@ -138,6 +150,21 @@ impl Perform for ListStorage {
         let usage = page.lines.into_iter().map(|line| HourlyUsage::of(hour, line)).collect();
         Ok(UsageList { usage, next: page.next, present_hour: Some(hour.to_string()) })
     }
+}
+
+fn add_up_days(lines: impl Iterator<Item = HourlyUsage>) -> Vec<HourlyUsage> {
+    let mut sums = BTreeMap::new();
+    for mut line in lines {
+        let day = line.hour.split('T').next().map(str::to_owned);
+        let place = (day, line.canonical_id.clone(), line.bucket.clone());
+        if let Some(earlier) = sums.remove(&place) {
+            line.add(earlier);
+        }
+        sums.insert(place, line);
+    }
+    let mut sums: Vec<HourlyUsage> = sums.into_values().collect();
+    sums.sort_by(|left, right| left.hour.cmp(&right.hour));
+    sums
 }
 
 enum AccountFilter {
@@ -165,6 +192,19 @@ fn parse_hour(text: &str) -> Result<Hour, AdminError> {
 }
 
 impl HourlyUsage {
+    fn add(&mut self, earlier: Self) {
+        self.closed &= earlier.closed;
+        self.reads += earlier.reads;
+        self.writes += earlier.writes;
+        self.lists += earlier.lists;
+        self.deletes += earlier.deletes;
+        self.others += earlier.others;
+        self.throttled += earlier.throttled;
+        self.received_bytes += earlier.received_bytes;
+        self.sent_bytes += earlier.sent_bytes;
+        self.storage = self.storage.take().or(earlier.storage);
+    }
+
     fn of(hour: UnixMillis, line: UsageLine) -> Self {
         Self {
             hour: hour.to_string(),

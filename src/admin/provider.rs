@@ -4,13 +4,14 @@
 //! the default role, and the account `root` stores it.
 
 use cairn_iam::store::{Cursor, HolderKind, Transaction, provider_name};
-use cairn_iam::transact;
+use cairn_iam::{ConsoleClient, transact};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::identity::documents::{DEFAULT_ROLE_KIND, PROVIDER_KIND};
 use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::{to_change, to_read};
+use crate::key::ShownSecret;
 
 #[derive(Serialize, Deserialize)]
 pub struct ProviderList {
@@ -25,6 +26,15 @@ pub struct ProviderInfo {
     pub has_authority: bool,
     /// The ARN of the role for calls that name none.
     pub default_role: Option<String>,
+    /// The ARNs of the roles that a sign-in to the console tries. Empty if the console does not use the provider.
+    #[serde(default)]
+    pub console_roles: Vec<String>,
+}
+
+/// Returns the console's registration at the provider, if it uses the roles of the account `store`.
+async fn console_client(store: &Transaction, url: &str) -> Result<Option<ConsoleClient>, AdminError> {
+    let found = ConsoleClient::find(&Transaction::of_root(&store.model).await?, url).await?;
+    Ok(found.filter(|client| client.account == store.account.id))
 }
 
 async fn describe(store: &Transaction, url: &str) -> Result<ProviderInfo, AdminError> {
@@ -35,6 +45,7 @@ async fn describe(store: &Transaction, url: &str) -> Result<ProviderInfo, AdminE
         client_ids: provider.client_ids,
         has_authority: !provider.authority.is_empty(),
         default_role: root.text(DEFAULT_ROLE_KIND, provider_name(url)).await?,
+        console_roles: console_client(store, url).await?.unwrap_or_default().roles,
     })
 }
 
@@ -146,7 +157,80 @@ impl Perform for DeleteProvider {
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
         set_default_role(&store, &self.url, None).await?;
+        if let Some(client) = console_client(&store, &self.url).await? {
+            client.remove(&by.model).await?;
+        }
         transact!(store, store.delete_provider(&store.provider(&self.url).await?));
         Ok(Done {})
+    }
+}
+
+/// Puts a provider on the console's sign-in page, or replaces its settings there.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetConsoleProvider {
+    pub account: Option<AccountReference>,
+    pub url: String,
+    /// One of the provider's client ids.
+    pub client_id: String,
+    /// Absent for a public client.
+    pub client_secret: Option<ShownSecret>,
+    /// The provider's name on the page. By default its URL without the scheme.
+    pub label: Option<String>,
+    /// Names of roles. A person gets the first one that trusts the person's token.
+    pub roles: Vec<String>,
+}
+
+impl Perform for SetConsoleProvider {
+    type Answer = ProviderInfo;
+
+    fn about(&self) -> String {
+        Entity::Named(PROVIDER_KIND, self.url.clone()).of(self.account.as_ref())
+    }
+
+    #[boxed]
+    async fn perform(self, by: &Administrator) -> Result<ProviderInfo, AdminError> {
+        let store = to_read(by, self.account.as_ref()).await?;
+        let provider = store.provider(&self.url).await?;
+        if !provider.client_ids.contains(&self.client_id) {
+            return Err(AdminError::Refused(
+                "the provider lacks this client id: add it with `cairn admin provider set --client-id`".to_owned(),
+            ));
+        }
+        let mut client = ConsoleClient {
+            url: provider.url,
+            account: store.account.id.clone(),
+            client_id: self.client_id,
+            label: self.label.unwrap_or_else(|| provider_name(&self.url).to_owned()),
+            ..ConsoleClient::default()
+        };
+        for name in &self.roles {
+            client.roles.push(store.arn_of(&store.holder(HolderKind::Role, name).await?));
+        }
+        client.store(&by.model, self.client_secret.as_ref().map(ShownSecret::expose)).await?;
+        describe(&store, &self.url).await
+    }
+}
+
+/// Takes a provider off the console's sign-in page. Sign-ins go on until their role is revoked.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UnsetConsoleProvider {
+    pub url: String,
+}
+
+impl Perform for UnsetConsoleProvider {
+    type Answer = Done;
+
+    fn about(&self) -> String {
+        Entity::Named(PROVIDER_KIND, self.url.clone()).of(None)
+    }
+
+    #[boxed]
+    async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
+        let Some(client) = ConsoleClient::find(&Transaction::of_root(&by.model).await?, &self.url).await? else {
+            return Err(AdminError::NotFound(Entity::Named("console provider", self.url)));
+        };
+        client.remove(&by.model).await.map(|()| Done {})
     }
 }

@@ -1,5 +1,6 @@
 //! Operations on roles.
 
+use cairn_catalog::rows::AdminMark;
 use cairn_iam::store::HolderKind::Role;
 use cairn_iam::store::{Holder, Transaction};
 use cairn_iam::transact;
@@ -162,5 +163,73 @@ impl Perform for RevokeRole {
             store.put(&role);
         });
         Ok(Done {})
+    }
+}
+
+/// The part of the admin API and of the console that the sessions of a role may use.
+#[derive(Serialize, Deserialize, Clone, Copy)]
+#[serde(rename_all = "kebab-case")]
+pub enum RoleMark {
+    Viewer,
+    Admin,
+}
+
+impl RoleMark {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Viewer => "viewer",
+            Self::Admin => "admin",
+        }
+    }
+}
+
+impl From<AdminMark> for RoleMark {
+    fn from(mark: AdminMark) -> Self {
+        match mark {
+            AdminMark::Viewer => Self::Viewer,
+            AdminMark::Admin => Self::Admin,
+        }
+    }
+}
+
+/// Marks a role of the account `root`. A first mark ends the role's sessions, which began under weaker rules.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MarkRole {
+    pub account: Option<AccountReference>,
+    pub name: RoleName,
+    /// `null` takes the mark away.
+    pub mark: Option<RoleMark>,
+}
+
+impl Perform for MarkRole {
+    type Answer = RoleInfo;
+
+    fn about(&self) -> String {
+        let role = Role.entity(self.name.as_str()).of(self.account.as_ref());
+        format!("{role}: {}", self.mark.map_or("none", RoleMark::word))
+    }
+
+    #[boxed]
+    async fn perform(self, by: &Administrator) -> Result<RoleInfo, AdminError> {
+        let mut store = to_change(by, self.account.as_ref()).await?;
+        if !store.account.row.administrator {
+            return Err(AdminError::Refused(
+                "only a role of the account root can be marked, because an account's owner decides who assumes its roles"
+                    .to_owned(),
+            ));
+        }
+        let mark = self.mark.map(|mark| match mark {
+            RoleMark::Viewer => AdminMark::Viewer,
+            RoleMark::Admin => AdminMark::Admin,
+        });
+        let role = transact!(store, {
+            let mut role = store.holder(Role, self.name.as_str()).await?;
+            role.row.role.revocations += u64::from(role.row.role.mark.is_none() && mark.is_some());
+            role.row.role.mark = mark;
+            store.put(&role);
+            role
+        });
+        RoleInfo::of(&store, role)
     }
 }

@@ -11,6 +11,7 @@ use http::request::Parts;
 use http::{HeaderValue, Response, StatusCode};
 
 use super::authentication::{ShownCertificate, authenticate};
+use super::route::Right;
 
 /// The admin API of a gateway.
 pub struct AdminApi {
@@ -44,8 +45,13 @@ impl AdminApi {
     ///
     /// # Errors
     /// Returns the answer to send if the request is refused.
-    pub(crate) async fn administrator(&self, parts: &Parts, body: &[u8]) -> Result<Administrator, AdminAnswer> {
-        match authenticate(&self.model, &self.rules, parts, body).await {
+    pub(crate) async fn administrator(
+        &self,
+        right: Right,
+        parts: &Parts,
+        body: &[u8],
+    ) -> Result<Administrator, AdminAnswer> {
+        match authenticate(&self.model, &self.rules, right, parts, body).await {
             Ok(sender) => Ok(Administrator::new(self.model.clone(), Arc::clone(&self.disks), sender)),
             Err(error) => Err(self.refused(parts, &error)),
         }
@@ -117,7 +123,7 @@ mod tests {
     use tracing::span::{Attributes, Id, Record};
     use tracing::{Event, Metadata, Subscriber};
 
-    use super::AdminApi;
+    use super::{AdminApi, Right};
 
     struct NoDisks;
 
@@ -197,7 +203,7 @@ mod tests {
                 let request = Request::post(TARGET).header("host", "127.0.0.1:9002").body(());
                 let (parts, ()) = request.expect("a request").into_parts();
                 assert_eq!(
-                    api.administrator(&parts, b"").await.err().expect("a refusal").status,
+                    api.administrator(Right::Administrator, &parts, b"").await.err().expect("a refusal").status,
                     StatusCode::FORBIDDEN
                 );
             }

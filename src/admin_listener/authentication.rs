@@ -1,10 +1,10 @@
 //! Checks that a request comes from an administrator. The proof is a TLS client certificate with the role `operator`,
 //! or a signature made with an administrator's access key.
 
+use cairn_catalog::rows::AdminMark;
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, ProvenSender, SERVICE, SignatureRules};
 use cairn_model::kms::ROOT_ACCOUNT;
-use cairn_policy::Principal;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
@@ -13,6 +13,15 @@ use http::HeaderMap;
 use http::header::{AUTHORIZATION, ORIGIN};
 use http::request::Parts;
 use sha2::{Digest, Sha256};
+
+use crate::route::Right;
+
+/// Names the sender of a request from the console, for the log. The console puts it into the request's extensions.
+#[derive(Clone)]
+pub struct ConsoleVisitor {
+    pub address: std::net::IpAddr,
+    pub request_id: String,
+}
 
 /// The result of checking a client's certificate. `AdminPort` stores it in the request's extensions.
 #[derive(Clone)]
@@ -39,6 +48,7 @@ impl ShownCertificate {
 pub(crate) async fn authenticate(
     model: &Model,
     rules: &SignatureRules,
+    right: Right,
     parts: &Parts,
     body: &[u8],
 ) -> Result<ProvenSender, AdminError> {
@@ -47,15 +57,15 @@ pub(crate) async fn authenticate(
             Ok(ProvenSender::new(ROOT_ACCOUNT, format!("the certificate of {name}")))
         }
         Some(ShownCertificate::Refused { reason }) if !parts.headers.contains_key(AUTHORIZATION) => Err(denied(reason)),
-        Some(ShownCertificate::Refused { .. }) | None => verify_signature(model, rules, parts, body).await,
+        Some(ShownCertificate::Refused { .. }) | None => verify_signature(model, rules, right, parts, body).await,
     }
 }
 
-/// Verifies the signature of a request. The signature must cover the body, and the access key must belong to an
-/// administrator's account.
+/// Verifies the signature of a request. The signature must cover the body, and the signer must have `right`.
 async fn verify_signature(
     model: &Model,
     rules: &SignatureRules,
+    right: Right,
     parts: &Parts,
     body: &[u8],
 ) -> Result<ProvenSender, AdminError> {
@@ -74,15 +84,22 @@ async fn verify_signature(
     }
     let identity = model.identities().find_usable(claim.access_key(), claim.session_token()).await.map_err(refused)?;
     let verified = claim.verify(identity.secret(), model.signing_keys()).map_err(refused)?;
-    let access_key = verified.access_key().to_owned();
     // The signature must cover the body. Otherwise a man in the middle could replace the body.
     if !matches!(verified.into_body(), BodyProof::Sha256(signed) if signed == body_sha256) {
         return Err(denied("the signature does not cover the body"));
     }
     model.identities().note_use(&identity);
-    match identity.principal() {
-        Principal::Account { id, .. } if identity.administers() => {
-            Ok(ProvenSender::new(&id.digits, format!("access key {access_key}")))
+    match (identity.admin_mark(), identity.principal().account()) {
+        (Some(AdminMark::Viewer), _) if right != Right::Viewer => {
+            Err(denied("this needs an administrator, not a viewer"))
+        }
+        (Some(_), Some((account, _))) => {
+            let key = identity.key().map(|key| format!("access key {}", key.id));
+            let mut credential = key.or_else(|| identity.principal().arn()).unwrap_or_default();
+            if let Some(ConsoleVisitor { address, request_id }) = parts.extensions.get() {
+                credential += &format!(" in the console at {address}, request {request_id}");
+            }
+            Ok(ProvenSender::new(&account.digits, credential))
         }
         _ => Err(denied("the access key is not an administrator's")),
     }

@@ -31,11 +31,12 @@ mod status;
 mod table;
 
 pub use api::{AdminAnswer, AdminApi};
+pub use authentication::ConsoleVisitor;
 pub use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
 pub use health::{HealthCheck, Readiness};
 pub use listener::{AdminListener, Operations};
 pub use pages::{ShowHealing, ShowStatus};
-pub use port::AdminPort;
+pub use port::{AdminPort, PortGuest};
 pub use problems::problems;
 pub use procedures::{
     AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobLine, JobList, ListJobs, LostLine, MetadataNodes,
@@ -43,7 +44,8 @@ pub use procedures::{
     RunJob, Verify,
 };
 pub use route::AdminOperation;
+pub use router::AdminRouter;
 pub use status::{
-    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ShardLine, StatusPage, StatusSource,
-    UpgradeLine,
+    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, StatusPage,
+    StatusSource, UpgradeLine,
 };

@@ -26,3 +26,6 @@ pub(crate) const CHECK_STEP_MAX: Duration = Duration::from_secs(3_500);
 /// fragments are stored, so it can fail because of one slow disk.
 pub(crate) const STORE_ATTEMPTS_MAX: u32 = 5;
 pub(crate) const STORE_PAUSE: Duration = Duration::from_secs(1);
+
+/// The greatest age of a status page for `?recent`. With the console's own pause, a failure shows within 10 seconds.
+pub(crate) const RECENT_STATUS_MAX: Duration = Duration::from_secs(4);

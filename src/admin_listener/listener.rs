@@ -65,16 +65,19 @@ impl AdminListener {
         result
     }
 
-    /// Serves requests until the process exits, so that health checks keep working during shutdown.
-    pub fn start(self, context: &Context, port: Arc<AdminPort>) {
+    /// Serves requests until the process exits, so that health checks keep working during shutdown. Returns the router,
+    /// for the console.
+    pub fn start(self, context: &Context, port: Arc<AdminPort>) -> AdminRouter {
         let Self { readiness, status: source, operations } = self;
         readiness.set_source(context, Arc::clone(&source));
         let cluster_metrics = operations.as_ref().map(|_| ClusterMetrics::new(context.clone(), Arc::clone(&source)));
         let clock = context.clock.clone();
         let pages = Pages { clock, readiness, source, cluster_metrics, last_status: Mutex::default() };
         let (router, tasks) = (AdminRouter::new(pages, operations), context.tasks.clone());
+        let shared = router.clone();
         context.tasks.spawn("admin listener", OnExit::Ignore, async move {
             select(tasks.shutdown_requested(), port.serve(&tasks, move |request| router.clone().answer(request))).await;
         });
+        shared
     }
 }

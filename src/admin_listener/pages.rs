@@ -1,6 +1,7 @@
 //! The handlers of the pages that every process serves: health checks, metrics and status.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_runtime::{Clock, Instant};
@@ -11,7 +12,9 @@ use tokio::sync::Mutex;
 use crate::api::{AdminAnswer, to_json};
 use crate::exposition::ClusterMetrics;
 use crate::health::{HealthCheck, Readiness, text};
-use crate::status::{StatusPage, StatusSource};
+use crate::limits::RECENT_STATUS_MAX;
+use crate::problems::{Problem, problems};
+use crate::status::{ProblemLine, StatusPage, StatusSource};
 
 /// Asks for the page that `cairn admin status --json` prints. One page is built at a time, and waiting requests share
 /// the next one.
@@ -64,19 +67,22 @@ pub(crate) async fn metrics(pages: &Pages, _: &Uri) -> Response<Bytes> {
 }
 
 /// Answers with a fresh page: its scan of the cluster starts later than this call. So if several requests arrive during
-/// one scan, they all wait for the next scan and share its page.
-pub(crate) async fn status(pages: &Pages, _: &Uri) -> Response<Bytes> {
+/// one scan, they all wait for the next scan and share its page. Open consoles ask with `?recent`, and so share more.
+pub(crate) async fn status(pages: &Pages, uri: &Uri) -> Response<Bytes> {
     let asked = pages.clock.now();
+    let age_max = if uri.query() == Some("recent") { RECENT_STATUS_MAX } else { Duration::ZERO };
     let mut last = pages.last_status.lock().await;
     if let Some((began, page)) = &*last
-        && *began > asked
+        && *began + age_max > asked
     {
         return json(page);
     }
     metrics::counter!("cairn_status_pages_total").increment(1);
     let began = pages.clock.now();
-    let (_, page) = last.insert((began, pages.source.status().await));
-    json(page)
+    let mut page = pages.source.status().await;
+    let line = |problem: Problem| ProblemLine { kind: problem.kind.label().to_owned(), text: problem.text };
+    page.problems = problems(&page).into_iter().map(line).collect();
+    json(&last.insert((began, page)).1)
 }
 
 pub(crate) async fn heal(pages: &Pages, _: &Uri) -> Response<Bytes> {

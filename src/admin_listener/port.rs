@@ -1,7 +1,7 @@
 //! Serves the connections of the admin port. Every process has this port. Each connection is used for one request.
 //!
 //! # Invariants
-//! An admin port refuses plain HTTP unless it listens on a loopback address or was made with `for_public_page`.
+//! An admin port refuses plain HTTP unless it listens on a loopback address.
 //!
 //! At most [`ADMIN_CONNECTIONS_MAX`] connections are open (invariant L2 in `docs/internals/invariants.md`). At the
 //! limit, the port makes room by closing the connection that has been idle longest. So stalled clients cannot block
@@ -9,12 +9,13 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::sync::Arc;
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cairn_http_server::RefusalLog;
 use cairn_http_server::connections::{Connection, Connections};
-use cairn_http_server::entrance::{begins_with_tls, refuse_plain_http, within_handshake_time};
+use cairn_http_server::entrance::{Client, begins_with_tls, refuse_plain_http, within_handshake_time};
 use cairn_http_server::limits::{ACCEPT_PAUSE, ADMIN_CONNECTIONS_MAX, HEAD_BYTES_MAX, WRITE_WAIT_MAX};
 use cairn_model::admin::{AdminError, REQUEST_BYTES_MAX, REQUEST_WAIT_MAX};
 use cairn_runtime::joiner::Joiner;
@@ -22,23 +23,32 @@ use cairn_runtime::net::{BoxStream, Listener};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, OnExit, Tasks};
 use cairn_tls::{ClientCertificate, HttpsAcceptor};
+use futures::future::BoxFuture;
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::io::BufReader;
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::Notify;
 
 use super::api::failed;
 use super::authentication::ShownCertificate;
 
+/// The console, if it has the same address as the admin port.
+pub trait PortGuest: Send + Sync + 'static {
+    /// Returns whether a connection whose first request has this target belongs to the guest.
+    fn wants(&self, target: &[u8]) -> bool;
+
+    fn take(&self, stream: BoxStream, client: Client) -> BoxFuture<'_, ()>;
+}
+
 pub struct AdminPort {
     clock: Clock,
     listener: Arc<dyn Listener>,
     tls: Option<HttpsAcceptor>,
-    serves_public_page: bool,
+    guest: OnceLock<Box<dyn PortGuest>>,
     connections: Connections,
     refusal_log: RefusalLog,
 }
@@ -46,14 +56,12 @@ pub struct AdminPort {
 impl AdminPort {
     pub fn new(clock: Clock, listener: Arc<dyn Listener>, tls: Option<HttpsAcceptor>) -> Self {
         let connections = Connections::new(clock.clone(), ADMIN_CONNECTIONS_MAX).shown_as("admin_connections");
-        Self { clock, listener, tls, serves_public_page: false, connections, refusal_log: RefusalLog::default() }
+        Self { clock, listener, tls, guest: OnceLock::new(), connections, refusal_log: RefusalLog::default() }
     }
 
-    /// Returns a port for a page that holds no secret. Such a port serves plain HTTP on any address, and reads no
-    /// request bodies.
-    pub fn for_public_page(clock: Clock, listener: Arc<dyn Listener>, tls: Option<HttpsAcceptor>) -> Self {
-        let connections = Connections::new(clock.clone(), ADMIN_CONNECTIONS_MAX);
-        Self { clock, listener, tls, serves_public_page: true, connections, refusal_log: RefusalLog::default() }
+    /// Hands the guest its connections from now on. Only the first call has an effect.
+    pub fn share_with(&self, guest: impl PortGuest) {
+        self.guest.get_or_init(|| Box::new(guest));
     }
 
     /// Answers requests with `handler`, for ever.
@@ -74,7 +82,7 @@ impl AdminPort {
                     let connection = self.connections.open().await;
                     let (port, handler) = (Arc::clone(self), handler.clone());
                     tasks.spawn("admin connection", OnExit::Ignore, async move {
-                        let served = port.serve_connection(stream, &connection, handler);
+                        let served = port.serve_connection(stream, peer.ip(), &connection, handler);
                         if let Either::Left(Err(error)) = select(served, connection.told_to_end()).await {
                             port.refusal_log.log_connection(port.clock.now(), peer.ip(), &error);
                         }
@@ -92,10 +100,22 @@ impl AdminPort {
     async fn serve_connection<F: Future<Output = Response<Bytes>>>(
         &self,
         stream: BoxStream,
+        peer: IpAddr,
         connection: &Connection,
         handler: impl Fn(Request<Bytes>) -> F,
     ) -> io::Result<()> {
-        let (stream, certificate) = within_handshake_time(&self.clock, Box::pin(self.handshake(stream))).await?;
+        let mut client = Client::plain(peer);
+        let (mut stream, certificate) =
+            within_handshake_time(&self.clock, Box::pin(self.handshake(stream, &mut client))).await?;
+        if let Some(guest) = self.guest.get() {
+            let mut buffered = BufReader::new(stream);
+            let Ok(first_bytes) = self.clock.within(REQUEST_WAIT_MAX, buffered.fill_buf()).await else { return Ok(()) };
+            if first_bytes?.split(|byte| *byte == b' ').nth(1).is_some_and(|target| guest.wants(target)) {
+                guest.take(Box::new(buffered), client).await;
+                return Ok(());
+            }
+            stream = Box::new(buffered);
+        }
         let (arrived, answered) = (Notify::new(), Notify::new());
         let service = service_fn(|request| async {
             let Some(request) = self.read_request(request, certificate.as_ref()).await else {
@@ -125,13 +145,18 @@ impl AdminPort {
         Ok(())
     }
 
-    async fn handshake(&self, stream: BoxStream) -> io::Result<(BoxStream, Option<ClientCertificate>)> {
+    async fn handshake(
+        &self,
+        stream: BoxStream,
+        client: &mut Client,
+    ) -> io::Result<(BoxStream, Option<ClientCertificate>)> {
         let mut stream = BufReader::new(stream);
         if begins_with_tls(&mut stream).await? {
             let missing = || io::Error::other("the client asks for TLS, but admin-tls-certificate is not set");
             let accepted = self.tls.as_ref().ok_or_else(missing)?.accept(Box::new(stream)).await?;
+            *client = client.after_handshake(&accepted);
             Ok((accepted.stream, accepted.client_certificate))
-        } else if self.serves_public_page || self.listener.local_address()?.ip().is_loopback() {
+        } else if self.listener.local_address()?.ip().is_loopback() {
             Ok((Box::new(stream), None))
         } else {
             refuse_plain_http(stream).await
@@ -145,7 +170,7 @@ impl AdminPort {
         certificate: Option<&ClientCertificate>,
     ) -> Option<Request<Bytes>> {
         let (mut parts, body) = request.into_parts();
-        let body = if self.serves_public_page { Bytes::new() } else { read_body(body).await? };
+        let body = read_body(body).await?;
         if let Some(certificate) = certificate {
             parts.extensions.insert(ShownCertificate::check(certificate, &parts.headers));
         }
@@ -182,7 +207,7 @@ mod tests {
     use parking_lot::Mutex;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-    use super::{AdminPort, Bytes, Clock, HttpsAcceptor, REQUEST_BYTES_MAX, REQUEST_WAIT_MAX, read_body};
+    use super::{AdminPort, Bytes, REQUEST_BYTES_MAX, REQUEST_WAIT_MAX, read_body};
 
     struct OneConnection {
         address: SocketAddr,
@@ -201,18 +226,12 @@ mod tests {
         }
     }
 
-    type NewPort = fn(Clock, Arc<dyn Listener>, Option<HttpsAcceptor>) -> AdminPort;
-
-    async fn ask(context: &Context, address: &str, request: &[u8]) -> String {
-        ask_port(context, AdminPort::new, address, request).await
-    }
-
     /// Sends plain bytes to a port whose handler takes five minutes. Returns everything that comes back.
-    async fn ask_port(context: &Context, new_port: NewPort, address: &str, request: &[u8]) -> String {
+    async fn ask(context: &Context, address: &str, request: &[u8]) -> String {
         let (mut client, server) = duplex(1_000);
         let listener = OneConnection { address: address.parse().unwrap(), stream: Mutex::new(Some(Box::new(server))) };
         let clock = context.clock.clone();
-        let port = Arc::new(new_port(clock.clone(), Arc::new(listener), None));
+        let port = Arc::new(AdminPort::new(clock.clone(), Arc::new(listener), None));
         let served = port.serve(&context.tasks, move |_| {
             let clock = clock.clone();
             async move {
@@ -246,14 +265,6 @@ mod tests {
                 assert_eq!(ask(&context, "127.0.0.1:1", request.as_bytes()).await, "");
                 assert_eq!((context.clock.now() - began).as_secs(), REQUEST_WAIT_MAX.as_secs());
             }
-        });
-    }
-
-    #[test]
-    fn a_public_page_is_served_without_reading_the_body() {
-        sim::run(3, |context| async move {
-            let request = b"POST / HTTP/1.1\r\ncontent-length: 9\r\n\r\n{";
-            assert!(ask_port(&context, AdminPort::for_public_page, "10.0.0.1:1", request).await.ends_with("served"));
         });
     }
 

@@ -11,6 +11,7 @@ use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
 use cairn_model::admin::{Administrator, PATH_PREFIX};
+use cairn_runtime::boxed;
 use http::request::Parts;
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::BodyExt as _;
@@ -26,7 +27,7 @@ use crate::table::ROUTES;
 
 /// Clones are cheap.
 #[derive(Clone)]
-pub(crate) struct AdminRouter(Router);
+pub struct AdminRouter(Router);
 
 impl AdminRouter {
     pub(crate) fn new(pages: Pages, operations: Option<Operations>) -> Self {
@@ -39,7 +40,8 @@ impl AdminRouter {
         Self(ROUTES.iter().fold(router, |router, route| router.route_service(route.path, service(Some(route)))))
     }
 
-    pub(crate) async fn answer(self, request: Request<Bytes>) -> Response<Bytes> {
+    #[boxed]
+    pub async fn answer(self, request: Request<Bytes>) -> Response<Bytes> {
         let Ok(response) = self.0.oneshot(request.map(Body::from)).await;
         let (parts, body) = response.into_parts();
         Response::from_parts(parts, bytes_of(body).await)
@@ -90,8 +92,8 @@ impl Dispatcher {
     async fn require(&self, right: Right, parts: &Parts, body: &[u8]) -> Result<Option<Administrator>, AdminAnswer> {
         match (right, &self.operations) {
             (Right::Everybody, _) => Ok(None),
-            (Right::Administrator, Some(operations)) => operations.api.administrator(parts, body).await.map(Some),
-            (Right::Administrator, None) => require_operator(parts).map(|()| None),
+            (_, Some(operations)) => operations.api.administrator(right, parts, body).await.map(Some),
+            (_, None) => require_operator(parts).map(|()| None),
         }
     }
 

@@ -69,6 +69,20 @@ pub struct StatusPage {
     pub diverged_shards: Vec<u32>,
     /// The upgrade to a new release that is under way. `None` if there is none.
     pub upgrade: Option<UpgradeLine>,
+    /// How many more disks may fail, whichever they are, before a blob cannot be read. `None` while that is unknown,
+    /// and while blobs are below full redundancy. The metadata has its own bound: each shard needs a majority.
+    #[serde(default)]
+    pub disks_may_fail: Option<u8>,
+    /// Everything that an operator must act on, the most basic problem first.
+    #[serde(default)]
+    pub problems: Vec<ProblemLine>,
+}
+
+#[derive(Serialize, Deserialize, Debug)]
+pub struct ProblemLine {
+    /// The label `kind` of the metric `cairn_problems`.
+    pub kind: String,
+    pub text: String,
 }
 
 #[derive(Serialize, Deserialize, Default, Debug)]

@@ -24,18 +24,18 @@ routes! {
         GET "/health/cluster", Everybody, Page(pages::cluster);
         /// Returns the metrics in the text format of Prometheus.
         GET "/metrics", Everybody, Page(pages::metrics);
-        /// Shows all nodes, disks and shards.
-        GET "/admin/v1/status", Administrator, Page(pages::status, pages::ShowStatus => StatusPage);
+        /// Shows all nodes, disks and shards. With `?recent`, the page may be 4 seconds old.
+        GET "/admin/v1/status", Viewer, Page(pages::status, pages::ShowStatus => StatusPage);
         /// Shows the redundancy of the data and the progress of repairs.
-        GET "/admin/v1/heal", Administrator, Page(pages::heal, pages::ShowHealing => HealPage);
+        GET "/admin/v1/heal", Viewer, Page(pages::heal, pages::ShowHealing => HealPage);
     }
     "Accounts" {
         /// Creates an account and its first access key.
         POST "/admin/v1/account/create", Administrator, Perform(account::CreateAccount);
         /// Lists the accounts.
-        POST "/admin/v1/account/list", Administrator, Perform(account::ListAccounts);
+        POST "/admin/v1/account/list", Viewer, Perform(account::ListAccounts);
         /// Shows one account.
-        POST "/admin/v1/account/show", Administrator, Perform(account::ShowAccount);
+        POST "/admin/v1/account/show", Viewer, Perform(account::ShowAccount);
         /// Enables or disables an account, with its access keys and those of its users.
         POST "/admin/v1/account/set-state", Administrator, Perform(account::SetAccountState);
         /// Deletes an account that has no users and no buckets.
@@ -45,9 +45,9 @@ routes! {
         /// Creates a user without access keys or policies.
         POST "/admin/v1/user/create", Administrator, Perform(user::CreateUser);
         /// Lists the users of an account.
-        POST "/admin/v1/user/list", Administrator, Perform(user::ListUsers);
+        POST "/admin/v1/user/list", Viewer, Perform(user::ListUsers);
         /// Shows a user and the names of the attached policies.
-        POST "/admin/v1/user/show", Administrator, Perform(user::ShowUser);
+        POST "/admin/v1/user/show", Viewer, Perform(user::ShowUser);
         /// Deletes a user who has no access keys.
         POST "/admin/v1/user/delete", Administrator, Perform(user::DeleteUser);
     }
@@ -57,7 +57,7 @@ routes! {
         /// Stores a key pair that the caller has chosen.
         POST "/admin/v1/key/import", Administrator, Perform(key_import::ImportKey);
         /// Lists the access keys of a user or of an account.
-        POST "/admin/v1/key/list", Administrator, Perform(key::ListKeys);
+        POST "/admin/v1/key/list", Viewer, Perform(key::ListKeys);
         /// Enables or disables an access key.
         POST "/admin/v1/key/set-state", Administrator, Perform(key::SetKeyState);
         /// Deletes an access key.
@@ -67,9 +67,9 @@ routes! {
         /// Creates or replaces a policy.
         POST "/admin/v1/policy/create", Administrator, Perform(policy::CreatePolicy);
         /// Lists the policies of an account.
-        POST "/admin/v1/policy/list", Administrator, Perform(policy::ListPolicies);
+        POST "/admin/v1/policy/list", Viewer, Perform(policy::ListPolicies);
         /// Shows a policy with its document.
-        POST "/admin/v1/policy/show", Administrator, Perform(policy::ShowPolicy);
+        POST "/admin/v1/policy/show", Viewer, Perform(policy::ShowPolicy);
         /// Deletes a policy that nobody has.
         POST "/admin/v1/policy/delete", Administrator, Perform(policy::DeletePolicy);
         /// Attaches a policy to a user, group or role.
@@ -77,15 +77,15 @@ routes! {
         /// Detaches a policy from a user, group or role.
         POST "/admin/v1/policy/detach", Administrator, Perform(policy::DetachPolicy);
         /// Decides an imagined request, and names the deciding statement.
-        POST "/admin/v1/policy/explain", Administrator, Perform(explain::ExplainPolicy);
+        POST "/admin/v1/policy/explain", Viewer, Perform(explain::ExplainPolicy);
     }
     "Groups" {
         /// Creates a group without members or policies.
         POST "/admin/v1/group/create", Administrator, Perform(group::CreateGroup);
         /// Lists the groups of an account.
-        POST "/admin/v1/group/list", Administrator, Perform(group::ListGroups);
+        POST "/admin/v1/group/list", Viewer, Perform(group::ListGroups);
         /// Shows a group with its members.
-        POST "/admin/v1/group/show", Administrator, Perform(group::ShowGroup);
+        POST "/admin/v1/group/show", Viewer, Perform(group::ShowGroup);
         /// Adds a user to a group, or removes the user.
         POST "/admin/v1/group/set-member", Administrator, Perform(group::SetMembership);
         /// Deletes a group that has no members.
@@ -95,9 +95,11 @@ routes! {
         /// Creates a role, or replaces its trust policy.
         POST "/admin/v1/role/create", Administrator, Perform(role::CreateRole);
         /// Lists the roles of an account.
-        POST "/admin/v1/role/list", Administrator, Perform(role::ListRoles);
+        POST "/admin/v1/role/list", Viewer, Perform(role::ListRoles);
         /// Shows a role with its trust policy.
-        POST "/admin/v1/role/show", Administrator, Perform(role::ShowRole);
+        POST "/admin/v1/role/show", Viewer, Perform(role::ShowRole);
+        /// Lets the sessions of a role administer or view the cluster, or takes that away.
+        POST "/admin/v1/role/mark", Administrator, Perform(role::MarkRole);
         /// Ends all sessions of a role.
         POST "/admin/v1/role/revoke", Administrator, Perform(role::RevokeRole);
         /// Deletes a role, and ends its sessions.
@@ -107,9 +109,13 @@ routes! {
         /// Adds or changes an OIDC provider.
         POST "/admin/v1/provider/set", Administrator, Perform(provider::SetProvider);
         /// Lists the OIDC providers of an account.
-        POST "/admin/v1/provider/list", Administrator, Perform(provider::ListProviders);
+        POST "/admin/v1/provider/list", Viewer, Perform(provider::ListProviders);
         /// Deletes an OIDC provider.
         POST "/admin/v1/provider/delete", Administrator, Perform(provider::DeleteProvider);
+        /// Puts an OIDC provider on the console's sign-in page.
+        POST "/admin/v1/provider/set-console", Administrator, Perform(provider::SetConsoleProvider);
+        /// Takes an OIDC provider off the console's sign-in page.
+        POST "/admin/v1/provider/unset-console", Administrator, Perform(provider::UnsetConsoleProvider);
         /// Sets the LDAP directory.
         POST "/admin/v1/ldap/set", Administrator, Perform(ldap::SetLdap);
         /// Shows the directory's settings and the attached policies.
@@ -127,9 +133,9 @@ routes! {
         /// Creates a KMS key.
         POST "/admin/v1/kms/create", Administrator, Perform(kms::CreateKmsKey);
         /// Lists the KMS keys of an account.
-        POST "/admin/v1/kms/list", Administrator, Perform(kms::ListKmsKeys);
+        POST "/admin/v1/kms/list", Viewer, Perform(kms::ListKmsKeys);
         /// Shows one KMS key.
-        POST "/admin/v1/kms/show", Administrator, Perform(kms::ShowKmsKey);
+        POST "/admin/v1/kms/show", Viewer, Perform(kms::ShowKmsKey);
         /// Enables or disables a KMS key.
         POST "/admin/v1/kms/set-state", Administrator, Perform(kms::SetKmsKeyState);
         /// Adds a new version to a KMS key.
@@ -161,7 +167,7 @@ routes! {
         /// Sends a test event to a target.
         POST "/admin/v1/target/test", Administrator, Perform(target::TestTarget);
         /// Shows the events that wait, are refused or are lost.
-        POST "/admin/v1/target/status", Administrator, Perform(backlog::ShowBacklogs);
+        POST "/admin/v1/target/status", Viewer, Perform(backlog::ShowBacklogs);
         /// Drops an event that its target refuses.
         POST "/admin/v1/target/skip", Administrator, Perform(backlog::SkipEvent);
         /// Removes a target.
@@ -185,7 +191,7 @@ routes! {
         /// Makes a host name lead to a bucket.
         POST "/admin/v1/domain/add", Administrator, Perform(domain::AddDomain);
         /// Lists the domains.
-        POST "/admin/v1/domain/list", Administrator, Perform(domain::ListDomains);
+        POST "/admin/v1/domain/list", Viewer, Perform(domain::ListDomains);
         /// Removes a domain.
         POST "/admin/v1/domain/remove", Administrator, Perform(domain::RemoveDomain);
     }
@@ -195,7 +201,7 @@ routes! {
         /// Removes bounds of a bucket or an account.
         POST "/admin/v1/quota/unset", Administrator, Perform(quota::UnsetQuota);
         /// Shows the quota of a bucket or an account, and its use.
-        POST "/admin/v1/quota/show", Administrator, Perform(quota::ShowQuota);
+        POST "/admin/v1/quota/show", Viewer, Perform(quota::ShowQuota);
     }
     "Storage classes" {
         /// Maps a storage class to a pool or a tier.
@@ -203,17 +209,17 @@ routes! {
         /// Removes the settings of a storage class.
         POST "/admin/v1/class/unset", Administrator, Perform(class::UnsetClass);
         /// Lists the storage classes with their mappings and bytes.
-        POST "/admin/v1/class/list", Administrator, Perform(class::ListClasses);
+        POST "/admin/v1/class/list", Viewer, Perform(class::ListClasses);
     }
     "Rate limits and usage" {
         /// Sets or removes an account's limits of requests and bytes per second.
         POST "/admin/v1/limit/set", Administrator, Perform(limit::SetLimit);
         /// Shows the rate limits of one account or of all.
-        POST "/admin/v1/limit/show", Administrator, Perform(limit::ShowLimits);
+        POST "/admin/v1/limit/show", Viewer, Perform(limit::ShowLimits);
         /// Lists the recorded usage by hour, account and bucket.
-        POST "/admin/v1/usage/list", Administrator, Perform(metering::ListUsage);
+        POST "/admin/v1/usage/list", Viewer, Perform(metering::ListUsage);
         /// Lists the present storage of each bucket.
-        POST "/admin/v1/usage/storage", Administrator, Perform(metering::ListStorage);
+        POST "/admin/v1/usage/storage", Viewer, Perform(metering::ListStorage);
     }
     "Nodes" {
         /// Announces a maintenance window for a node.
@@ -247,7 +253,7 @@ routes! {
     }
     "Background jobs" {
         /// Lists the background jobs and their state.
-        POST "/admin/v1/job/list", Administrator, Procedure(procedures::ListJobs);
+        POST "/admin/v1/job/list", Viewer, Procedure(procedures::ListJobs);
         /// Asks for a pass of a job now.
         POST "/admin/v1/job/run", Administrator, Procedure(procedures::RunJob);
         /// Stops a job until it is resumed.
@@ -303,7 +309,7 @@ routes! {
         /// Allows another region to set up replication with a bucket of this cluster.
         POST "/admin/v1/replication/accept", Administrator, Perform(replication::AcceptReplication);
         /// Shows the state and the lag of each route.
-        POST "/admin/v1/replication/status", Administrator, Perform(replication::ShowReplication);
+        POST "/admin/v1/replication/status", Viewer, Perform(replication::ShowReplication);
         /// Pauses, resumes, resyncs or disables routes.
         POST "/admin/v1/replication/change", Administrator, Perform(replication::ChangeReplication);
         /// Lists the changes that the replicator has set aside.

@@ -35,6 +35,9 @@ pub(crate) struct ProcessEntry {
     /// For other roles, it is the address for requests from other nodes.
     pub address: String,
     pub admin_address: String,
+    /// Only a gateway has one, unless its configuration sets `console-listen`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub console_address: Option<String>,
     pub pid: Option<u32>,
     /// Start time of the process in ticks since boot. The system may give the same process id to another process later;
     /// the start time tells the two processes apart.

@@ -153,6 +153,7 @@ fn entry(
     Ok(ProcessEntry {
         address: if role == "replicator" { admin_address.clone() } else { new_address()? },
         admin_address,
+        console_address: None,
         pid: None,
         started: None,
         data,

@@ -66,6 +66,20 @@ pub(super) fn bind(entry: &ProcessEntry, address: &str) -> Result<TcpListener> {
         .with_context(|| format!("{} cannot listen on {address}: stop the program that uses this port", entry.name))
 }
 
+/// Binds the last port of a gateway's console, or else any free one, and notes the address in the entry.
+pub(super) fn bind_console(entry: &mut ProcessEntry) -> Result<Option<TcpListener>> {
+    let last = entry.console_address.take();
+    let config = std::fs::read_to_string(&entry.config).unwrap_or_default();
+    if entry.role != "gateway" || config.lines().any(|line| line.trim_start().starts_with("console-listen")) {
+        return Ok(None);
+    }
+    let listener =
+        last.as_deref().into_iter().chain(["127.0.0.1:0"]).find_map(|address| TcpListener::bind(address).ok());
+    let listener = listener.context("no port is free on 127.0.0.1")?;
+    entry.console_address = Some(listener.local_addr().context("cannot read the address of a listener")?.to_string());
+    Ok(Some(listener))
+}
+
 fn bind_random(entropy: &Entropy) -> Result<TcpListener> {
     let listener = (0..PORT_ATTEMPTS_MAX).find_map(|_| TcpListener::bind(("127.0.0.1", draw(entropy))).ok());
     listener.context("no port between 15000 and 32000 is free on 127.0.0.1")

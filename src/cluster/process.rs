@@ -33,7 +33,8 @@ pub(crate) enum Lifetime {
 
 /// Starts the process of an entry. Its output goes to its log file. The process inherits `listeners`, and this process
 /// closes them.
-pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime, listeners: Vec<TcpListener>) -> Result<Child> {
+pub(crate) fn spawn(entry: &mut ProcessEntry, lifetime: Lifetime, mut listeners: Vec<TcpListener>) -> Result<Child> {
+    listeners.extend(super::ports::bind_console(entry)?);
     // No other child gets these sockets, because only one thread starts processes.
     let mut numbers = Vec::new();
     for listener in &listeners {
@@ -50,6 +51,8 @@ pub(crate) fn spawn(entry: &ProcessEntry, lifetime: Lifetime, listeners: Vec<Tcp
         // Do not pass on the `CAIRN_` variables: each child has its own configuration file.
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with("CAIRN_")))
+        // After a rollback, the earlier release would refuse this key in the file.
+        .envs(entry.console_address.as_ref().map(|address| ("CAIRN_CONSOLE_LISTEN", address)))
         .envs((lifetime == Lifetime::Supervised).then_some((SUPERVISED, "1")))
         .envs((!numbers.is_empty()).then(|| (LISTENERS, numbers.join(","))))
         // A supervised child watches its standard input, a pipe to which the parent never writes. The pipe closes when

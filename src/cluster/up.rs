@@ -188,6 +188,9 @@ impl Supervisor<'_> {
 
     fn announce(&self) {
         println!("S3 is served at {}", self.file.endpoints.join(" and "));
+        if let Some(address) = self.file.processes.iter().find_map(|entry| entry.console_address.as_ref()) {
+            println!("the console is at http://{address}");
+        }
         println!("the root key pair is in {}", self.file.root_credentials_file.display());
         println!("the operator's certificate is in {}", self.file.operator_certificates.display());
         println!("the processes are listed in {}", ClusterFile::path(self.directory).display());
@@ -268,6 +271,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let entry = |name: &str| ProcessEntry {
+            console_address: None,
             name: name.to_owned(),
             role: "storage".to_owned(),
             address: String::new(),

@@ -187,6 +187,17 @@ const KEYS: &[Key] = &[
             "whether requests may name the bucket in the host (BUCKET.DOMAIN); needs `domain`",
         ),
     ),
+    one(
+        "console-listen",
+        S3,
+        "address:port or off",
+        "where the console is served, with the TLS of the S3 port; by default port 9001 of the S3 address",
+    ),
+    with_default(
+        "false",
+        one("insecure-console", S3, "true or false", "whether people on other machines may sign in without TLS"),
+    ),
+    one("public-url", S3, "URL", "the S3 endpoint as clients reach it, for share links and new keys in the console"),
     one("website-listen", S3, "address:port", "where buckets are served as websites, with the TLS of the S3 port"),
     may_be_empty(many("website-domain", S3, "host names", "domain of websites: BUCKET.DOMAIN shows the bucket's site")),
     with_default(

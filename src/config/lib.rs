@@ -5,6 +5,7 @@
 //! reported at once.
 
 mod budget;
+mod console;
 mod fixed_limits;
 mod key;
 mod keys;
@@ -15,6 +16,7 @@ mod value;
 mod warnings;
 
 pub use budget::{MemoryBudget, Part};
+pub use console::{ConsoleListen, ConsoleSettings, PublicUrl};
 pub use key::Role;
 pub use keys::{keys_of, reference};
 pub use print::print;

@@ -23,6 +23,7 @@ use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
 use super::budget::{self, MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
+use super::console::{ConsoleListen, ConsoleSettings, PublicUrl};
 use super::key::Role;
 use super::resolve::{Faults, Resolved, Source, list};
 use super::value;
@@ -58,6 +59,7 @@ pub struct S3Settings {
     /// The address of the website port; `None` leaves the port closed.
     pub website_listen: Option<SocketAddr>,
     pub website_domains: Vec<String>,
+    pub console: ConsoleSettings,
     pub path_style: bool,
     pub virtual_style: bool,
     /// Whether the `Authorization` header may use signature version 2. Presigned URLs may use it regardless.
@@ -410,6 +412,7 @@ impl<'a> Reader<'a> {
             .and_then(|text| self.faults.ok_or_add("website-listen", value::address(text)));
         let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
         let access_log_buffer_bytes = self.required("access-log-buffer-size", |text| value::size(text, MIB, GIB));
+        let console = self.console(listen);
         Some(S3Settings {
             certificates: self.certificate_files("tls"),
             outbound_allow: self.outbound_allow(),
@@ -418,6 +421,7 @@ impl<'a> Reader<'a> {
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,
             listen: listen?,
             domains: self.resolved.list("domain").iter().map(|domain| domain.to_lowercase()).collect(),
+            console: console?,
             website_listen,
             website_domains: self.resolved.list("website-domain").to_vec(),
             path_style: path_style?,
@@ -432,6 +436,22 @@ impl<'a> Reader<'a> {
             collector: collector?,
             connections_max: usize::try_from(connections_max?).unwrap_or(usize::MAX),
             stop_delay: stop_delay?,
+        })
+    }
+
+    fn console(&mut self, s3: Option<SocketAddr>) -> Option<ConsoleSettings> {
+        let listen = match self.resolved.one("console-listen") {
+            Some(text) => self.faults.ok_or_add("console-listen", ConsoleListen::parse(text)),
+            None => s3.map(ConsoleListen::beside),
+        };
+        let public_url = self
+            .resolved
+            .one("public-url")
+            .and_then(|text| self.faults.ok_or_add("public-url", PublicUrl::parse(text)));
+        Some(ConsoleSettings {
+            is_insecure: self.required("insecure-console", value::boolean)?,
+            listen: listen?,
+            public_url,
         })
     }
 

@@ -9,7 +9,7 @@ use cairn_bucket_logs::BucketLogs;
 use cairn_events::{ReadQueues, Watches};
 use cairn_http_server::RefusalLog;
 use cairn_http_server::connections::{Connection, Connections};
-use cairn_http_server::entrance::{Accepted, Entered, Traffic};
+use cairn_http_server::entrance::{Accepted, Client, Entered, Traffic};
 use cairn_http_server::http1::{EitherBody, Guarded, serve_connection};
 use cairn_http_server::limits::ACCEPT_PAUSE;
 use cairn_iam::Iam;
@@ -27,14 +27,15 @@ use cairn_runtime::select::{Either, Either3, select, select3};
 use cairn_runtime::{Context, OnExit, boxed};
 use cairn_s3::auth::SigningKeyCache;
 use futures::FutureExt;
-use futures::future::{OptionFuture, join};
+use futures::future::Either::{Left, Right};
+use futures::future::join_all;
 use http::Request;
 use hyper::body::Incoming;
 
 use crate::archive_memory::ArchiveMemory;
 use crate::leaving::Leaving;
 use crate::metrics::Metrics;
-use crate::pipeline::{HttpDate, MinioPages, answer, answer_visitor};
+use crate::pipeline::{ConsoleConnection, ConsolePort, HttpDate, MinioPages, answer, answer_console, answer_visitor};
 use crate::renames::Renames;
 use crate::request::{AnswerMemory, DocumentMemory, RequestIdSource};
 use crate::select_memory::SelectMemory;
@@ -66,10 +67,12 @@ struct Core {
     leaving: Leaving,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Port {
+/// The service of a listener.
+#[derive(Clone)]
+pub enum Port {
     S3,
     Website,
+    Console(Arc<dyn ConsolePort>),
 }
 
 impl Gateway {
@@ -111,19 +114,31 @@ impl Gateway {
     /// If the call is dropped, accepted connections go on in their own tasks.
     #[boxed]
     pub async fn serve(&self, listener: Arc<dyn Listener>) {
-        self.serve_with_websites(listener, None).await;
+        self.serve_ports(vec![(Port::S3, listener)]).await;
     }
 
-    /// Works like [`Gateway::serve`], and serves buckets as websites on `websites`. Both ports share the limit of
-    /// connections.
+    /// Works like [`Gateway::serve`], with several ports. They share the limit of connections.
     #[boxed]
-    pub async fn serve_with_websites(&self, s3: Arc<dyn Listener>, websites: Option<Arc<dyn Listener>>) {
-        let websites = OptionFuture::from(websites.map(|listener| self.accept_until_stop(listener, Port::Website)));
+    pub async fn serve_ports(&self, ports: Vec<(Port, Arc<dyn Listener>)>) {
+        let mut accepting = Vec::new();
+        for (port, listener) in ports {
+            accepting.push(self.accept_until_stop(listener, port));
+        }
         // The listeners are closed before the wait for the open connections. Otherwise new clients would hang in their
         // queues meanwhile.
-        join(self.accept_until_stop(s3, Port::S3), websites).await;
+        join_all(accepting).await;
         self.stop(Duration::ZERO);
         self.finish().await;
+    }
+
+    /// Serves a connection that another listener has accepted, in a task of its own. Waits only for room.
+    #[boxed]
+    pub async fn adopt(&self, stream: BoxStream, client: Client, port: Port) {
+        let (gateway, connection) = (self.clone(), self.0.connections.open().await);
+        self.context().tasks.spawn("s3 connection", OnExit::Ignore, async move {
+            let entered = Entered { stream, client, traffic: Traffic::S3 };
+            gateway.serve_entered(entered, client.address, &connection, &port).await;
+        });
     }
 
     /// Ends every [`Gateway::serve`] after the running requests have been answered. New connections are still
@@ -164,7 +179,7 @@ impl Gateway {
                     tasks.spawn(
                         "s3 connection",
                         OnExit::Ignore,
-                        self.clone().serve_peer(stream, peer.ip(), connection, port),
+                        self.clone().serve_peer(stream, peer.ip(), connection, port.clone()),
                     );
                 }
                 Either3::Third(Err(error)) => {
@@ -179,41 +194,55 @@ impl Gateway {
     /// answers the requests.
     async fn serve_peer(self, stream: BoxStream, peer: IpAddr, connection: Connection, port: Port) {
         let (clock, entrance, leaving) = (&self.context().clock, &self.0.settings.entrance, &self.0.leaving);
-        let stopped = || select(leaving.until_connection_may_close(&connection), connection.told_to_end());
+        let stopped = select(leaving.until_connection_may_close(&connection), connection.told_to_end());
         let accepted = Accepted { stream, peer, idle_timeout: self.0.settings.limits.idle_timeout };
         // An async block, so that only the connection of another region makes the call.
         let link_acceptor = async {
             match port {
                 Port::S3 => self.other_regions().acceptor().await,
-                Port::Website => Err(std::io::Error::other("regions call the S3 port, not the website port")),
+                Port::Website | Port::Console(_) => Err(std::io::Error::other("regions call only the S3 port")),
             }
         };
         // Boxed, so that an open connection does not keep the memory of its handshake.
         let entering = Box::pin(entrance.enter(clock, accepted, link_acceptor));
-        let Entered { stream, client, traffic } = match select(entering, stopped()).await {
+        let entered = match select(entering, stopped).await {
             Either::Left(Ok(entered)) => entered,
             Either::Left(Err(error)) => return self.0.refusal_log.log_connection(clock.now(), peer, &error),
             Either::Right(_) => return,
         };
+        self.serve_entered(entered, peer.to_canonical(), &connection, &port).await;
+    }
+
+    async fn serve_entered(&self, entered: Entered, peer: IpAddr, connection: &Connection, port: &Port) {
+        let (clock, entrance, leaving) = (&self.context().clock, &self.0.settings.entrance, &self.0.leaving);
+        let stopped = select(leaving.until_connection_may_close(connection), connection.told_to_end());
+        let Entered { stream, client, traffic } = entered;
         let handler = |state, mut request: Request<Incoming>| {
             let busy = connection.begin_request();
             let client = entrance.proxies.client_of(client, request.headers());
-            let answered = if port == Port::S3 && (traffic == Traffic::Link || is_call(&request)) {
-                let answered = self.other_regions().answer_call(state, client, traffic, request);
-                answered.map(|response| response.map(EitherBody::Left)).left_future()
-            } else {
+            let is_region = matches!(port, Port::S3) && (traffic == Traffic::Link || is_call(&request));
+            if !is_region {
                 request.extensions_mut().insert(busy.unauthenticated_sender());
-                let answered = match port {
-                    Port::S3 => answer(self.clone(), state, client, request).left_future(),
-                    // Boxed, so that the futures of S3 requests keep their size.
-                    Port::Website => answer_visitor(self.clone(), state, client, request).boxed().right_future(),
-                };
-                answered.map(|response| response.map(EitherBody::Right)).right_future()
+            }
+            // The rare futures are boxed, so that those of S3 requests keep their size.
+            let answered = match port {
+                Port::S3 if is_region => Left(self.other_regions().answer_call(state, client, traffic, request)),
+                Port::S3 => Right(Left(answer(self.clone(), state, client, request))),
+                Port::Website => Right(Right(answer_visitor(self.clone(), state, client, request).boxed())),
+                Port::Console(console) => {
+                    let is_local = peer.is_loopback() && !entrance.proxies.sends_proxy_header(peer);
+                    let connection = ConsoleConnection { console: Arc::clone(console), state, is_local };
+                    Left(answer_console(self.clone(), connection, client, request).boxed())
+                }
+            };
+            let answered = match answered {
+                Left(other) => Left(other.map(|response| response.map(EitherBody::Left))),
+                Right(reported) => Right(reported.map(|response| response.map(EitherBody::Right))),
             };
             answered.map(|response| leaving.mark_last(response).map(|body| Guarded::new(body, busy)))
         };
         let limits = self.0.settings.limits.of_connection();
-        serve_connection(clock.clone(), limits, stream, stopped().map(drop), handler).await;
+        serve_connection(clock.clone(), limits, stream, stopped.map(drop), handler).await;
     }
 
     async fn finish(&self) {

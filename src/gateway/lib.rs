@@ -48,6 +48,6 @@ mod settings;
 mod steps;
 
 pub use access_log::AccessLog;
-pub use gateway::Gateway;
-pub use pipeline::{MinioPage, MinioPages};
+pub use gateway::{Gateway, Port};
+pub use pipeline::{ConsolePort, MinioPage, MinioPages, Visit};
 pub use settings::{ClientLimits, GatewaySettings, GatewaySettingsError};

@@ -33,7 +33,9 @@ use cairn_s3::S3Error;
 use cairn_s3::operation::{QueryApi, QueryOutput};
 
 pub use call::QueryCall;
-pub use parameters::Parameters;
+pub use oidc::{CodeFlow, ConsoleClient, Redeemed};
+pub use parameters::{Parameters, form_of, pairs};
+pub use sts::session_name_of;
 
 /// Answers the calls about identities that arrive at the S3 port of one gateway.
 pub struct Iam {

@@ -83,3 +83,9 @@ pub const PROVIDERS_KEPT_MAX: usize = 512;
 
 /// Longest body of one of MinIO's admin calls. The largest policy fits.
 pub const MINIO_BODY_BYTES_MAX: usize = 128 * KIB as usize;
+
+/// Providers on the console's sign-in page, and roles that a sign-in at one of them tries.
+pub const CONSOLE_CLIENTS_MAX: u32 = 10;
+pub const CONSOLE_ROLES_MAX: usize = 10;
+/// The time that a person has for the provider's own sign-in page.
+pub const CODE_FLOW_MAX: Duration = Duration::from_secs(15 * 60);

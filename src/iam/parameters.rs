@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use cairn_model::admin::AdminError;
 use cairn_s3::address::form_decode;
+use cairn_s3::auth::uri_encode;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use crate::limits::PARAMETERS_MAX;
@@ -88,8 +89,15 @@ impl Parameters {
     }
 }
 
+/// Encodes pairs as a query or form.
+pub fn form_of(pairs: &[(&str, &str)]) -> String {
+    let encode =
+        |(name, value): &(&str, &str)| format!("{}={}", uri_encode(name.as_bytes()), uri_encode(value.as_bytes()));
+    pairs.iter().map(encode).collect::<Vec<_>>().join("&")
+}
+
 /// Decodes the pairs of a query or form. A malformed pair is `None`.
-pub(crate) fn pairs(text: &str) -> impl Iterator<Item = Option<(String, String)>> {
+pub fn pairs(text: &str) -> impl Iterator<Item = Option<(String, String)>> {
     let decode = |text| String::from_utf8(form_decode(text).ok()?.into_owned()).ok();
     text.split('&').filter(|pair| !pair.is_empty()).map(move |pair| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));

@@ -155,11 +155,12 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let local = (registered.node, disks.storage() as _);
     let services = fragment_services(&process, Some(local), cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
     disks.start(Arc::clone(&services));
+    let console_url = listeners.console.as_ref().map(|console| console.url.clone());
     let stop_edge = start_edge(&process, edge, services, listeners).await?;
     let finish_after = config.finish_upgrade_after;
     let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after };
     upgrade::watch(&context, &process.platform, &members.client, server);
-    announce(&config, &cluster, &readable);
+    announce(&config, &cluster, &readable, console_url.as_deref());
     let completing = context.tasks.child();
     completing.spawn("metadata members", OnExit::Ignore, member_changes::run(members, Arc::clone(&disks)));
     Ok(Box::pin(async move {
@@ -335,11 +336,14 @@ async fn warn_of_ignored(
 }
 
 /// Prints how to use the server.
-fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf]) {
+fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf], console_url: Option<&str>) {
     let scheme = |certificates: &[_]| if certificates.is_empty() { "http" } else { "https" };
     let endpoint = format!("{}://{}", scheme(&config.s3.certificates), config.s3.listen);
     let admin = format!("{}://{}", scheme(&config.common.admin_certificates), config.common.admin_listen);
     println!("S3 is served at {endpoint}, the admin API at {admin}");
+    if let Some(url) = console_url {
+        println!("the console is at {url}");
+    }
     let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| files::exists(file));
     match file {
         Some(file) => {

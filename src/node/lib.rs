@@ -2,6 +2,7 @@
 //! builds its components; `cairn-process` runs and stops them.
 
 mod catch_up;
+mod console_port;
 mod descriptors;
 mod directory_use;
 mod disk_orders;

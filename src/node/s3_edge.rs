@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use cairn_admin_listener::backup_file::BackupEncoder;
-use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, MetadataPlace, Operations, ProcessParts};
+use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, AdminRouter, MetadataPlace, Operations, ProcessParts};
 use cairn_config::{Common, DataPathSettings, S3Settings};
+use cairn_console::Console;
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
 use cairn_events::TargetOutlets;
-use cairn_gateway::{Gateway, GatewaySettings};
+use cairn_gateway::{Gateway, GatewaySettings, Port};
 use cairn_http_server::entrance::Entrance;
 use cairn_jobs::{Job, Overview, Runner, Seat};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
@@ -33,6 +34,7 @@ use cairn_telemetry::access_log::BufferedLog;
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
+use super::console_port::ConsoleListener;
 use super::disk_orders::OrderSender;
 use super::jobs::{gateway_jobs, replicator_jobs};
 use super::local_disks::LocalDisks;
@@ -122,6 +124,7 @@ pub(super) struct Listeners {
     entrance: Entrance,
     access_log: Option<Arc<BufferedLog>>,
     pub(super) admin: Arc<AdminPort>,
+    pub(super) console: Option<ConsoleListener>,
 }
 
 impl Listeners {
@@ -148,7 +151,27 @@ impl Listeners {
                 .transpose()
                 .context("access-log: cannot open the file")?,
             admin: AdminListener::bind(context, common, process.credentials()).await?,
+            console: ConsoleListener::bind(context, common, settings).await?,
         })
+    }
+
+    /// Builds the console, and returns the ports that the gateway serves.
+    fn into_ports(
+        self,
+        gateway: &Gateway,
+        admin: AdminRouter,
+        settings: &S3Settings,
+    ) -> Vec<(Port, Arc<dyn Listener>)> {
+        let mut ports = vec![(Port::S3, self.s3)];
+        ports.extend(self.website.map(|listener| (Port::Website, listener)));
+        if let Some(ConsoleListener { own, .. }) = self.console {
+            let console = Console::new(gateway.clone(), admin, settings.clone());
+            match own {
+                Some(listener) => ports.push((Port::Console(Arc::new(console)), listener)),
+                None => self.admin.share_with(console),
+            }
+        }
+        ports
     }
 }
 
@@ -167,7 +190,7 @@ pub(super) async fn start_edge(
     let orders = edge.order_sender(process, &status);
 
     let settings = gateway_settings(&edge.region, &edge.settings)?
-        .with_entrance(listeners.entrance)
+        .with_entrance(listeners.entrance.clone())
         .with_access_log(listeners.access_log.clone().map(|log| log as _));
     let model_settings = edge.model_settings(listeners.s3.local_address()?);
     let components =
@@ -198,22 +221,22 @@ pub(super) async fn start_edge(
     let operations = Some(Operations { api: AdminApi::new(model, gateway.signature_rules(), Arc::new(orders)), parts });
     process.readiness.set_node(edge.node);
     process.readiness.depend_on(edge.client.clone());
-    AdminListener { readiness: process.readiness.clone(), status, operations }.start(context, listeners.admin);
+    let admin = AdminListener { readiness: process.readiness.clone(), status, operations };
+    let admin = admin.start(context, Arc::clone(&listeners.admin));
     for work in &process.before_serving {
         work.run(context, &gateway, &edge.settings.certificates).await?;
     }
 
-    let serving = gateway.clone();
-    let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move {
-        serving.serve_with_websites(listeners.s3, listeners.website).await
-    });
+    let (serving, access_log) = (gateway.clone(), listeners.access_log.clone());
+    let ports = listeners.into_ports(&gateway, admin, &edge.settings);
+    let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve_ports(ports).await });
     let context = context.clone();
     Ok(Box::pin(async move {
         gateway.stop(edge.settings.stop_delay);
         if served.await.is_err() {
             tracing::warn!("the S3 listener ended before all requests were finished");
         }
-        if let Some(log) = listeners.access_log {
+        if let Some(log) = access_log {
             close_access_log(&context, &log).await;
         }
         if let Some(stop) = stop_replicator {

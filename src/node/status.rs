@@ -5,7 +5,7 @@ mod lines;
 mod needed_voter;
 mod verdict;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundan
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
-use cairn_types::{DiskId, NodeId, ShardId};
+use cairn_types::{DiskId, GroupId, NodeId, ShardId};
 
 use self::lines::Responses;
 use super::process::Process;
@@ -127,6 +127,17 @@ impl ClusterStatus {
         self.client.health(self.context.clock.now() + SUMMARY_WAIT_MAX).await.ok()
     }
 
+    /// Returns the placement groups that hold blobs or take new ones.
+    async fn live_groups(&self, deadline: Instant) -> Option<BTreeSet<GroupId>> {
+        let (_, map) = self.client.cluster_map(deadline).await.ok()??;
+        // The counts cost a query to each shard, and matter only for groups that take no new blobs.
+        let open = map.live_groups(&[]);
+        if open.len() == map.groups.len() {
+            return Some(open);
+        }
+        Some(map.live_groups(&self.client.all_group_counts(deadline).await.ok()?))
+    }
+
     /// Returns two counts: the versions and parts that lack a fragment, and the rows of the garbage table. A count is
     /// `None` if a shard does not answer.
     async fn counts(&self, deadline: Instant) -> (Option<u64>, Option<u64>) {
@@ -193,21 +204,27 @@ impl StatusSource for ClusterStatus {
     async fn status(&self) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
-        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs) = futures::join!(
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs, live) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
             self.client.format(ShardId::ROOT, deadline),
             self.client.cluster_map(deadline),
             self.counts(deadline),
             self.summary(),
-            self.jobs(deadline)
+            self.jobs(deadline),
+            self.live_groups(deadline)
         );
         let disks = lines::disks(&members, &responses);
         // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
         let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
         let degraded_blobs = summary.as_ref().and_then(endangered_blobs).filter(|blobs| *blobs > 0 || is_map_trusted);
         let map = map.ok().flatten().map(|(_, map)| map);
+        let is_whole = degraded_blobs == Some(0) && degraded_versions == Some(0);
+        let proven = map.as_ref().zip(live).filter(|_| is_whole);
         StatusPage {
+            disks_may_fail: proven.and_then(|(map, live)| lines::disks_may_fail(map, &live, &responses)),
+            // The admin listener derives them from the other fields.
+            problems: Vec::new(),
             cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
             unfinished_restore: cluster
                 .as_ref()

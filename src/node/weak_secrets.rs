@@ -11,7 +11,7 @@ use cairn_directories::credentials::RootPair;
 /// a warning instead.
 pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
     let Some(weakness) = pair.weakness() else { return Ok(()) };
-    for listen in [config.s3.listen, config.common.admin_listen] {
+    for listen in [config.s3.listen, config.common.admin_listen].into_iter().chain(config.s3.console.listen.address()) {
         let addresses = addresses_behind(listen.ip().to_canonical())
             .with_context(|| format!("root-secret-key: {weakness}, and the addresses of this machine are unknown"))?;
         if let Some(public) = addresses.into_iter().find(|address| !is_private(*address)) {

@@ -15,7 +15,7 @@ from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
 from harness.identity import Tenant
 from harness.images import Podman, obstacle_to_containers
-from harness.parts import Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
+from harness.parts import CONSOLE, Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
 from harness.processes import Daemon, cairn_binary
 from harness.regions import two_regions
 from harness.steady_load import COUNTS_PREFIX
@@ -93,6 +93,8 @@ def pytest_collection_modifyitems(config, items):
     Then sorts tests into stages: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by
     the kind of store that they run against (a server or a cluster), so that each store starts only a few times."""
     check_tables_of_parts(config, items)
+    # The console's code is the same in a cluster. Its tests of several gateways start their own.
+    items[:] = [item for item in items if not (item.path.is_relative_to(CONSOLE) and kind_of(item) == "cluster")]
     select_parts(config, items)
     skips = tomllib.loads((HERE.parent / "skips.toml").read_text())
     still_open = tomllib.loads((HERE.parent / "open.toml").read_text()).get("open", [])
@@ -333,3 +335,36 @@ def small_device(tmp_path):
         pytest.skip("this machine does not allow mounting a file as a device")
     yield mounted
     subprocess.run(["umount", mounted], check=True)
+
+
+@pytest.fixture(scope="module")
+def driven_browser():
+    # Playwright is slow to import, and few tests need it.
+    from harness.console import chromium
+
+    with chromium() as running:
+        yield running
+
+
+@pytest.fixture
+def visit(driven_browser):
+    """Returns a function that opens a view of a store's console, in a new profile. It signs in with the key pair of
+    `who`, by default the administrator's; `False` stays at the sign-in."""
+    from harness.console import Console
+
+    opened = []
+
+    def open_console(store, view="", who=None, url=None, **options):
+        opened.append(console := Console(driven_browser, url or store.console_url, **options))
+        console.open(view)
+        if who is not False:
+            console.sign_in(who or store)
+        return console
+
+    yield open_console
+    for console in opened:
+        # pytest shows this only after a failure.
+        if not console.page.is_closed():
+            print(console.page.url, console.page.evaluate("document.documentElement.innerText ?? ''")[-3_000:])
+        console.context.close()
+    assert [error for console in opened for error in console.errors] == []

@@ -1,7 +1,11 @@
 //! The commands of `cairn admin provider`.
 
 use anyhow::Result;
-use cairn_admin::provider::{DeleteProvider, ListProviders, ProviderInfo, SetProvider};
+use cairn_admin::key::ShownSecret;
+use cairn_admin::provider::{
+    DeleteProvider, ListProviders, ProviderInfo, SetConsoleProvider, SetProvider, UnsetConsoleProvider,
+};
+use cairn_s3::auth::SecretKey;
 use cairn_text::output::{OutputFormat, fields};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
@@ -17,16 +21,32 @@ pub(super) fn command() -> Command {
         option("authority", "FILE", "PEM file of the provider's certificate authority; '' for those of the system"),
         option("default-role", "ROLE", "role for sign-ins that name none; '' removes it"),
     ]);
+    let set_console = api("set-console", "Puts a provider on the console's sign-in page").args([
+        url.clone(),
+        option("client-id", "ID", "the console's client id at the provider").required(true),
+        option("client-secret-file", "FILE", "file with the client's secret, if it has one; - reads standard input"),
+        option("role", "ROLE", "repeat it for several: a person gets the first role that trusts the person's token")
+            .action(ArgAction::Append)
+            .required(true),
+        option("label", "TEXT", "the provider's name on the page"),
+    ]);
     Command::new("provider")
         .about("Manages the OpenID Connect providers whose tokens can assume an account's roles")
         .subcommand_required(true)
         .subcommand(set)
+        .subcommand(set_console)
+        .subcommand(api_command("unset-console", "Takes a provider off the console's sign-in page").arg(url.clone()))
         .subcommand(api("list", "Lists the providers of an account"))
         .subcommand(api("delete", "Deletes a provider. `cairn admin role revoke` ends its sessions").arg(url))
 }
 
 pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, matches: &ArgMatches) -> Result<()> {
-    let (account, url) = (account(matches)?, || required(matches, "url").to_owned());
+    let url = || required(matches, "url").to_owned();
+    if verb == "unset-console" {
+        let text = format!("provider '{}' is off the sign-in page\n", url());
+        return output.print(&client.call(&UnsetConsoleProvider { url: url() })?, |_| text);
+    }
+    let account = account(matches)?;
     match verb {
         "set" => {
             let set = SetProvider {
@@ -35,6 +55,18 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
                 client_ids: matches.get_many("client-id").map(|ids| ids.cloned().collect()),
                 authority: file_text(matches, "authority")?,
                 default_role: matches.get_one("default-role").cloned(),
+            };
+            output.print(&client.call(&set)?, info)
+        }
+        "set-console" => {
+            let secret = file_text(matches, "client-secret-file")?;
+            let set = SetConsoleProvider {
+                account,
+                url: url(),
+                client_id: required(matches, "client-id").to_owned(),
+                client_secret: secret.map(|text| ShownSecret::new(SecretKey::new(text.trim().to_owned()))),
+                label: matches.get_one("label").cloned(),
+                roles: matches.get_many("role").into_iter().flatten().cloned().collect(),
             };
             output.print(&client.call(&set)?, info)
         }
@@ -49,11 +81,13 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 }
 
 fn info(provider: &ProviderInfo) -> String {
+    let console = provider.console_roles.join(", ");
     fields(&[
         ("url", &provider.url),
         ("arn", &provider.arn),
         ("client ids", &provider.client_ids.join(", ")),
         ("authority", if provider.has_authority { "private" } else { "the system's" }),
         ("default role", provider.default_role.as_deref().unwrap_or("-")),
+        ("console", if console.is_empty() { "-" } else { &console }),
     ])
 }

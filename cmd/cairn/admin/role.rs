@@ -1,7 +1,7 @@
 //! The commands of `cairn admin role`.
 
 use anyhow::Result;
-use cairn_admin::role::{CreateRole, DeleteRole, ListRoles, RevokeRole, RoleInfo, ShowRole};
+use cairn_admin::role::{CreateRole, DeleteRole, ListRoles, MarkRole, RevokeRole, RoleInfo, RoleMark, ShowRole};
 use cairn_model::admin::{RoleName, UserPath};
 use cairn_text::output::OutputFormat;
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -21,12 +21,15 @@ pub(super) fn command() -> Command {
         path_argument(),
         Arg::new("replace").long("replace").action(ArgAction::SetTrue).help("change the role if it exists"),
     ]);
+    let mark = Arg::new("mark").value_name("MARK").required(true).value_parser(["admin", "viewer", "none"]);
+    let mark = mark.help("a viewer sees the cluster, its usage and all identities, and changes nothing");
     Command::new("role")
         .about("Manages the roles of an account, which callers assume for a limited time")
         .subcommand_required(true)
         .subcommand(create)
         .subcommand(api("list", "Lists the roles of an account"))
         .subcommand(named("show", "Shows a role and its trust policy"))
+        .subcommand(named("mark", "Lets the sessions of a role administer or view the cluster").arg(mark))
         .subcommand(named("revoke", "Ends all sessions of a role. Trusted callers can begin new ones"))
         .subcommand(named("delete", "Deletes a role, and ends its sessions"))
 }
@@ -52,6 +55,11 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "show" => output.print(&client.call(&ShowRole { account, name })?, |role| {
             format!("{}\n{}\n", info(role), role.trust.trim_end())
         }),
+        "mark" => {
+            let mark =
+                [RoleMark::Admin, RoleMark::Viewer].into_iter().find(|mark| mark.word() == required(matches, "mark"));
+            output.print(&client.call(&MarkRole { account, name, mark })?, info)
+        }
         "revoke" => {
             let text = format!("the sessions of role '{name}' end within 5 seconds\n");
             output.print(&client.call(&RevokeRole { account, name })?, |_| text)
@@ -67,6 +75,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 fn info(info: &RoleInfo) -> String {
     holder_fields(
         &info.role,
-        &[("boundary", &info.boundary), ("session", &format!("up to {} s", info.session_seconds_max))],
+        &[
+            ("boundary", &info.boundary),
+            ("session", &format!("up to {} s", info.session_seconds_max)),
+            ("mark", info.role.mark.map_or("none", RoleMark::word)),
+        ],
     )
 }

@@ -30,7 +30,7 @@ pub(super) fn command() -> Command {
 
 pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
     let time = |name| matches.get_one::<String>(name).cloned();
-    let mut list = ListUsage { from: time("from"), to: time("to"), account: account(matches)?, after: None };
+    let mut list = ListUsage { from: time("from"), to: time("to"), account: account(matches)?, ..ListUsage::default() };
     let mut page = client.call(&list)?;
     let mut present = match &page.present_hour {
         Some(hour) => present_storage(client, ListStorage { account: list.account.clone(), after: None }, hour)?,

@@ -92,6 +92,16 @@ record! {
         3 => pub session_seconds_max: u64,
         /// The number of revocations. A token is valid only while it has the same number.
         4 => pub revocations: u64,
+        /// Counts only in the administrators' account.
+        5 => pub mark: Option<AdminMark>,
+    }
+}
+
+record_enum! {
+    /// The part of the admin API that the sessions of a role may use.
+    pub enum AdminMark {
+        1 => Viewer,
+        2 => Admin,
     }
 }
 

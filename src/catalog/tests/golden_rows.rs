@@ -628,6 +628,8 @@ fn iam(golden: &mut Golden) {
         ..HolderRow::default()
     };
     golden.row("holder of format 2", user_key(&canonical("a"), "joe"), holder);
+    let role = RoleSettings { mark: Some(AdminMark::Admin), ..RoleSettings::default() };
+    golden.row("holder with a mark", user_key(&canonical("a"), "ops"), HolderRow { role, ..HolderRow::default() });
     let service = ServiceAccount {
         policy: "{}".into(),
         expires: Some(UnixMillis(5)),

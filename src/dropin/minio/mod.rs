@@ -1,7 +1,6 @@
 //! `minio server`: translates MinIO's flags and variables, and runs `cairn server`. All other settings come from the
 //! `CAIRN_*` variables.
 
-mod console;
 mod default_buckets;
 mod notify;
 mod privileges;
@@ -13,22 +12,20 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
-use cairn_config::{Role, RootPairUse, ServerConfig};
+use cairn_config::{PublicUrl, Role, RootPairUse, ServerConfig};
 use cairn_directories as directories;
 use cairn_directories::credentials::{self, RootPair, RootPairSource, Secret};
 use cairn_s3::address::{AddressStyles, Addressing};
 use cairn_tls::CertificateFiles;
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
-use self::console::ConsolePage;
 use self::default_buckets::DefaultBuckets;
 use self::notify::NotifyTargets;
-use self::variables::Variables;
+use self::variables::{Variables, switch_state};
 use super::go_flags::respell;
 
 /// MinIO's user and password if none are set.
 const DEFAULT_CREDENTIAL: &str = "minioadmin";
-const CONSOLE_PORT: u16 = 9001;
 
 /// MinIO's flags for tuning and for its log files. Each takes a value, and is ignored with a warning.
 const IGNORED_FLAGS: [&str; 14] = [
@@ -59,7 +56,7 @@ struct Minio {
     /// Address of S3; by default :9000
     #[arg(long)]
     address: Option<String>,
-    /// Address of the page that stands in for the console; by default :9001
+    /// Address of the console; by default :9001
     #[arg(long)]
     console_address: Option<String>,
     /// Folder with public.crt and private.key; by default ~/.minio/certs
@@ -87,9 +84,6 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
     minio.certs_dir = minio.certs_dir.or(of_bitnami);
     let mut config = minio.server_config(&mut variables)?;
     let targets = NotifyTargets::read(&mut variables, &minio.certificate_folder().join("CAs"))?;
-    let console =
-        minio.console_address.or_else(|| variables.take(&["MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"]));
-    let console = console.as_deref().map(listen_address).transpose()?;
     let root = choose_root_pair(&mut config, &mut variables)?;
     let list = variables.take(&["MINIO_DEFAULT_BUCKETS"]).unwrap_or_default();
     let mut buckets = DefaultBuckets::parse(&list, &root).context("MINIO_DEFAULT_BUCKETS")?;
@@ -100,17 +94,13 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
     let mut warnings = privileges::drop_root(&mut config)?;
     let ignored = IGNORED_FLAGS.iter().filter(|name| matches.contains_id(name)).map(|name| format!("--{name}"));
     warnings.extend(ignored.chain(variables.unused()).map(|name| format!("{name} is ignored")));
-    let console = settle_ports(&mut config, console)?;
+    settle_admin_port(&mut config)?;
     cairn_process::run_process(Role::Server, &config.common.clone(), async |mut process| {
         for warning in warnings {
             tracing::warn!("{warning}");
         }
-        let context = process.context.clone();
-        let page = ConsolePage::bind(&context, console, &config.s3.certificates).await?;
         process.before_serving = vec![Box::new(targets), Box::new(buckets)];
-        let stop = Box::pin(cairn_node::start_server(process, config)).await?;
-        page.start(&context);
-        Ok(stop)
+        Box::pin(cairn_node::start_server(process, config)).await
     })
 }
 
@@ -124,6 +114,8 @@ impl Minio {
         let is_only_named = region_name.is_some();
         let values = [
             ("listen", Some(listen_address(address.as_deref().unwrap_or(":9000"))?.to_string())),
+            ("console-listen", self.console_listen(variables)?),
+            ("public-url", variables.take(&["MINIO_SERVER_URL"]).filter(|url| is_public_url(url))),
             ("region", binding_region.or(region_name).as_deref().and_then(region)),
             ("cors-origins", variables.take(&["MINIO_API_CORS_ALLOW_ORIGIN"])),
             ("domain", variables.take(&["MINIO_DOMAIN"]).as_deref().map(without_ports)),
@@ -135,6 +127,7 @@ impl Minio {
         let mut resolved = cairn_config::resolve(Role::Server, flags, file.as_deref())?;
         // MinIO's defaults, which show in no compose file.
         resolved.replace_default("allow-sigv2", "true");
+        resolved.replace_default("insecure-console", "true");
         resolved.replace_default("cors-origins", "*");
         if is_only_named || !resolved.is_given("region") {
             resolved.replace_default("any-region", "true");
@@ -143,6 +136,15 @@ impl Minio {
         Addressing::new(config.s3.domains.iter().cloned(), AddressStyles::Both).context("MINIO_DOMAIN")?;
         config.s3.certificates.extend(self.certificates()?);
         Ok(config)
+    }
+
+    fn console_listen(&self, variables: &mut Variables) -> Result<Option<String>> {
+        let names = ["MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"];
+        let address = self.console_address.clone().or_else(|| variables.take(&names));
+        if variables.take(&["MINIO_BROWSER"]).is_some_and(|switch| switch_state(&switch) == Some(false)) {
+            return Ok(Some("off".to_owned()));
+        }
+        Ok(address.as_deref().map(listen_address).transpose()?.map(|address| address.to_string()))
     }
 
     fn data(&self, variables: &mut Variables) -> Result<Vec<String>> {
@@ -195,6 +197,10 @@ fn region(name: &str) -> Option<String> {
     cairn_config::region(name).inspect_err(|fault| eprintln!("minio: every region is accepted, because {fault}")).ok()
 }
 
+fn is_public_url(url: &str) -> bool {
+    PublicUrl::parse(url).inspect_err(|fault| eprintln!("minio: MINIO_SERVER_URL is ignored: it {fault}")).is_ok()
+}
+
 /// Removes the ports from a list of domains such as `localhost:9000,s3.test`. A domain applies to every port.
 fn without_ports(domains: &str) -> String {
     let hosts = domains.split(',').map(|domain| match domain.trim().rsplit_once(':') {
@@ -240,19 +246,15 @@ fn listen_address(text: &str) -> Result<SocketAddr> {
     address.with_context(|| format!("{text:?} is not an address such as :9000"))
 }
 
-/// If the admin port or the default console port is already in use, chooses a free port instead. For example, a compose
-/// file for MinIO may use 9002 for something else. Returns the address of the console page.
-fn settle_ports(config: &mut ServerConfig, console: Option<SocketAddr>) -> Result<SocketAddr> {
-    let s3 = config.s3.listen;
-    let free = |wanted: SocketAddr| {
-        let is_named = [Some(s3), console].iter().flatten().any(|named| named.port() == wanted.port());
-        if is_named || TcpListener::bind(wanted).is_err() {
-            return TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr();
-        }
-        Ok(wanted)
-    };
-    if ["CAIRN_ADMIN_LISTEN", "CAIRN_CONFIG"].iter().all(|name| std::env::var_os(name).is_none()) {
-        config.common.admin_listen = free(config.common.admin_listen)?;
+/// If the default admin port is already in use, chooses a free port instead. For example, a compose file for MinIO may
+/// use 9002 for something else.
+fn settle_admin_port(config: &mut ServerConfig) -> Result<()> {
+    let wanted = config.common.admin_listen;
+    let others = [Some(config.s3.listen), config.s3.console.listen.address()];
+    if ["CAIRN_ADMIN_LISTEN", "CAIRN_CONFIG"].iter().all(|name| std::env::var_os(name).is_none())
+        && (others.iter().flatten().any(|other| other.port() == wanted.port()) || TcpListener::bind(wanted).is_err())
+    {
+        config.common.admin_listen = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
     }
-    Ok(console.map_or_else(|| free(SocketAddr::new(s3.ip(), CONSOLE_PORT)), Ok)?)
+    Ok(())
 }

@@ -1,9 +1,11 @@
 //! `GET /bucket/key`: returns an object or a range of its bytes.
 
 use cairn_catalog::query::BodyRange;
-use cairn_s3::S3Error;
+use cairn_model::identity::Identity;
 use cairn_s3::notification::Event;
 use cairn_s3::operation::{GetObject, RequestedBytes};
+use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::s3::ETag;
 
 use super::Serve;
 use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
@@ -28,11 +30,22 @@ impl Serve for GetObject {
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
         let found = bucket.find_object(&read.key, read.version_id, download_start(&read.selection)).await?;
+        refuse_replaced(exchange, &found.version().facts.etag)?;
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
         let output = describe(bucket, read, &found).await?;
         let bytes = bytes_of(&found, output.bytes).await?;
         report_read(exchange, bucket.configuration(), Event::Get, &read.key, found.version());
         Ok(found.reply(Reply::from(output).with_body(bytes)))
+    }
+}
+
+/// Keeps a share link from showing later content. A version id is not enough: the version `null` can be replaced.
+fn refuse_replaced(exchange: &Exchange, etag: &ETag) -> Result<(), S3Error> {
+    match exchange.caller.identity().and_then(Identity::token) {
+        Some(token) if !token.shared_etag.is_empty() && token.shared_etag != etag.to_string().trim_matches('"') => {
+            Err(S3Error::with_message(S3ErrorCode::NoSuchVersion, "The shared file was replaced."))
+        }
+        _ => Ok(()),
     }
 }
 

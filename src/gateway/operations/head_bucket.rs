@@ -1,13 +1,14 @@
-//! `HEAD /bucket`: tells whether the bucket exists, and names its region.
+//! `HEAD /bucket`: tells whether the bucket exists, and names its region. On request it also tells the size.
 
 use cairn_model::buckets::Freshness;
+use cairn_model::usage::bucket_usage;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{HeadBucket, HeadBucketOutput};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 
 impl Serve for HeadBucket {
     type Access = DecidedBeforeServing;
@@ -24,10 +25,20 @@ impl Serve for HeadBucket {
 
     async fn serve(
         self,
-        _: &Exchange,
+        exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        Ok(HeadBucketOutput { bucket: self.bucket, region: bucket.configuration().region.clone() }.into())
+        let mut usage = Vec::new();
+        if exchange.facts.parts.headers.get("x-cairn-usage").is_some_and(|value| value == "true") {
+            let found = bucket_usage(exchange.gateway.metadata(), bucket.configuration().id, exchange.deadline).await;
+            let found = found.map_err(|error| catalog_failed(&error))?;
+            usage.extend([
+                ("x-cairn-objects", found.objects),
+                ("x-cairn-versions", found.versions),
+                ("x-cairn-bytes", found.bytes.values().sum()),
+            ]);
+        }
+        Ok(HeadBucketOutput { bucket: self.bucket, region: bucket.configuration().region.clone(), usage }.into())
     }
 }

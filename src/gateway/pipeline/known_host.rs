@@ -11,7 +11,8 @@ use crate::gateway::Gateway;
 /// Notes the bucket of a request to the S3 port, if the host is an added domain.
 pub(super) async fn note_s3_host(gateway: &Gateway, parts: &mut Parts) {
     // A domain that was added by mistake must not capture the endpoint of all clients, or another bucket's host.
-    if let Ok(host) = host_name(&RequestHead::of(parts))
+    if parts.extensions.get::<KnownHost>().is_none()
+        && let Ok(host) = host_name(&RequestHead::of(parts))
         && !gateway.settings().addressing.covers(&host)
         && let Some(known) = added_domain(gateway, &host).await
     {

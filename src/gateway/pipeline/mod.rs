@@ -22,6 +22,7 @@
 
 mod authenticate;
 mod bucket_log;
+mod console;
 mod cross_origin;
 mod dispatch;
 mod form;
@@ -35,6 +36,8 @@ mod report;
 mod serve;
 mod website;
 
+pub(crate) use console::{ConsoleConnection, answer_console};
+pub use console::{ConsolePort, Visit};
 pub(crate) use http_date::HttpDate;
 pub use minio::{MinioPage, MinioPages};
 pub(crate) use serve::answer;

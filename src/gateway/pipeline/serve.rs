@@ -44,15 +44,27 @@ pub(super) const UNKNOWN: &str = "Unknown";
 pub(super) const BODY_UNREAD: u64 = 0;
 
 /// Answers one request. Errors of all later steps arrive here and become error documents.
-pub(crate) async fn answer(
+pub(crate) fn answer(
     gateway: Gateway,
     connection: Arc<ConnectionState>,
     client: Client,
     request: Request<Incoming>,
-) -> Response<ReportedBody> {
+) -> impl Future<Output = Response<ReportedBody>> {
     let request_number = connection.next();
     let (mut parts, incoming) = request.into_parts();
-    let mut body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
+    let body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
+    answer_numbered(gateway, connection, request_number, client, parts, body)
+}
+
+/// Answers a request that its connection has already counted.
+pub(super) async fn answer_numbered(
+    gateway: Gateway,
+    connection: Arc<ConnectionState>,
+    request_number: u64,
+    client: Client,
+    mut parts: Parts,
+    mut body: RequestBody,
+) -> Response<ReportedBody> {
     let responder = Responder { gateway: &gateway, client, request_id: gateway.request_ids().next() };
     if let Some(error) = connection.refusal(request_number) {
         let report = responder.begin_report(&mut parts, UNKNOWN);

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use cairn_tls::HttpsConnection;
 use http::uri::Scheme;
 
 /// The sender of a request. Behind a trusted proxy, this value describes the connection from the client to the proxy.
@@ -34,6 +35,13 @@ impl Client {
     /// converted back to IPv4.
     pub fn plain(address: IpAddr) -> Self {
         Self { address: address.to_canonical(), transport: Transport::Plain, cipher_suite: None }
+    }
+
+    /// Returns the client after its TLS handshake with this process.
+    #[must_use]
+    pub fn after_handshake(self, connection: &HttpsConnection) -> Self {
+        let transport = Transport::Tls(TlsVersion::from_number(connection.version));
+        Self { transport, cipher_suite: connection.cipher_suite, ..self }
     }
 
     #[inline]

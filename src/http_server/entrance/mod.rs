@@ -26,7 +26,6 @@ use cairn_tls::{Greeted, HttpsAcceptor, LinkAcceptor};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 pub use client::Client;
-use client::{TlsVersion, Transport};
 pub use proxies::{ProxyReport, TrustedProxies};
 
 use crate::limits::{FIRST_READ_BYTES, HANDSHAKE_MAX};
@@ -117,8 +116,7 @@ impl Entrance {
         // If the PROXY header has reported the client's TLS, keep that report. The handshake above was then made with
         // the proxy, not with the client.
         if !client.uses_tls() {
-            client.transport = Transport::Tls(TlsVersion::from_number(accepted.version));
-            client.cipher_suite = accepted.cipher_suite;
+            client = client.after_handshake(&accepted);
         }
         Ok(Entered { stream: accepted.stream, client, traffic })
     }

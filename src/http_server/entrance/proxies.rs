@@ -31,7 +31,7 @@ pub enum ProxyReport {
 }
 
 impl TrustedProxies {
-    pub(super) fn sends_proxy_header(&self, peer: IpAddr) -> bool {
+    pub fn sends_proxy_header(&self, peer: IpAddr) -> bool {
         self.report == ProxyReport::ProxyProtocol && self.contains(peer)
     }
 

@@ -9,7 +9,7 @@ use std::task::{Context as PollContext, Poll, ready};
 
 use bytes::Bytes;
 use cairn_s3::{S3Error, S3ErrorCode};
-use http_body::Body;
+use http_body::{Body, Frame};
 use hyper::body::Incoming;
 
 use super::connection_state::ConnectionState;
@@ -18,7 +18,7 @@ use crate::connections::UnauthenticatedSender;
 
 /// The bytes of a request's body as they arrive. Before the first poll, nothing is read and no `100 Continue` is sent.
 pub struct RequestBody {
-    incoming: Incoming,
+    source: Source,
     /// A handle that marks the connection as idle while we wait for the body. At the connection limit, the gateway
     /// closes the connection that has been idle longest. `None` once the sender is authenticated.
     unauthenticated_sender: Option<UnauthenticatedSender>,
@@ -33,12 +33,37 @@ pub struct RequestBody {
     counter: Option<Arc<AtomicU64>>,
 }
 
+enum Source {
+    Connection(Incoming),
+    Memory(Bytes),
+}
+
+impl Source {
+    #[inline]
+    fn is_at_end(&self) -> bool {
+        match self {
+            Self::Connection(incoming) => incoming.is_end_stream(),
+            Self::Memory(bytes) => bytes.is_empty(),
+        }
+    }
+}
+
 impl RequestBody {
     #[inline]
     pub fn new(incoming: Incoming, unauthenticated_sender: Option<UnauthenticatedSender>) -> Self {
-        let is_finished = incoming.is_end_stream();
+        Self::of(Source::Connection(incoming), unauthenticated_sender)
+    }
+
+    /// Returns the body of a request that this process sends to itself.
+    pub fn in_memory(bytes: Bytes) -> Self {
+        Self::of(Source::Memory(bytes), None)
+    }
+
+    #[inline]
+    fn of(source: Source, unauthenticated_sender: Option<UnauthenticatedSender>) -> Self {
+        let is_finished = source.is_at_end();
         Self {
-            incoming,
+            source,
             unauthenticated_sender,
             is_evicted: false,
             bytes: 0,
@@ -105,7 +130,10 @@ impl RequestBody {
             if self.is_finished {
                 return self.poll_end(context);
             }
-            let polled = Pin::new(&mut self.incoming).poll_frame(context);
+            let polled = match &mut self.source {
+                Source::Connection(incoming) => Pin::new(incoming).poll_frame(context),
+                Source::Memory(bytes) => Poll::Ready(Some(Ok(Frame::data(std::mem::take(bytes))))),
+            };
             match (&self.unauthenticated_sender, &polled) {
                 (Some(unauthenticated_sender), Poll::Pending) => {
                     ready!(unauthenticated_sender.poll_wait(context));
@@ -122,7 +150,7 @@ impl RequestBody {
                     // Skip HTTP trailers. The trailers of S3 are inside an `aws-chunked` body, so they arrive as data.
                     if let Ok(data) = frame.into_data() {
                         self.bytes += data.len() as u64;
-                        self.is_finished = self.incoming.is_end_stream();
+                        self.is_finished = self.source.is_at_end();
                         if let Some(counter) = &self.counter {
                             counter.fetch_add(data.len() as u64, Ordering::Relaxed);
                         }

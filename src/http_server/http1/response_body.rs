@@ -31,6 +31,22 @@ pub enum ResponseBody {
     Unbounded(Pieces),
 }
 
+impl ResponseBody {
+    /// Hides the type of another body, which has no trailers.
+    pub fn of(mut body: impl Body<Data = Bytes> + Send + Unpin + 'static) -> Self {
+        let length = body.size_hint().exact();
+        let rest = Box::pin(futures::stream::poll_fn(move |context| {
+            let frame = std::task::ready!(Pin::new(&mut body).poll_frame(context));
+            Poll::Ready(frame.map(|frame| frame.ok().and_then(|frame| frame.into_data().ok()).ok_or(BodyCut)))
+        }));
+        match length {
+            Some(0) => Self::Empty,
+            Some(left) => Self::Stream { first: None, rest, left },
+            None => Self::Unbounded(rest),
+        }
+    }
+}
+
 impl Body for ResponseBody {
     type Data = Bytes;
     type Error = BodyCut;

@@ -59,7 +59,11 @@ pub(crate) async fn answer(model: &Model, call: QueryCall<'_>) -> Result<(&'stat
     if ["Get", "List", "Simulate"].iter().any(|verb| name.starts_with(verb)) {
         return Ok((name, attempt(&mut store, call, action).await?.0));
     }
-    let (xml, about) = transact!(store, attempt(&mut store, call, action).await?);
+    let (xml, about) = transact!(store, {
+        let (xml, about) = attempt(&mut store, call, action).await?;
+        store.guard_change(caller, &about).await?;
+        (xml, about)
+    });
     tracing::info!(operation = action.as_str(), about, caller = caller.principal().arn(), "IAM operation done");
     Ok((name, xml))
 }

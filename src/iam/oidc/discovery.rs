@@ -1,9 +1,9 @@
-//! Fetches the keys of a provider through its discovery document. Strangers see the errors, so these quote no answer.
+//! Calls a provider at the URLs of its discovery document. Strangers see the errors, so these quote no answer.
 
 use cairn_http_client::{Endpoint, HttpClient, Origin, OutboundAllow, RequestBody, Reuse, Timeouts, Trust};
 use cairn_model::Model;
 use http::header::USER_AGENT;
-use http::{Request, StatusCode, Uri};
+use http::{HeaderValue, Request, StatusCode};
 use serde_json::Value;
 
 use super::key::PublicKey;
@@ -12,22 +12,47 @@ use crate::store::Provider;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-pub(super) async fn fetch_keys(model: &Model, provider: &Provider) -> Result<Vec<PublicKey>, String> {
-    let url = format!("{}/.well-known/openid-configuration", provider.url.trim_end_matches('/'));
-    let document = get(model, provider, &url).await.map_err(|error| format!("{url}: {error}"))?;
-    if document["issuer"] != provider.url {
-        return Err(format!("{url} names another issuer"));
+/// A provider's discovery document.
+pub(super) struct Discovery(Value);
+
+impl Discovery {
+    pub(super) async fn fetch(model: &Model, provider: &Provider) -> Result<Self, String> {
+        let url = format!("{}/.well-known/openid-configuration", provider.url.trim_end_matches('/'));
+        let document = get(model, provider, &url).await.map_err(|error| format!("{url}: {error}"))?;
+        if document["issuer"] == provider.url { Ok(Self(document)) } else { Err(format!("{url} names another issuer")) }
     }
-    let url =
-        document["jwks_uri"].as_str().filter(|url| url.starts_with("https:") || provider.url.starts_with("http:"));
-    let url = url.ok_or("the discovery document has no jwks_uri with https://")?;
+
+    /// Returns the URL in the field `name`. It may lack TLS only if the issuer does.
+    pub(super) fn url(&self, name: &str) -> Result<&str, String> {
+        let is_plain = |url: &str| url.starts_with("http:");
+        let is_fit =
+            |url: &&str| url.starts_with("https:") || is_plain(url) && self.0["issuer"].as_str().is_some_and(is_plain);
+        self.0[name]
+            .as_str()
+            .filter(is_fit)
+            .ok_or_else(|| format!("the discovery document has no {name} with https://"))
+    }
+}
+
+pub(super) async fn fetch_keys(model: &Model, provider: &Provider) -> Result<Vec<PublicKey>, String> {
+    let discovery = Discovery::fetch(model, provider).await?;
+    let url = discovery.url("jwks_uri")?;
     let set = get(model, provider, url).await.map_err(|error| format!("jwks_uri: {error}"))?;
     let keys = set["keys"].as_array().ok_or("jwks_uri has no list of keys")?;
     Ok(keys.iter().filter_map(PublicKey::parse).take(PROVIDER_KEYS_MAX).collect())
 }
 
 async fn get(model: &Model, provider: &Provider, url: &str) -> Result<Value, Failure> {
-    let url: Uri = url.parse()?;
+    send(model, provider, Request::get(url).body(RequestBody::empty())?).await
+}
+
+/// Sends a request that has a whole URL, and returns the JSON document of the answer.
+pub(super) async fn send(
+    model: &Model,
+    provider: &Provider,
+    mut request: Request<RequestBody>,
+) -> Result<Value, Failure> {
+    let url = request.uri().clone();
     let trust = match provider.authority.as_str() {
         "" => {
             Trust::SystemAndThumbprints(provider.thumbprints.iter().filter_map(|text| hex::decode(text).ok()).collect())
@@ -41,8 +66,9 @@ async fn get(model: &Model, provider: &Provider, url: &str) -> Result<Value, Fai
         Timeouts { connect: PROVIDER_WAIT_MAX, tcp_handshake: Some(PROVIDER_WAIT_MAX / 3), stall: PROVIDER_WAIT_MAX };
     let client =
         HttpClient::new(model.context(), Endpoint::new(origin, &trust)?.only_within(allowed), timeouts, Reuse::Never);
-    let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str())).header(USER_AGENT, "Cairn");
-    let mut answer = client.send(request.body(RequestBody::empty())?).await?;
+    *request.uri_mut() = url.path_and_query().map_or("/", |path| path.as_str()).parse()?;
+    request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("Cairn"));
+    let mut answer = client.send(request).await?;
     if answer.status() != StatusCode::OK {
         return Err(format!("the status is {}", answer.status()).into());
     }

@@ -1,5 +1,7 @@
-//! Verifies the tokens of OpenID Connect providers.
+//! Verifies the tokens of OpenID Connect providers, and obtains such tokens for the console.
 
+mod code_flow;
+mod console_client;
 mod discovery;
 mod key;
 mod provider_keys;
@@ -7,6 +9,8 @@ mod web_token;
 
 use cairn_s3::{S3Error, S3ErrorCode};
 
+pub use code_flow::{CodeFlow, Redeemed};
+pub use console_client::ConsoleClient;
 pub(crate) use provider_keys::ProviderKeys;
 pub(crate) use web_token::WebToken;
 

@@ -1,12 +1,12 @@
-//! A signed JSON Web Token (RFC 7519). Only its issuer can be read before it is verified.
+//! A signed JSON Web Token (RFC 7519). Its claims prove nothing before it is verified.
 
 use cairn_model::identity::Token;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
 use serde_json::Value;
 
-use super::invalid_token;
 use super::key::{Algorithm, PublicKey, decode};
+use super::{ConsoleClient, invalid_token};
 use crate::limits::{PROVIDER_TEXT_BYTES_MAX, WEB_TOKEN_BYTES_MAX, WEB_TOKEN_LEEWAY};
 use crate::store::{Tags, add_tags};
 
@@ -49,6 +49,18 @@ impl<'a> WebToken<'a> {
 
     pub(crate) fn issuer(&self) -> &str {
         self.claims["iss"].as_str().unwrap_or_default()
+    }
+
+    /// Returns whether the token claims to answer this client's request with this nonce.
+    pub(super) fn answers(&self, client: &ConsoleClient, nonce: &str) -> bool {
+        self.issuer() == client.url
+            && self.claims["nonce"] == nonce
+            && texts(&self.claims["aud"]).contains(&client.client_id)
+    }
+
+    pub(super) fn session_name(&self) -> String {
+        let name = ["preferred_username", "email", "sub"].into_iter().find_map(|claim| self.claims[claim].as_str());
+        crate::session_name_of(name.unwrap_or_default())
     }
 
     pub(super) fn is_signed_by(&self, key: &PublicKey) -> bool {

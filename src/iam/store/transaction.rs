@@ -283,7 +283,7 @@ impl Cursor {
     }
 }
 
-pub(super) fn decode<R: Record>(document: Bytes) -> Result<R, AdminError> {
+pub(crate) fn decode<R: Record>(document: Bytes) -> Result<R, AdminError> {
     R::decode(document).map_err(|_| MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }.into())
 }
 

@@ -16,6 +16,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
 use futures::FutureExt;
 
+pub use self::roles::session_name_of;
 use crate::Iam;
 use crate::call::QueryCall;
 use crate::json_text::without_white_space;

@@ -16,6 +16,12 @@ const SESSION_NAME_MAX: usize = 64;
 /// The AWS CLI requires a role, so scripts for MinIO give it one such as `arn:xxx:xxx:xxx:xxxx`.
 const NO_ROLE_PREFIX: &str = "arn:x";
 
+/// Returns a person's name in the letters and the length that the name of a session may have.
+pub fn session_name_of(person: &str) -> String {
+    let allowed = |sign: char| if sign.is_ascii_alphanumeric() || "+=,.@-".contains(sign) { sign } else { '_' };
+    format!("{:_<2}", person.chars().map(allowed).take(SESSION_NAME_MAX).collect::<String>())
+}
+
 impl Sts<'_> {
     pub(super) async fn assume_role(self) -> Answer {
         let (caller, parameters) = (self.call.signer()?, self.call.parameters);
@@ -126,6 +132,7 @@ impl AskedSession {
         let (arn, trust) = (self.store.arn_of(&self.role), self.role.trust()?);
         let role = AccessedResource::Role { arn: &arn, owner: &self.store.account.id, trust: &trust };
         values.require(caller, action, role)?;
+        self.store.guard_assuming(&self.role, &caller.principal)?;
         if values.tags.is_empty() { Ok(()) } else { values.require(caller, Action::TagSession, role) }
     }
 }

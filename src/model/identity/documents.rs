@@ -16,6 +16,8 @@ pub const POLICY_DETAILS_KIND: &str = "policy-details";
 pub const PROVIDER_KIND: &str = "provider";
 /// In the account `root`: the ARN of the default role of an OIDC provider.
 pub const DEFAULT_ROLE_KIND: &str = "default-role";
+/// In the account `root`: the settings with which the console signs people in at an OIDC provider.
+pub const CONSOLE_CLIENT_KIND: &str = "console-client";
 /// In the account `root`: the settings of the LDAP directory. The one document has the same name as its kind.
 pub const DIRECTORY_KIND: &str = "directory";
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::query::{AccessKeyFound, GrantedPolicy, Grants, HoldersFound};
-use cairn_catalog::rows::{AccessKeyState, AccountRow, AccountState, HolderRow};
+use cairn_catalog::rows::{AccessKeyState, AccountRow, AccountState, AdminMark, HolderRow};
 use cairn_policy::{Ceiling, CeilingKind, IdentityPolicy, Issuer, PolicyError, Principal, SessionCaller};
 use cairn_s3::address::{Namespace, NamespaceError};
 use cairn_s3::auth::SecretKey;
@@ -37,6 +37,7 @@ pub struct Identity {
     /// Whether the account, the user and the access key are all enabled.
     is_enabled: bool,
     is_of_administrator: bool,
+    role_mark: Option<AdminMark>,
     account_name: String,
     namespace: Namespace,
     /// The stored key, or the key that asked for the token.
@@ -102,9 +103,10 @@ impl Identity {
 
     /// Returns the part that all sessions of a role or LDAP user share. Only [`Identity::in_session`] makes it usable.
     pub(super) fn of_holders(caller: SessionCaller, found: HoldersFound) -> Result<Self, OpenError> {
+        let role_mark = found.holders.first().and_then(|holder| holder.role.mark);
         let tags = found.holders.into_iter().flat_map(|holder| holder.tags).collect();
         let permissions = Permissions::compile(Principal::Session(Box::new(caller)), &found.grants, tags)?;
-        Self::new(permissions, &found.account, &found.grants)
+        Ok(Self { role_mark, ..Self::new(permissions, &found.account, &found.grants)? })
     }
 
     fn new(permissions: Permissions, account: &AccountRow, grants: &Grants) -> Result<Self, OpenError> {
@@ -113,6 +115,7 @@ impl Identity {
             session_policies: compile_all(&grants.session_policies).ok(),
             is_enabled: account.state == AccountState::Active,
             is_of_administrator: account.administrator,
+            role_mark: None,
             account_name: account.name.clone(),
             namespace: Namespace::parse(&account.namespace)?,
             key: None,
@@ -188,9 +191,11 @@ impl Identity {
         &self.namespace
     }
 
-    /// Returns whether the credentials are a stored key of a user or account, and not a service account.
+    /// Returns whether the credentials are a stored key of a user or account, or a sign-in to the console with such a
+    /// key. A service account is neither.
     pub fn is_plain_key(&self) -> bool {
-        self.session.is_none() && self.key.as_ref().is_some_and(|key| !key.is_service_account)
+        self.token().is_none_or(|token| token.is_sign_in)
+            && self.key.as_ref().is_some_and(|key| !key.is_service_account)
     }
 
     /// Returns whether the credentials are a service account, or a token that one has asked for.
@@ -203,9 +208,20 @@ impl Identity {
         self.key.as_ref()?.expires
     }
 
-    /// Returns whether the caller may administer the cluster. No policy and no call to STS can lead to that.
+    /// Returns whether the caller may administer the cluster.
     pub fn administers(&self) -> bool {
-        self.is_of_administrator && self.is_plain_key() && matches!(self.principal(), Principal::Account { .. })
+        self.admin_mark() == Some(AdminMark::Admin)
+    }
+
+    /// Returns the part of the admin API that the caller may use. No policy grants a part, and a session policy takes it
+    /// away.
+    pub fn admin_mark(&self) -> Option<AdminMark> {
+        let is_narrowed = self.token().is_some_and(|token| !token.policy.is_empty() || !token.policy_names.is_empty());
+        match self.principal() {
+            _ if !self.is_of_administrator || is_narrowed => None,
+            Principal::Account { .. } if self.is_plain_key() => Some(AdminMark::Admin),
+            _ => self.role_mark,
+        }
     }
 
     /// Returns the id of the access key if its use is due to be recorded. Later calls return `None`.

@@ -42,6 +42,10 @@ record! {
         10 => pub provider: String,
         /// The claims that policies can test. A claim with several values appears several times.
         11 => pub claims: Vec<(String, String)>,
+        /// Whether the token is a sign-in to the console. Its secret key never leaves the gateways.
+        12 => pub is_sign_in: bool,
+        /// For a share link: the ETag that the object must still have. Otherwise empty.
+        13 => pub shared_etag: String,
     }
 }
 
@@ -166,6 +170,7 @@ mod tests {
             transitive_keys: vec!["team".into()],
             provider: "arn".into(),
             claims: vec![("sub".into(), "ann".into())],
+            ..Token::default()
         })
     }
 

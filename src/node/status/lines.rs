@@ -10,7 +10,7 @@ use cairn_directories::release;
 use cairn_metadata::{MemberStatus, NodeStatus, ShardStatus};
 use cairn_placement::{ClusterMap, PlacementTable, Pool};
 use cairn_storage::{DiskStatus, WritePace};
-use cairn_types::{DiskId, NodeId, NodeState, ShardId};
+use cairn_types::{DiskId, GroupId, NodeId, NodeState, ShardId};
 
 use crate::replicator;
 
@@ -153,6 +153,15 @@ pub(super) fn groups(map: &ClusterMap, disks: &[DiskLine]) -> GroupCounts {
         .collect();
     let impaired = map.groups.iter().filter(|group| !group.disks.iter().all(|disk| there.contains(disk))).count();
     GroupCounts { all: map.groups.len() as u64, impaired: impaired as u64 }
+}
+
+/// Returns how many more disks may fail before one of these groups has lost more places than it has parity fragments.
+pub(super) fn disks_may_fail(map: &ClusterMap, groups: &BTreeSet<GroupId>, responses: &Responses) -> Option<u8> {
+    let working: BTreeSet<DiskId> = responses.working_disks().map(|disk| disk.disk).collect();
+    let spare = groups.iter().filter_map(|id| map.group(*id)).map(|group| {
+        group.geometry.parity().saturating_sub(map.lost_places(group, &|disk| !working.contains(&disk)).count())
+    });
+    spare.min()
 }
 
 /// Returns a line for every pool, or nothing if all disks form a single pool.

@@ -73,10 +73,11 @@ impl Addressing {
     /// Returns the bucket name from the request's host, if the host is a subdomain of a configured domain. A Version 2
     /// signature covers this name, so authentication and routing must both get the name from this function.
     pub fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
-        if let Some(known) = head.known_host {
-            return known.bucket().map(|bucket| Some(bucket.name.clone()));
+        match head.known_host {
+            Some(KnownHost::Console) => Ok(None),
+            Some(known) => known.bucket().map(|bucket| Some(bucket.name.clone())),
+            None => self.subdomain(&host_name(head)?).map(|bucket| parse_bucket(bucket.as_bytes())).transpose(),
         }
-        self.subdomain(&host_name(head)?).map(|bucket| parse_bucket(bucket.as_bytes())).transpose()
     }
 
     /// Returns the bucket of a website's host: the part before a configured domain, or else the whole host.

@@ -12,6 +12,8 @@ pub enum KnownHost {
     Bucket(HostedBucket),
     /// The host leads to no bucket, and the path must not name one instead.
     Vacant,
+    /// The console has made the request. The path names the bucket, even if the S3 port refuses that style.
+    Console,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,11 +31,14 @@ impl KnownHost {
     pub fn bucket(&self) -> Result<&HostedBucket, S3Error> {
         match self {
             Self::Bucket(bucket) => Ok(bucket),
-            Self::Vacant => Err(S3ErrorCode::NoSuchBucket.into()),
+            Self::Vacant | Self::Console => Err(S3ErrorCode::NoSuchBucket.into()),
         }
     }
 
     pub(crate) fn address(&self, raw_path: &str) -> Result<RequestAddress, S3Error> {
+        if *self == Self::Console {
+            return RequestAddress::from_path(raw_path);
+        }
         let bucket = self.bucket()?;
         let resource = Resource::in_bucket(bucket.name.clone(), raw_path.strip_prefix('/').unwrap_or(raw_path))?;
         Ok(RequestAddress { namespace: Some(bucket.namespace.clone()), resource })

@@ -49,6 +49,8 @@ impl S3Operation for HeadBucket {
 pub struct HeadBucketOutput {
     pub bucket: BucketName,
     pub region: String,
+    /// Cairn's own headers with the size of the bucket, if the request has asked for them.
+    pub usage: Vec<(&'static str, u64)>,
 }
 
 impl IntoResponse for HeadBucketOutput {
@@ -58,6 +60,9 @@ impl IntoResponse for HeadBucketOutput {
         response.head.text("x-amz-bucket-region", &self.region);
         response.head.text("x-amz-bucket-arn", &format!("arn:aws:s3:::{}", self.bucket));
         response.head.text("x-amz-access-point-alias", "false");
+        for (name, count) in self.usage {
+            response.head.text(name, &count.to_string());
+        }
         response
     }
 }
@@ -72,7 +77,7 @@ mod tests {
     #[test]
     fn the_result_is_in_headers() {
         let bucket = BucketName::parse("bkt").expect("name");
-        let head = HeadBucketOutput { bucket, region: "eu-1".into() }.into_response();
+        let head = HeadBucketOutput { bucket, region: "eu-1".into(), usage: Vec::new() }.into_response();
         assert_eq!(head.head.headers["x-amz-bucket-region"], "eu-1");
     }
 }

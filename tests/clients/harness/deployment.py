@@ -196,6 +196,8 @@ class Server(Deployment):
         self.extra = list(extra)
         self.settings = {}
         self.port, self.admin_port = free_port(), free_port()
+        self.console_port = free_port()
+        self.console_url = f"http://127.0.0.1:{self.console_port}/"
         self.endpoints = [f"http://127.0.0.1:{self.port}"]
         self.admin = Admin(f"http://127.0.0.1:{self.admin_port}")
         self.daemon = None
@@ -225,7 +227,8 @@ class Server(Deployment):
                 *self.extra,
             ],
             self.directory / "server.log",
-            {**root_environment(), **self.settings},
+            # A variable, because earlier releases would refuse the flag.
+            {**root_environment(), "CAIRN_CONSOLE_LISTEN": f"127.0.0.1:{self.console_port}", **self.settings},
         )
         return self
 
@@ -373,6 +376,11 @@ class Cluster(Deployment):
     def process(self, name):
         """Returns the process with this name."""
         return next(p for p in self.processes() if p["name"] == name)
+
+    @property
+    def console_url(self):
+        """The console of the first gateway."""
+        return f"http://{self.processes('gateway')[0]['console_address']}/"
 
     def operator_arguments(self):
         """Returns the arguments that a `cairn cluster` command needs to reach this cluster."""

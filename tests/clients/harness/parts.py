@@ -17,6 +17,7 @@ class Part(StrEnum):
     CLUSTER = "cluster"
     REGIONS = "regions"
     SDKS = "sdks"
+    CONSOLE = "console"
     BROKERS = "brokers"
     FLOODS = "floods"
     FAULTS = "faults"
@@ -25,10 +26,12 @@ class Part(StrEnum):
 
 
 CHAOS = CHECKOUT / "chaos"
-FOLDERS = (CHECKOUT / "tests" / "clients", CHAOS)
+CONSOLE = CHECKOUT / "tests" / "clients" / "console"
+FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, CHAOS)
 
 # Short scenarios that give `core` a proof of the features whose other tests are in other parts.
 CORE_SCENARIOS = {
+    "test_console_first_visit.py",
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
@@ -124,6 +127,8 @@ TABLES = (
 def part_of(test: pytest.Function) -> Part:
     """Returns the part of a test. The first rule that applies decides."""
     names, marks = names_of(test), {mark.name for mark in test.iter_markers()}
+    if test.path.is_relative_to(CONSOLE):
+        return Part.CORE if names & CORE_SCENARIOS else Part.CONSOLE
     if "kubernetes" in marks:
         return Part.KUBERNETES
     if names & (NEED_IMAGES_OR_EMULATION | CONTAINER_FIXTURES):

@@ -60,6 +60,7 @@ impl Installation {
             ("listen", SocketAddr::new(host.address(), S3_PORT).to_string()),
             ("node-listen", node_address(host).to_string()),
             ("admin-listen", ADMIN_ADDRESS.to_owned()),
+            ("console-listen", "off".to_owned()),
             ("certificates", CERTIFICATES.to_owned()),
             ("cluster-key", self.cluster_key.clone()),
             ("region", REGION.to_owned()),

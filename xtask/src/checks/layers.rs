@@ -56,6 +56,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-telemetry", 8),
     ("cairn-config", 9),
     ("cairn-admin-listener", 10),
+    ("cairn-console", 10),
     ("cairn-node", 11),
     ("cairn-process", 12),
     ("cairn-cluster", 13),
@@ -69,9 +70,11 @@ const LAYERS: &[(&str, u8)] = &[
 
 /// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. `cairn-rpc` makes its
 /// connections with TLS. The test cluster starts metadata and storage nodes. Jobs keep their rows in the metadata,
-/// and are tested on the test cluster. The S3 port and the admin port are two doors to `cairn-iam`.
+/// and are tested on the test cluster. The S3 port and the admin port are two doors to `cairn-iam`. The console is a
+/// second door to the admin API.
 const SIDEWAYS: &[(&str, &str)] = &[
     ("cairn-admin", "cairn-iam"),
+    ("cairn-console", "cairn-admin-listener"),
     ("cairn-fragments", "cairn-journal"),
     ("cairn-gateway", "cairn-bucket-logs"),
     ("cairn-gateway", "cairn-events"),

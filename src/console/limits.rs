@@ -1,0 +1,28 @@
+//! Every bound of the console's port, with its reason. The gateway's bounds apply too.
+
+use std::time::Duration;
+
+/// A working day, with room to spare.
+pub(crate) const SIGN_IN_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
+/// The longest life of a presigned URL.
+pub(crate) const SHARE_SECONDS_MAX: u64 = 7 * 24 * 3_600;
+/// The console's own requests. The largest holds a key of 1,024 control characters in JSON.
+pub(crate) const DOCUMENT_BYTES_MAX: usize = 16 << 10;
+
+/// Failed sign-ins of one address before its first wait. Each further failure doubles the wait, from one second.
+pub(crate) const FREE_FAILURES: u32 = 5;
+pub(crate) const FAILURE_WAIT_MAX: Duration = Duration::from_secs(60);
+/// An address begins anew after this time without a failure.
+pub(crate) const FAILURES_KEPT: Duration = Duration::from_secs(15 * 60);
+/// Addresses whose failures a gateway remembers, in under 1 MiB.
+pub(crate) const ADDRESSES_MAX: usize = 10_000;
+
+/// A ZIP file ends with a directory of its entries, so the gateway keeps all names. These bounds make that at most
+/// about 40 MiB for one download.
+pub(crate) const ZIP_ENTRIES_MAX: usize = 100_000;
+pub(crate) const ZIP_NAME_BYTES_MAX: usize = 8 << 20;
+/// ZIP downloads of one gateway at a time.
+pub(crate) const ZIPS_MAX: usize = 4;
+/// A request of a ZIP download is repeated for this long after a 503, which a rate limit or an election causes.
+pub(crate) const ZIP_RETRY_MAX: Duration = Duration::from_secs(30);
+pub(crate) const ZIP_RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -1,0 +1,3 @@
+export function bucketsPage() {
+  return document.createElement("div");
+}

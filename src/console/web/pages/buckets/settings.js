@@ -1,0 +1,3 @@
+export function settingsPage() {
+  return document.createElement("div");
+}

@@ -1,0 +1,3 @@
+export function clusterPage() {
+  return document.createElement("div");
+}

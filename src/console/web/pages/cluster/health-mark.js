@@ -1,0 +1,3 @@
+export function healthMark() {
+  return document.createElement("div");
+}

@@ -1,0 +1,3 @@
+export function objectPage() {
+  return document.createElement("div");
+}

@@ -1,0 +1,3 @@
+export function objectsPage() {
+  return document.createElement("div");
+}

@@ -1,0 +1,3 @@
+export function usagePage() {
+  return document.createElement("div");
+}

@@ -1,0 +1,3 @@
+export function uploadPanel() {
+  return document.createElement("div");
+}

@@ -1,0 +1,117 @@
+//! Lists and reads the objects of a folder.
+
+use std::sync::Arc;
+
+use cairn_http_server::http1::ResponseBody;
+use cairn_s3::address::percent_decode;
+use cairn_s3::auth::sign::Signer;
+use cairn_s3::header::parse_iso_date;
+use cairn_types::UnixMillis;
+use http::{Method, Response, StatusCode};
+use serde::Deserialize;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::names::escape;
+use crate::forward::{read_xml, request, require_success, sign};
+use crate::json::Failure;
+use crate::limits::{ZIP_ENTRIES_MAX, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS_MAX};
+use crate::routes::Call;
+use crate::session::Session;
+use crate::target::Target;
+
+pub(super) struct Folder {
+    call: Arc<Call>,
+    signer: Signer,
+    /// The key is the prefix.
+    place: Target,
+    _room: OwnedSemaphorePermit,
+}
+
+pub(super) struct Listed {
+    /// Without the folder's prefix.
+    pub(super) key: String,
+    pub(super) size: u64,
+    pub(super) modified: UnixMillis,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Page {
+    #[serde(default)]
+    contents: Vec<Contents>,
+    next_continuation_token: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Contents {
+    key: String,
+    size: u64,
+    last_modified: String,
+}
+
+impl Folder {
+    pub(super) fn open(call: Arc<Call>, session: &Session, mut place: Target) -> Result<Self, Failure> {
+        let room = Arc::clone(&call.shared.zips).try_acquire_owned().map_err(|_| {
+            let message = format!("The server is already sending {ZIPS_MAX} ZIP files. Try again when one is done.");
+            Failure::new(StatusCode::TOO_MANY_REQUESTS, "TooManyDownloads", &message)
+        })?;
+        place.key = place.take("prefix").unwrap_or_default();
+        Ok(Self { signer: session.signer(&call, "s3"), call, place, _room: room })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.place.file_name()
+    }
+
+    pub(super) fn now(&self) -> UnixMillis {
+        self.call.model().context().clock.wall()
+    }
+
+    pub(super) async fn list(&self) -> Result<Vec<Listed>, Failure> {
+        let (mut all, mut name_bytes, mut token) = (Vec::new(), 0, None::<String>);
+        loop {
+            let mut pairs = vec![("list-type", "2"), ("encoding-type", "url"), ("prefix", &self.place.key)];
+            pairs.extend(token.as_deref().map(|token| ("continuation-token", token)));
+            let page: Page = read_xml(self.get(pairs).await?).await?;
+            for Contents { key, size, last_modified } in page.contents {
+                let key = percent_decode(&key).expect("the gateway has encoded the key");
+                let key = String::from_utf8_lossy(&key[self.place.key.len()..]).into_owned();
+                name_bytes += escape(&key).len();
+                // An empty object with the folder's own name only marks the folder.
+                if !key.is_empty() || size > 0 {
+                    all.push(Listed { key, size, modified: parse_iso_date(&last_modified).unwrap_or_default() });
+                }
+            }
+            if all.len() > ZIP_ENTRIES_MAX || name_bytes > ZIP_NAME_BYTES_MAX {
+                return Err(Failure::invalid(&format!(
+                    "A ZIP file holds at most {ZIP_ENTRIES_MAX} objects with {} MiB of names. Download smaller folders, \
+                     or use `aws s3 sync`.",
+                    ZIP_NAME_BYTES_MAX >> 20
+                )));
+            }
+            token = page.next_continuation_token;
+            if token.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+
+    pub(super) async fn read(&self, object: &Listed) -> Result<ResponseBody, Failure> {
+        let key = format!("{}{}", self.place.key, object.key);
+        Ok(require_success(self.get(vec![("key", &key)]).await?).await?.into_body())
+    }
+
+    async fn get<'a>(&'a self, mut pairs: Vec<(&'a str, &'a str)>) -> Result<Response<ResponseBody>, Failure> {
+        pairs.push(("bucket", &self.place.bucket));
+        let (call, clock) = (&self.call, &self.call.model().context().clock);
+        let (uri, deadline) = (Target::of(&pairs)?.uri(), clock.now() + ZIP_RETRY_MAX);
+        loop {
+            let response = call.visit.call(sign(call, &self.signer, request(call, &Method::GET, &uri, &[])?)?).await;
+            if response.status() != StatusCode::SERVICE_UNAVAILABLE || clock.now() > deadline {
+                return Ok(response);
+            }
+            clock.sleep(ZIP_RETRY_PAUSE).await;
+        }
+    }
+}
