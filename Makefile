@@ -1,6 +1,6 @@
 # The commands of this repository. The logic is in xtask/ (Rust); xtask/bootstrap only finds cargo and a linker for it.
 #
-#   make run     install what is missing, build, run a whole cluster in one process, S3 on 127.0.0.1:9000
+#   make run     install what is missing, build, run a whole cluster in one process, S3 on 127.0.0.1:9000, console on 9001
 #   make test    install what is missing, run the tests that CI runs: a proof of every feature
 #   make test-all [ONLY=part] [SEED=n] [FORM=full]   every test, or some parts of them (docs/internals/testing.md)
 #   make check   formatting, lints, layers, licences, documentation; changes nothing
@@ -8,6 +8,7 @@
 #   make sim SEED=n          one seed of the simulator
 #   make sim-meta SEED=n     one seed twice, logs compared
 #   make s3 [FORM=full]      the client suites alone
+#   make screenshots         pictures of every page of the console, in both themes and sizes
 #   make kubernetes          the tests of the chart in a real Kubernetes, also the slow ones
 #   make kubernetes-shell [NODES=3]   a shell in that Kubernetes, for practice
 #   make chaos [SCENARIO=x] [SEED=n] [FORM=full]   faults on real processes; the full form takes much longer
@@ -17,12 +18,12 @@
 
 XTASK := sh xtask/bootstrap
 
-.PHONY: help run test test-all check fix sim sim-meta s3 chaos bench image package kubernetes kubernetes-shell
+.PHONY: help run test test-all check fix sim sim-meta s3 screenshots chaos bench image package kubernetes kubernetes-shell
 
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run check fix bench package kubernetes:
+run check fix screenshots bench package kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:

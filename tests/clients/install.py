@@ -2,6 +2,7 @@
 """Installs the tools that some parts of the tests need, apart from Python packages: `install.py PART...`.
 
 harness/parts.py describes the parts. Without arguments, the script installs the tools of all parts.
+`check` and `bench` name the tools of `make check` and `make bench`.
 Skips everything that is installed already.
 If the script cannot become root, it prints the `apt-get` command that root must run, and fails.
 For `sdks`, it also builds the drivers: small programs through which the tests call the SDKs for Go and Java.
@@ -16,10 +17,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness.places import CACHE
+from harness.places import CACHE, CHECKOUT
 
 HERE = Path(__file__).resolve().parent
 NPM_DIRECTORY = CACHE / "npm"
+CONSOLE_NPM_DIRECTORY = CACHE / "npm-console"
 GO_DIRECTORY = CACHE / "go-driver"
 JAVA_DIRECTORY = CACHE / "java-driver"
 KAFKA_DIRECTORY = CACHE / "kafka"
@@ -35,10 +37,15 @@ KEYCLOAK_DIRECTORY = CACHE / "keycloak" / f"keycloak-{KEYCLOAK_RELEASE}"
 # docs/reference/minio-differences.md lists the answers of this release.
 MINIO_RELEASE = "2025.01.20.14.49.07"
 
-# Each of these tables maps a command to its Debian package.
+# Each of these tables maps a command, or the path of a file, to its Debian package.
 CLIENTS = {"s3cmd": "s3cmd", "rclone": "rclone", "restic": "restic", "curl": "curl", "openssl": "openssl"}
 CLIENTS |= {"goaccess": "goaccess"}
 SMALL_BROKERS = {"/usr/sbin/nats-server": "nats-server", "redis-server": "redis-server"}
+LDAP = {"/usr/sbin/slapd": "slapd", "ldapadd": "ldap-utils"}
+BALANCERS = {"/usr/sbin/haproxy": "haproxy", "/usr/sbin/nginx": "nginx"}
+BROWSER = {"chromium": "chromium"}
+NODE = {"node": "nodejs", "npm": "npm"}
+JAVA = {"javac": "default-jdk-headless", "mvn": "maven"}
 CONTAINER_RUNTIME = {
     "/usr/sbin/runc": "runc",
     "/usr/lib/cni/bridge": "containernetworking-plugins",
@@ -49,33 +56,35 @@ CONTAINER_RUNTIME = {
     "openssl": "openssl",
 }
 COMMANDS_OF_PARTS = {
-    "core": {**CLIENTS, **SMALL_BROKERS, "/usr/sbin/slapd": "slapd", "ldapadd": "ldap-utils"},
+    "check": NODE,
+    "bench": BROWSER,
+    "core": {**CLIENTS, **SMALL_BROKERS, **LDAP, **BROWSER},
     "cluster": CLIENTS,
     "regions": CLIENTS,
     "brokers": {
         **SMALL_BROKERS,
         "/usr/sbin/rabbitmq-server": "rabbitmq-server",
-        "javac": "default-jdk-headless",
-        "mvn": "maven",
+        **JAVA,
         "openssl": "openssl",
     },
     "floods": CLIENTS,
     "faults": {
         **CLIENTS,
-        "/usr/sbin/haproxy": "haproxy",
-        "/usr/sbin/nginx": "nginx",
+        **BALANCERS,
         "/sbin/mkfs.btrfs": "btrfs-progs",
         "/sbin/mkfs.xfs": "xfsprogs",
         "strace": "strace",
     },
-    "sdks": {
-        "chromium": "chromium",
-        "node": "nodejs",
-        "npm": "npm",
-        "go": "golang-go",
-        "javac": "default-jdk-headless",
-        "mvn": "maven",
-        "promtool": "prometheus",
+    "sdks": {**BROWSER, **NODE, **JAVA, "go": "golang-go", "promtool": "prometheus"},
+    "console": {
+        **CLIENTS,
+        **BROWSER,
+        **NODE,
+        **JAVA,
+        **LDAP,
+        **BALANCERS,
+        "unzip": "unzip",
+        "/usr/share/fonts/opentype/inter": "fonts-inter",
     },
     "containers": {
         **CONTAINER_RUNTIME,
@@ -99,6 +108,9 @@ def main(parts):
     # Compiling mc would take too long for `core`.
     failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
+    if {"check", "console"} & set(parts) and shutil.which("npm"):
+        failed += install_javascript(CHECKOUT / "src" / "console", CONSOLE_NPM_DIRECTORY)
+    failed += install_keycloak() if "console" in parts and shutil.which("mvn") else []
     if {"core", "cluster", "sdks"} & set(parts):
         failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
     if "brokers" in parts and shutil.which("mvn"):
@@ -113,7 +125,7 @@ def main(parts):
 
 def install_sdks():
     """Installs the SDKs, an old boto3, Keycloak, OpenTofu, and MinIO with its mc. Returns error texts."""
-    failed = install_javascript() if shutil.which("npm") else []
+    failed = install_javascript(HERE, NPM_DIRECTORY) if shutil.which("npm") else []
     failed += built(GO_DIRECTORY, HERE / "go", build_go) if shutil.which("go") else []
     failed += built(JAVA_DIRECTORY, HERE / "java", build_java) if shutil.which("mvn") else []
     failed += install_python_packages("requirements-old.txt", OLD_BOTO3_DIRECTORY)
@@ -129,7 +141,7 @@ def install_kubernetes():
 
 def install_debian_packages(commands):
     """Installs missing commands with apt. `commands` maps each command to its Debian package. Returns error texts."""
-    packages = [package for command, package in commands.items() if not shutil.which(command)]
+    packages = missing_packages(commands)
     if not packages:
         return []
     line = ["apt-get", "install", "-y", "--no-install-recommends", *packages]
@@ -144,7 +156,14 @@ def install_debian_packages(commands):
     servers += [name for name in packages if name.endswith("-server")]
     if servers and Path("/run/systemd/system").is_dir():
         subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
-    return [f"{package} could not be installed" for command, package in commands.items() if not shutil.which(command)]
+    return [f"{package} could not be installed" for package in missing_packages(commands)]
+
+
+def missing_packages(commands):
+    def is_there(name):
+        return Path(name).exists() if name.startswith("/") else shutil.which(name)
+
+    return [package for name, package in commands.items() if not is_there(name)]
 
 
 def become_root():
@@ -234,26 +253,18 @@ def install_minio():
     return [] if program.exists() else ["MinIO's server could not be installed"]
 
 
-def install_javascript():
-    """Installs the pinned JavaScript packages; returns a list of error texts."""
-    if javascript_is_current():
+def install_javascript(sources, directory):
+    """Installs in `directory` the JavaScript packages that the folder `sources` pins. Returns error texts."""
+    manifests = ["package.json", "package-lock.json"]
+    unchanged, _, _ = filecmp.cmpfiles(sources, directory, manifests, shallow=False)
+    # npm writes this file after it has unpacked all packages.
+    if unchanged == manifests and (directory / "node_modules" / ".package-lock.json").is_file():
         return []
-    NPM_DIRECTORY.mkdir(parents=True, exist_ok=True)
-    shutil.copy(HERE / "package.json", NPM_DIRECTORY / "package.json")
-    shutil.copy(HERE / "package-lock.json", NPM_DIRECTORY / "package-lock.json")
-    shutil.rmtree(NPM_DIRECTORY / "node_modules", ignore_errors=True)
-    done = subprocess.run(["npm", "ci", "--no-audit", "--no-fund"], cwd=NPM_DIRECTORY, check=False)
-    return [] if done.returncode == 0 else ["npm ci failed"]
-
-
-def javascript_is_current():
-    """Returns whether the installed packages match our package.json."""
-    installed = NPM_DIRECTORY / "package.json"
-    return (
-        (NPM_DIRECTORY / "node_modules" / "@aws-sdk" / "client-s3").is_dir()
-        and installed.is_file()
-        and filecmp.cmp(installed, HERE / "package.json", shallow=False)
-    )
+    shutil.rmtree(directory / "node_modules", ignore_errors=True)
+    directory.mkdir(parents=True, exist_ok=True)
+    for name in manifests:
+        shutil.copy(sources / name, directory)
+    return [] if succeeds(["npm", "ci", "--no-audit", "--no-fund"], directory) else [f"npm ci failed in {directory}"]
 
 
 def built(target, sources, build):

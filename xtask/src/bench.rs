@@ -8,11 +8,11 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::architecture::Architecture;
-use crate::packages;
 use crate::places::Places;
 use crate::python::Environment;
 use crate::rocksdb::RocksDb;
 use crate::run::{Profile, binary};
+use crate::{clients, packages};
 
 /// The library of releases. The prebuilt one computes its checksums in software.
 const ROCKSDB: RocksDb = RocksDb::Own(Architecture::HOST);
@@ -40,6 +40,7 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "website", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
     measure(&binary, "identity", &directory, &[])?;
+    clients::measure_console(places, &binary, &directory)?;
     let without_tls = binary_without_tls(places, &binary)?.display().to_string();
     measure(&binary, "tls", &directory, &["--binary-without-tls".to_owned(), without_tls])
 }

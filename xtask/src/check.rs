@@ -36,7 +36,7 @@ pub(crate) fn check(places: &Places) -> Result<()> {
 type Check = fn(&Places) -> Result<()>;
 
 /// Returns all checks, the quick ones first.
-fn checks() -> [(&'static str, Check); 10] {
+fn checks() -> [(&'static str, Check); 12] {
     [
         ("lock file", lock_file),
         ("layers", layers::check),
@@ -45,6 +45,8 @@ fn checks() -> [(&'static str, Check); 10] {
         ("claims of S3 compatibility", claims::check),
         ("licences, bans, sources", dependencies),
         ("ruff", ruff),
+        ("types of the console", console_types),
+        ("lints and format of the console", console_lints),
         ("formatting", formatting),
         ("clippy", clippy),
         ("documentation", documentation),
@@ -77,12 +79,32 @@ fn ruff(places: &Places) -> Result<()> {
 }
 
 fn ruff_command(places: &Places) -> Result<Command> {
+    let mut ruff = python(places)?;
+    ruff.args(["-m", "ruff"]);
+    Ok(ruff)
+}
+
+fn python(places: &Places) -> Result<Command> {
     packages::ensure_python()?;
     let environment = Environment::of_checks(places);
     environment.ensure()?;
-    let mut ruff = environment.python();
-    ruff.args(["-m", "ruff"]);
-    Ok(ruff)
+    Ok(environment.python())
+}
+
+fn console_types(places: &Places) -> Result<()> {
+    run(console_tool(places, "tsc")?.args(["--project", "."]))
+}
+
+fn console_lints(places: &Places) -> Result<()> {
+    run(console_tool(places, "biome")?.args(["ci", "--error-on-warnings"]))
+}
+
+/// Installs the tools of `src/console/package.json` in the cache. Returns the command that runs one in `src/console`.
+fn console_tool(places: &Places, name: &str) -> Result<Command> {
+    run(python(places)?.args(["tests/clients/install.py", "check"]))?;
+    let mut tool = Command::new(places.cache.join("npm-console/node_modules/.bin").join(name));
+    tool.current_dir(places.checkout.join("src/console"));
+    Ok(tool)
 }
 
 /// Returns a cargo command that can run the build script of RocksDB's crate.
@@ -111,7 +133,7 @@ fn documentation(places: &Places) -> Result<()> {
     run(doc.env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
-/// Formats the sources, and applies the automatic fixes of ruff and clippy.
+/// Formats the sources, and applies the automatic fixes of ruff, clippy and Biome.
 pub(crate) fn fix(places: &Places) -> Result<()> {
     packages::ensure_build()?;
     run(ruff_command(places)?.args(["check", "--no-cache", "--fix", "--exit-zero"]))?;
@@ -126,5 +148,7 @@ pub(crate) fn fix(places: &Places) -> Result<()> {
         "--allow-staged",
         "--quiet",
     ]))?;
-    run(cargo(places).args(["fmt", "--all"]))
+    run(cargo(places).args(["fmt", "--all"]))?;
+    // Biome comes last, because it fails on a lint that it cannot fix.
+    run(console_tool(places, "biome")?.args(["check", "--write"]))
 }

@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 
 use crate::command::{run, run_quietly};
+use crate::packages;
 use crate::places::Places;
 use crate::python::Environment;
 
@@ -24,6 +25,15 @@ pub(crate) fn run_kubernetes_shell(places: &Places, binary: &Path, arguments: &[
         .current_dir(places.checkout.join("tests/clients"))
         .args(["-m", "harness.kubernetes.shell"])
         .args(arguments))
+}
+
+/// Measures the console in a browser. The servers keep their data below `directory`.
+pub(crate) fn measure_console(places: &Places, binary: &Path, directory: &Path) -> Result<()> {
+    packages::ensure_python()?;
+    install(places, "bench")?;
+    let mut bench = python(places, binary)?;
+    bench.current_dir(places.checkout.join("tests/clients")).env("CAIRN_TEST_DIR", directory);
+    run(bench.args(["-m", "console.bench"]))
 }
 
 /// Returns the command that runs pytest against a binary.

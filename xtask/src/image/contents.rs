@@ -35,7 +35,7 @@ impl Image {
                 "User": "65532:65532",
                 "Entrypoint": ["/usr/bin/cairn"],
                 "Cmd": ["server", "--data", "/data", "--listen", "0.0.0.0:9000"],
-                "ExposedPorts": {"9000/tcp": {}},
+                "ExposedPorts": {"9000/tcp": {}, "9001/tcp": {}},
             }),
             // This image starts as root, so that `minio` can change the owner of a volume. `minio` then switches to an
             // ordinary user.

@@ -14,9 +14,9 @@ use anyhow::{Result, ensure};
 use self::part::Part;
 use self::plan::{Depth, Form, Plan};
 use self::run::Run;
-use crate::clients;
 use crate::places::Places;
 use crate::stage::Stages;
+use crate::{clients, tree};
 
 /// The seed of `make test`. It is fixed, so that CI runs the same cases each time.
 const FIXED_SEED: u64 = 1;
@@ -43,6 +43,16 @@ pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()>
 pub(crate) fn chaos_alone(places: &Places, arguments: &[String]) -> Result<()> {
     let parts = [Part::Core, Part::Sdks, Part::Faults, Part::Containers];
     Run::to_end(places, &Plan { mark: Some("faults"), ..Plan::of(&parts) }.with_options(arguments)?)
+}
+
+/// Saves pictures of the console's pages. Names their folder also after a failure, which a picture often explains.
+pub(crate) fn screenshots(places: &Places) -> Result<()> {
+    let folder = places.cache.join("screenshots");
+    tree::make_empty(&folder)?;
+    let (scenario, screenshots) = (Some("_looks_".to_owned()), Some(folder.clone()));
+    let outcome = Run::to_end(places, &Plan { seed: FIXED_SEED, scenario, screenshots, ..Plan::of(&[Part::Console]) });
+    println!("the pictures are in {}", folder.display());
+    outcome
 }
 
 /// Runs only the tests of the Helm chart, including the slow ones.

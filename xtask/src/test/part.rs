@@ -9,6 +9,7 @@ pub(super) enum Part {
     Cluster,
     Regions,
     Sdks,
+    Console,
     Brokers,
     Floods,
     Faults,
@@ -17,12 +18,13 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Rust,
         Self::Core,
         Self::Cluster,
         Self::Regions,
         Self::Sdks,
+        Self::Console,
         Self::Brokers,
         Self::Floods,
         Self::Faults,
@@ -42,6 +44,7 @@ impl Part {
             Self::Cluster => "cluster",
             Self::Regions => "regions",
             Self::Sdks => "sdks",
+            Self::Console => "console",
             Self::Brokers => "brokers",
             Self::Floods => "floods",
             Self::Faults => "faults",

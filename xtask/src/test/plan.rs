@@ -1,5 +1,7 @@
 //! The choices of one test command: which tests run, and with which seed.
 
+use std::path::PathBuf;
+
 use anyhow::{Context, Result, bail};
 
 use super::part::Part;
@@ -15,6 +17,8 @@ pub(super) struct Plan {
     pub scenario: Option<String>,
     /// Selects the Python tests that have this mark.
     pub mark: Option<&'static str>,
+    /// The folder in which the tests of the console save pictures.
+    pub screenshots: Option<PathBuf>,
 }
 
 /// How much the simulations of the part `rust` run.
@@ -43,6 +47,7 @@ impl Plan {
             form: Form::Short,
             scenario: None,
             mark: None,
+            screenshots: None,
         }
     }
 

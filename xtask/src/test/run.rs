@@ -141,6 +141,7 @@ impl<'a> Run<'a> {
         pytest.args(["--part", part.name(), "--seed", &self.plan.seed.to_string(), "-m", &marks.join(" and ")]);
         pytest.args(self.plan.scenario.iter().flat_map(|names| ["-k", names]));
         pytest.args((self.plan.form == Form::Full).then_some("--full-form"));
+        pytest.envs(self.plan.screenshots.iter().map(|folder| ("CAIRN_TEST_SCREENSHOTS", folder)));
         let previous = built.previous_release.iter().filter(|_| part.runs_the_previous_release());
         pytest.envs(previous.map(|binary| (previous_release::VARIABLE, binary)));
         Ok(pytest)
