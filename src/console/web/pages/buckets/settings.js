@@ -1,3 +1,113 @@
-export function settingsPage() {
-  return document.createElement("div");
+// All settings of one bucket on one page. `section` in the URL names the one to scroll to.
+
+import { isError } from "../../api/http.js";
+import { s3 } from "../../api/services.js";
+import { h } from "../../lib/dom.js";
+import { href } from "../../lib/route.js";
+import { card, empty, pageHead } from "../../ui/layout.js";
+import { View, view } from "../../ui/view.js";
+import { bucketHead } from "../bucket-head.js";
+import { acl, block, exposure, ownership } from "./access.js";
+import { deletion } from "./deletion.js";
+import { unlessTransient } from "./exposure.js";
+import { encryption, lock, tags, versioning } from "./general.js";
+import { lifecycle } from "./lifecycle.js";
+import { logging } from "./logging.js";
+import { notifications } from "./notifications.js";
+import { policy } from "./policy.js";
+import { quota } from "./quota.js";
+import { replication } from "./replication.js";
+import { cors, website } from "./web.js";
+
+/** @type {Record<string, import("./editor.js").Section>[]} */
+const GROUPS = [
+  { versioning, lock, encryption, quota, tags },
+  { access: exposure, policy, block, ownership, acl },
+  { cors, website },
+  { lifecycle, replication, notifications, logging },
+  { delete: deletion },
+];
+/** The section that a change of another one can outdate. @type {Record<string, string>} */
+const AFFECTS = { policy: "access", block: "access", acl: "access", ownership: "acl", logging: "policy" };
+
+/** @param {URLSearchParams} query */
+export function settingsPage(query) {
+  const bucket = query.get("bucket");
+  if (!bucket) return [pageHead({ title: "Settings" }), missing("The address names no bucket.")];
+  // A user may have the right to read a setting, but not the right that HEAD needs.
+  const isMissing = (/** @type {unknown} */ error) => isError(error, 400, 404) || unlessTransient(error);
+  return [
+    bucketHead(bucket, "settings"),
+    view({
+      load: (signal) => s3("HEAD", { bucket }, { signal }).then(() => false, isMissing),
+      render: (isGone) =>
+        isGone
+          ? missing("Check the name. Somebody may have deleted the bucket.")
+          : sections(bucket, query.get("section")),
+    }),
+  ];
+}
+
+/** @param {string} text */
+function missing(text) {
+  const action = h("a", { class: "button", href: href("buckets") }, "Show the buckets");
+  return empty({ icon: "search", title: "No such bucket", text, action });
+}
+
+/**
+ * @param {string} bucket
+ * @param {string | null} wanted
+ */
+function sections(bucket, wanted) {
+  /** @type {Map<string | null, HTMLElement>} */
+  const cards = new Map();
+  for (const [id, { title, about, content }] of GROUPS.flatMap((group) => Object.entries(group))) {
+    const made = card({ title, text: about }, content(bucket));
+    made.tabIndex = -1;
+    made.addEventListener("reloaded", () => {
+      const affected = cards.get(AFFECTS[id])?.lastChild;
+      if (affected instanceof View) affected.reload();
+    });
+    cards.set(id, made);
+  }
+  const links = GROUPS.map((group) =>
+    h(
+      "div",
+      {},
+      Object.entries(group).map(([section, { title }]) =>
+        jumpLink(title, cards.get(section), href("settings", { bucket, section })),
+      ),
+    ),
+  );
+  const column = h("div", { class: "stack" }, [...cards.values()]);
+  // The sections grow as they load, and push the wanted one away.
+  const growth = new ResizeObserver(() => {
+    const target = cards.get(wanted);
+    if (document.activeElement === target || document.activeElement?.contains(column)) reveal(target);
+    if (!column.isConnected || !column.querySelector(".loading")) growth.disconnect();
+  });
+  growth.observe(column);
+  return h("div", { class: "settings" }, h("nav", { "aria-label": "Settings" }, links), column);
+}
+
+/**
+ * Makes a link that scrolls to a section without loading the page again.
+ * @param {string} title
+ * @param {HTMLElement | undefined} section
+ * @param {string} address
+ */
+function jumpLink(title, section, address) {
+  const onclick = (/** @type {MouseEvent} */ event) => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    history.replaceState(null, "", address);
+    reveal(section);
+  };
+  return h("a", { href: address, onclick }, title);
+}
+
+/** @param {HTMLElement | undefined} section */
+function reveal(section) {
+  section?.focus({ preventScroll: true });
+  section?.scrollIntoView();
 }

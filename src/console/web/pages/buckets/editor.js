@@ -1,0 +1,241 @@
+// Shows and changes one document of a bucket. Every change passes `save`, which asks before a risk and before it
+// touches somebody else's change.
+
+import { s3 } from "../../api/services.js";
+import { h } from "../../lib/dom.js";
+import { element, serialise } from "../../lib/xml.js";
+import { button } from "../../ui/button.js";
+import { confirmDialog, formDialog } from "../../ui/dialog.js";
+import { textArea } from "../../ui/form.js";
+import { source } from "../../ui/layout.js";
+import { notice, toast } from "../../ui/notice.js";
+import { view } from "../../ui/view.js";
+import { indented, readDocument } from "./document.js";
+import { bind } from "./fields.js";
+
+/** @typedef {import("../../lib/dom.js").Child} Child */
+/** @typedef {import("./document.js").Stored} Stored */
+/** @typedef {(current: Stored) => Element | string} Change returns the next document, or "" to remove it */
+/**
+ * @typedef {object} Section
+ * @property {string} title
+ * @property {string} about
+ * @property {(bucket: string) => HTMLElement} content
+ */
+/**
+ * @typedef {object} Setting
+ * @property {string} title
+ * @property {string} about
+ * @property {string} name the document's parameter in S3
+ * @property {() => Element} [blank] makes the root of a new XML document
+ * @property {"DELETE" | "PUT"} [removal] how S3 removes the document, if at all. PUT sends a blank one.
+ * @property {(editor: Editor) => Child} show
+ * @property {(text: string) => (string | false)[]} [risks] the visitor must confirm each one that a change adds
+ * @property {(error: unknown, bucket: string, sent: Element | string) => Promise<void>} [remedy] mends a refusal,
+ *   or throws
+ */
+/** @typedef {{bucket: string, setting: Setting, stored: Stored, reload: () => Promise<void>}} Editor */
+
+/**
+ * Makes the section of a document. Its element sends `reloaded` after a change.
+ * @param {Setting} setting
+ * @returns {Section}
+ */
+export function documentSection(setting) {
+  const content = (/** @type {string} */ bucket) => {
+    const reload = async () => {
+      await shown.reload();
+      shown.dispatchEvent(new Event("reloaded", { bubbles: true }));
+    };
+    /** @type {import("../../ui/view.js").View} */
+    const shown = view({
+      load: (signal) => readDocument(bucket, setting.name, signal),
+      render: (stored) => {
+        const editor = { bucket, setting, stored, reload };
+        return isTextOnly(setting, stored) ? summary(editor, TEXT_ONLY) : setting.show(editor);
+      },
+    });
+    return shown;
+  };
+  return { ...setting, content };
+}
+
+const TEXT_ONLY = "The document has a control character, so it can be edited only as text.";
+
+/** @type {(setting: Setting, stored: Stored) => boolean} */
+const isTextOnly = (setting, stored) => Boolean(setting.blank && stored.text && !stored.root);
+
+/**
+ * Returns a copy of an XML document, or a blank one.
+ * @param {Editor} editor
+ * @param {Stored} [stored]
+ */
+export function draft({ setting, stored: shown }, stored = shown) {
+  if (isTextOnly(setting, stored)) throw new Error(TEXT_ONLY);
+  return /** @type {Element} */ (stored.root?.cloneNode(true) ?? setting.blank?.());
+}
+
+/** @param {string} name */
+export function blankRoot(name) {
+  return () => element(name);
+}
+
+/**
+ * Makes the line with a setting's state and buttons.
+ * @param {Editor} editor
+ * @param {Child} words
+ * @param {Child[]} buttons
+ */
+export function summary(editor, words, ...buttons) {
+  const label = `Edit as text: ${editor.setting.title}`;
+  return stateLine(
+    words,
+    button("Edit as text", () => editText(editor), { kind: "quiet", label }),
+    buttons,
+  );
+}
+
+/**
+ * @param {Child} words
+ * @param {Child[]} buttons
+ */
+export function stateLine(words, ...buttons) {
+  return h("div", { class: "spread setting-state" }, h("p", {}, words), h("div", { class: "row" }, buttons));
+}
+
+/**
+ * Shows a document that has one form.
+ * @param {object} parts
+ * @param {(root: Element) => Child} parts.describe
+ * @param {import("./fields.js").Field[]} parts.fields
+ * @param {(root: Element) => void} [parts.complete] adds the elements that the server requires
+ * @param {string} [parts.note] stands above the fields
+ * @param {string} [parts.whenOff] offers "Turn off", and explains the effect
+ * @returns {Setting["show"]}
+ */
+export function singleForm({ describe, fields, complete, note, whenOff }) {
+  return (editor) => {
+    const { title } = editor.setting;
+    const [shown, noun] = [draft(editor), title.toLowerCase()];
+    const edit = () => {
+      const { controls, apply } = bind(fields, shown);
+      const change = (/** @type {Stored} */ current, /** @type {FormData} */ data) => {
+        const root = draft(editor, current);
+        apply(root, data);
+        complete?.(root);
+        return root.children.length > 0 ? root : "";
+      };
+      return changeDialog(editor, { title, change }, note && h("p", {}, note), controls);
+    };
+    const action = () => save(editor, () => "");
+    const turnOff = () =>
+      confirmDialog({ title: `Turn off ${noun}?`, submit: "Turn off", action }, h("p", {}, whenOff));
+    return summary(
+      editor,
+      describe(shown),
+      whenOff && shown.children.length > 0 && button("Turn off", turnOff, { label: `Turn off ${noun}` }),
+      button("Edit", edit, { label: `Edit ${noun}` }),
+    );
+  };
+}
+
+/**
+ * @param {Editor} editor
+ * @param {{title: string, wide?: boolean, change: (current: Stored, data: FormData) => ReturnType<Change>}} parts
+ * @param {Child[]} fields
+ */
+export function changeDialog(editor, { change, ...head }, ...fields) {
+  return formDialog({ ...head, submit: "Save", action: (_, data) => save(editor, (now) => change(now, data)) }, fields);
+}
+
+/** @param {Editor} editor */
+function editText(editor) {
+  const { title, blank, removal } = editor.setting;
+  const value = indented(editor.stored.text || (blank ? serialise(blank()) : ""));
+  const hint = `The ${blank ? "XML" : "JSON"} of the S3 API. ${removal ? "An empty text removes the document." : ""}`;
+  const change = (/** @type {Stored} */ _, /** @type {FormData} */ data) => String(data.get("text")).trim();
+  const area = textArea("Document", { name: "text", value, hint, rows: 18, wrap: "off", required: !removal });
+  area.querySelector("textarea")?.setSelectionRange(0, 0);
+  return changeDialog(editor, { title: `${title} as text`, wide: true, change }, area);
+}
+
+/**
+ * Applies a change to the newest document. S3 has no conditional write for these documents, so the last read comes
+ * after the last question.
+ * @param {Editor} editor
+ * @param {Change} change
+ */
+export async function save(editor, change) {
+  const { bucket, setting } = editor;
+  for (let known = editor.stored; ; ) {
+    const next = change(known);
+    await confirmRisks(setting, known, textOf(next));
+    const current = await readDocument(bucket, setting.name);
+    if (JSON.stringify([current.text, current.headers]) === JSON.stringify([known.text, known.headers])) {
+      await write(editor, next, current.headers).catch(async (error) => {
+        if (!setting.remedy) throw error;
+        await setting.remedy(error, bucket, next);
+        await write(editor, next, current.headers);
+      });
+      break;
+    }
+    await editor.reload();
+    const isReplaced = textOf(change(current)) === textOf(next);
+    await confirmConflict(indented(current.text) || "The document was removed.", isReplaced);
+    known = current;
+  }
+  await editor.reload();
+  toast(`${setting.title}: saved.`);
+}
+
+/** @param {Element | string} document */
+function textOf(document) {
+  return typeof document === "string" ? document : serialise(document);
+}
+
+/**
+ * @param {Editor} editor
+ * @param {Element | string} document
+ * @param {Stored["headers"]} headers
+ */
+function write({ bucket, setting }, document, headers) {
+  const query = { bucket, [setting.name]: "" };
+  if (!document && setting.removal === "DELETE") return s3("DELETE", query);
+  return s3("PUT", query, { document: document || setting.blank?.(), headers });
+}
+
+/**
+ * @param {Setting} setting
+ * @param {Stored} before
+ * @param {string} next
+ */
+async function confirmRisks({ risks = () => [] }, before, next) {
+  const accepted = risks(before.text);
+  const added = [...new Set(risks(next))].filter((risk) => risk && !accepted.includes(risk));
+  const notices = added.map((risk) => notice("warning", risk));
+  if (added.length > 0) await requireConsent({ title: "Before you save", submit: "I understand, save" }, notices);
+}
+
+/**
+ * @param {string} theirs the setting as it is stored
+ * @param {boolean} isReplaced whether saving undoes the other change
+ */
+export function confirmConflict(theirs, isReplaced) {
+  const effect = isReplaced
+    ? "Saving replaces their change with yours."
+    : "Saving applies your change on top of theirs.";
+  return requireConsent(
+    { title: "Somebody else has changed this setting", submit: "Save anyway", wide: true },
+    notice("warning", `${effect} Their version is below.`),
+    source("Their version", theirs),
+  );
+}
+
+/**
+ * Asks above an open form. Throws if the visitor declines, so the form stays open with its input.
+ * @param {{title: string, submit: string, wide?: boolean}} head
+ * @param {Child[]} explanation
+ */
+export async function requireConsent(head, ...explanation) {
+  if (!(await confirmDialog({ ...head, action: () => {} }, explanation))) throw new Error("Nothing was saved.");
+}

@@ -1,0 +1,61 @@
+// The parts that the rules of lifecycle and replication share: a name, a switch, and the selected objects.
+
+import { size } from "../../lib/format.js";
+import { all, element, text } from "../../lib/xml.js";
+import { badge } from "../../ui/layout.js";
+import { has, keepEmpty, put, switchField, textField, texts } from "./fields.js";
+
+/** @type {Record<string, (condition: Element) => string | null>} */
+const CONDITIONS = {
+  Prefix: ({ textContent }) => textContent && `under “${textContent}”`,
+  Tag: (tag) => `tagged ${text(tag, "Key")}=${text(tag, "Value")}`,
+  ObjectSizeGreaterThan: (bound) => `larger than ${size(Number(bound.textContent))}`,
+  ObjectSizeLessThan: (bound) => `smaller than ${size(Number(bound.textContent))}`,
+  Filter: (filter) => conditionsOf(filter).join(", "),
+  And: (and) => conditionsOf(and).join(", "),
+  Not: (not) => `except those ${conditionsOf(not).join(" or ")}`,
+};
+
+export const nameField = textField("Name", "ID", { half: true, hint: "Optional." });
+export const statusField = switchField("The rule is on", "Status");
+export const prefixField = textField("Prefix", "", {
+  half: true,
+  hint: "Empty means the whole bucket.",
+  parse: keepEmpty,
+  read: (rule) => texts(rule, prefixPath(rule)),
+  write(rule, values) {
+    // S3 wants `And` around two conditions.
+    const others = ["Tag", "Not", "ObjectSizeGreaterThan", "ObjectSizeLessThan"].flatMap((name) =>
+      all(rule, `Filter/${name}`),
+    );
+    if (others.length > 0 && !has(rule, "Filter/Prefix") && !has(rule, "Filter/And")) {
+      all(rule, "Filter")[0].append(element("And", others));
+    }
+    put(rule, prefixPath(rule), values);
+  },
+});
+
+/**
+ * @param {Element} rule
+ * @param {(string | false)[]} effects
+ */
+export function describeRule(rule, effects) {
+  const conditions = conditionsOf(rule).join(", ");
+  const objects = conditions ? `Objects ${conditions}` : "All objects";
+  return {
+    name: text(rule, "ID"),
+    mark: text(rule, "Status") !== "Enabled" && badge("Off"),
+    words: `${objects}: ${effects.filter(Boolean).join("; ") || "no effect"}.`,
+  };
+}
+
+/** @param {Element} parent */
+function conditionsOf(parent) {
+  return [...parent.children].map((child) => CONDITIONS[child.localName]?.(child)).filter(Boolean);
+}
+
+/** @param {Element} rule */
+function prefixPath(rule) {
+  if (!has(rule, "Filter")) return "Prefix";
+  return has(rule, "Filter/And") && !has(rule, "Filter/Prefix") ? "Filter/And/Prefix" : "Filter/Prefix";
+}
